@@ -19,7 +19,7 @@ NODISCARD enum status access_create(const char *audit_file, struct access **out,
 void access_destroy(struct access *self);
 // For rpc_config.
 const struct rpc_gate *access_gate(const struct access *self);
-// Returns the gate for a second listener. `rule` returns a struct proto_method. Its clients may omit
+// Returns the gate for a second listener. `rule` returns a struct proto_method. Clients may omit
 // "Bearer", and may send their token in `token_header`. A token overrides a certificate.
 const struct rpc_gate *access_second_gate(struct access *self,
                                           const void *(*rule)(const char *path),

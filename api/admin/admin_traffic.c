@@ -4,7 +4,8 @@
 #include "dataplane/obs/metrics.h"
 
 static uint64_t requests(const char *code) {
-    return metrics_sum(METRIC_rpc_requests_total, "Data.", code);
+    return metrics_sum(METRIC_rpc_requests_total, "Data.", code) +
+           metrics_sum(METRIC_rpc_requests_total, "etcd.KV.", code);
 }
 
 // Clients cancel a stream once they have what they need.
@@ -23,6 +24,10 @@ Lightcone__V1__NodeTraffic *admin__traffic(struct admin_call *call) {
     Lightcone__V1__NodeTraffic *out = ADMIN_NEW(call, node_traffic);
     out->n_read_buckets = METRIC_BUCKET_COUNT;
     out->read_buckets = buckets(call, METRIC_rpc_duration_seconds, "Data.Read");
+    const uint64_t *ranges = buckets(call, METRIC_rpc_duration_seconds, "etcd.KV.Range");
+    for (size_t i = 0; i < METRIC_BUCKET_COUNT; i++) {
+        out->read_buckets[i] += ranges[i];
+    }
     out->n_commit_buckets = METRIC_BUCKET_COUNT;
     out->commit_buckets = buckets(call, METRIC_txn_commit_duration_seconds, "");
     out->failed = requests("UNAVAILABLE") + requests("UNKNOWN") + requests("INTERNAL") +

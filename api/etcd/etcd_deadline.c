@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Many clients set no deadline, and rely on the server's timeout to leave a node that has no quorum.
+// Many clients set no deadline, and rely on the server's timeout to leave a node without a quorum.
 // Calls on single keys get etcd's. Calls whose work grows with the data get longer.
 #include "api/etcd/etcd_server_internal.h"
 #include "dataplane/base/minmax.h"

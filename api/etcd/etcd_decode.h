@@ -18,7 +18,7 @@ enum {
 };
 
 #define ETCD_MALFORMED       "lightcone: the request is not a valid protobuf message"
-#define ETCD_TOO_DEEP        "lightcone: the request is nested too deeply (128 transactions at most)"
+#define ETCD_TOO_DEEP        "lightcone: the request is nested too deeply (over 128 transactions)"
 #define ETCD_TOO_MANY_FIELDS "lightcone: the request has too many fields (65,536 at most)"
 
 // Returns NULL and the memory that unpacking needs, or one of the texts above.

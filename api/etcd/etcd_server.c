@@ -16,6 +16,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -66,27 +67,45 @@ static const struct catalog_keyspace *find_keyspace(struct etcd_server *self) {
     if (keyspace != NULL) {
         (void)err_set(
             &self->unavailable, STATUS_UNAVAILABLE,
-            "lightcone: keyspace '%s' was created without --etcd; run `lightcone keyspace create NAME --etcd`, and set etcd.keyspace to that name",
+            "lightcone: keyspace '%s' was created without --etcd; run `lightcone keyspace "
+            "create NAME --etcd`, and set etcd.keyspace to that name",
             name);
     } else if (catalog_keyspace_by_name(catalog, slice_from_string(import_name)) != NULL) {
-        (void)err_set(
-            &self->unavailable, STATUS_UNAVAILABLE,
-            "lightcone: keyspace '%s' is being imported; finish `lightcone etcd import`, or run it again if it has failed",
-            name);
+        (void)err_set(&self->unavailable, STATUS_UNAVAILABLE,
+                      "lightcone: keyspace '%s' is being imported; finish `lightcone etcd import`, "
+                      "or run it again if it has failed",
+                      name);
     } else {
-        (void)err_set(
-            &self->unavailable, STATUS_UNAVAILABLE,
-            "lightcone: keyspace '%s' (etcd.keyspace) does not exist; run `lightcone keyspace create %s --etcd`",
-            name, name);
+        (void)err_set(&self->unavailable, STATUS_UNAVAILABLE,
+                      "lightcone: keyspace '%s' (etcd.keyspace) does not exist; run `lightcone "
+                      "keyspace create %s --etcd`",
+                      name, name);
     }
     return NULL;
 }
 
-// A watch that resumes on another keyspace ends as compacted, because of `named_at`.
+// Older revisions may belong to another keyspace, or to commits that an unsafe recovery has lost.
+static struct hlc_ts history_start(const struct shard_map *map,
+                                   const struct catalog_keyspace *keyspace) {
+    struct hlc_ts latest = keyspace->named_at;
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace->id, prefix);
+    const struct slice start = slice_make(prefix, sizeof(prefix));
+    for (const struct shard_descriptor *it = shard_map_at_or_after(map, start);
+         it != NULL && slice_has_prefix(bytes_slice(it->start), start);
+         it = shard_map_at_or_after(map, bytes_slice(it->end))) {
+        struct shard_recovery recovery;
+        if (shard_recovery_of(it, &recovery)) { latest = hlc_larger(latest, recovery.since); }
+    }
+    return latest;
+}
+
+// A watch that resumes before history_start ends as compacted, so its client lists again.
 static void end_streams(const struct etcd_server *self) {
     const struct rpc_error gone = {
         STATUS_UNAVAILABLE,
-        .message = SLICE_LITERAL("lightcone: the keyspace was deleted, renamed or replaced")};
+        .message =
+            SLICE_LITERAL("lightcone: the keyspace was deleted, renamed, replaced or recovered")};
     for (struct etcd_job *job = self->jobs; job != NULL; job = job->next) {
         if (job->method->kind >= ETCD_WAIT) { etcd__job_abort(job, gone); }
     }
@@ -97,9 +116,11 @@ void etcd_server_on_catalog(struct etcd_server *self) {
     if (self->listener == NULL) { return; }
     const struct catalog_keyspace *keyspace = find_keyspace(self);
     const uint32_t id = keyspace != NULL ? keyspace->id : 0;
-    if (id != self->etcd->keyspace) { end_streams(self); }
+    const struct hlc_ts start =
+        keyspace != NULL ? history_start(self->etcd->config.map, keyspace) : HLC_ZERO;
+    if (id != self->etcd->keyspace || start.v != self->etcd->named_at.v) { end_streams(self); }
     etcd_set_keyspace(self->etcd, id);
-    if (keyspace != NULL) { self->etcd->named_at = keyspace->named_at; }
+    self->etcd->named_at = start;
 }
 
 // The services count their memory on the loop, but it comes out of the pool of transactions. They
@@ -203,9 +224,9 @@ struct etcd_server *etcd_server_create(const struct etcd_server_config *config) 
     (void)metric_of(METRIC_json_responses_total, "200", NULL);
     self->drain_task.run = begin_drain;
     self->drain_timer = (struct timer){.fire = abort_jobs, .ctx = self};
-    (void)err_set(
-        &self->unavailable, STATUS_UNAVAILABLE,
-        "lightcone: this node is starting, or has not joined a cluster; see `lightcone cluster status`");
+    (void)err_set(&self->unavailable, STATUS_UNAVAILABLE,
+                  "lightcone: this node is starting, or has not joined a cluster; "
+                  "see `lightcone cluster status`");
     return self;
 }
 

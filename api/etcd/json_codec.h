@@ -12,7 +12,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 // Appends each request in `text` as field 1. Without `is_stream` there is exactly one: no text is
-// an empty request, and text after the first object is ignored. INVALID_ARGUMENT says what is wrong.
+// an empty request, and text after the first object is ignored. INVALID_ARGUMENT names the fault.
 // RESOURCE_EXHAUSTED means that the buffer is full.
 NODISCARD enum status json_decode_requests(const ProtobufCMessageDescriptor *type,
                                            struct slice text, bool is_stream, struct buf *out,

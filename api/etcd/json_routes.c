@@ -78,9 +78,9 @@ void json__route(struct json_exchange *self, const char *verb, const char *path)
     if (strstr(path, "/v3/") == path || strstr(path, "/v3beta/") == path) {
         route_api(self, verb, strchr(path + 1, '/') + 1);
     } else if (!is_probe && strcmp(path, "/version") != 0) {
-        set_text(
-            self, MHD_HTTP_NOT_FOUND,
-            "404 page not found; this port has /v3, /version, /health, /livez and /readyz, and listen.http has /metrics\n");
+        set_text(self, MHD_HTTP_NOT_FOUND,
+                 "404 page not found; this port has /v3, /version, /health, /livez and /readyz, "
+                 "and listen.http has /metrics\n");
     } else if (strcmp(verb, MHD_HTTP_METHOD_GET) != 0) {
         set_text(self, MHD_HTTP_METHOD_NOT_ALLOWED, "Method Not Allowed\n");
     } else if (is_probe) {

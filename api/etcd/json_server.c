@@ -36,6 +36,7 @@ enum {
 
 void json__allow(struct json_connection *connection, uint32_t seconds) {
     connection->deadline_ns = loop_monotonic_ns() + seconds * SECOND_NS;
+    if (connection->next == NULL) { return; }
     DL_DELETE(connection->server->connections, connection);
     DL_APPEND(connection->server->connections, connection);
 }

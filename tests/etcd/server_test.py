@@ -132,6 +132,29 @@ class NodeTest(unittest.TestCase):
                 self.assertRegex(outcome(stream.call), "^UNAVAILABLE.*renamed")
             expect("being imported")
 
+    def test_an_unsafe_recovery_makes_watchers_list_again(self) -> None:
+        cluster = self.enterContext(EtcdCluster(3))
+        cluster.found(replicas=1, deadline=DEADLINE)
+        cluster.create("etcd", shards=1, etcd=True)
+        cluster.wait_until_served()
+        client = cluster.clients[0]
+        revision = client.Put(key=b"a").header.revision
+        stream = self.enterContext(client.watch(key=b"a"))
+        stream.receive()
+        for node in cluster.nodes[1:]:
+            node.kill()
+
+        def recovers() -> bool:
+            command = ("shard", "unsafe-recover", "--gone=2,3", "--reason=test")
+            plan = cluster.lightcone(*command, check=False)
+            token = re.search(r"--confirm (\w+)", plan.stdout + plan.stderr)
+            return token is not None and cluster.lightcone(*command, "--confirm", token[1], check=False).returncode == 0
+
+        wait(recovers, DEADLINE)
+        cluster.wait_until_served()
+        self.assertRegex(outcome(client.future("Range", key=b"a", revision=revision)), "has been compacted")
+        self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE", stream.receive)
+
     def test_members_quorum_loss_and_shutdown(self) -> None:
         cluster = EtcdCluster(3)
         cluster.nodes[2].config.write_text(cluster.nodes[2].config.read_text() + "etcd: {keyspace: other}\n")

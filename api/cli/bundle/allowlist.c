@@ -50,7 +50,8 @@ static const struct rule LOG_TEXTS[] = {
     {"topic.deleted outbox.discarded", "keyspace topic"},
     {"home.opened home.removed home.restored home.erased home.stock_inherited",
      "keyspace region heir"},
-    {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful",
+    {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful "
+     "daemon.etcd.listening daemon.etcd_http.listening",
      "address"},
     {"daemon.reloaded", "log_level"},
     {"config.*", "setting option"},
@@ -76,11 +77,12 @@ static const struct rule MESSAGE_TEXTS[] = {
 static const char SETTING_NUMBERS[] = "latitude longitude dev_max_cluster_version limits.* read.*";
 static const char SETTING_WORDS[] = "true false on off auto log";
 static const char SETTING_TEXTS[] =
-    "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level";
+    "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level "
+    "listen.etcd* advertise.etcd* etcd.keyspace etcd.version";
 
 static const char METRIC_LABELS[] = "le certificate check code commit direction home keyspace "
                                     "level method owner peer pool rank reason result role shards "
-                                    "size source store topic version";
+                                    "size source status store topic version";
 
 static bool matches(struct slice entry, struct slice name) {
     const size_t fixed = entry.size - 1;
