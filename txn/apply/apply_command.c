@@ -199,6 +199,21 @@ static bool puts_record(const struct command_mutation *mutation) {
     return shard_key_has_record(mutation->key) && mutation->kind == COMMAND_PUT;
 }
 
+// Returns zeros for an absent key. The store reads the whole value, which the size of the put does
+// not bound, so this counts against the turn's budget.
+static struct command_meta meta_before(struct apply *self, struct slice key, struct hlc_ts ts) {
+    struct mvcc_version gathered;
+    if (apply_merged_at(&self->merged, key, ts, &gathered)) {
+        return command_meta_of(gathered.meta);
+    }
+    apply__refresh(self);
+    const struct apply_walk *walk =
+        apply__walk(self, (struct apply_query){APPLY_WALK_META, key, .ts = ts});
+    const struct command_meta meta = command_meta_of(buf_slice(&walk->rows));
+    if (walk->count > 0 && meta.version == 0) { FATAL("cannot decode the metadata of a record"); }
+    return meta;
+}
+
 static bool reads_its_key(const struct command_mutation *mutation) {
     return mutation->kind == COMMAND_MERGE || apply__is_home_write(mutation) ||
            puts_record(mutation);
@@ -207,7 +222,8 @@ static bool reads_its_key(const struct command_mutation *mutation) {
 static enum status check_write(struct evaluation *self, const struct command_mutation *mutation) {
     show_key(self->apply, mutation->key, true);
     if (puts_record(mutation)) {
-        (void)apply__read(self->apply, mutation->key, HLC_MAX);  // while the entry can be deferred
+        (void)meta_before(self->apply, mutation->key,
+                          self->now);  // while the entry can be deferred
         return STATUS_OK;
     }
     if (apply__is_home_write(mutation)) {
@@ -297,16 +313,12 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
 // The write lock keeps a key's commits in timestamp order, so the previous version is final.
 static void put_record(struct apply *self, const struct command_mutation *put, struct hlc_ts ts,
                        struct hlc_ts prepared) {
-    struct mvcc_version version;
-    apply__refresh(self);
-    const bool found = apply__value_at(self, put->key, ts, ts, &version);
-    const struct command_meta before = command_meta_of(found ? version.meta : SLICE_EMPTY);
-    if (found && before.version == 0) { FATAL("cannot decode the metadata of a record"); }
+    const struct command_meta before = meta_before(self, put->key, ts);
     const struct command_meta after =
         command_meta_next(before, put->meta, MUTANT(RECORD_CREATED_AT_PREPARE) ? prepared : ts);
     uint8_t meta[COMMAND_META_SIZE_MAX];
-    version = (struct mvcc_version){put->value, ts, prepared, MVCC_PUT,
-                                    .meta = command_meta_store(&after, meta)};
+    struct mvcc_version version = {put->value, ts, prepared, MVCC_PUT,
+                                   .meta = command_meta_store(&after, meta)};
     mvcc_put_version(self->batch, put->key, &version);
     note_written(self, put->key, ts, HLC_ZERO);
     if (MUTANT(RECORD_IGNORES_BATCH) && apply_merged_has(&self->merged, put->key)) { return; }
@@ -343,7 +355,11 @@ void apply__read_ahead(struct apply *self, const struct apply_shard *shard, stru
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         if (mutation.kind == COMMAND_DELETE_RANGE) { (void)keys_of(self, &mutation, ts); }
-        if (reads_its_key(&mutation)) { (void)apply__read(self, mutation.key, ts); }
+        if (puts_record(&mutation)) {
+            (void)meta_before(self, mutation.key, ts);
+        } else if (reads_its_key(&mutation)) {
+            (void)apply__read(self, mutation.key, ts);
+        }
         if (rewrites_newer(&mutation)) { apply__load_above(self, mutation.key, ts); }
         if (mutation.kind == COMMAND_CONSUME) {
             apply__journal_read_ahead(self, shard, &mutation, ts);

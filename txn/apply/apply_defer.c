@@ -196,7 +196,8 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
         budget->view.steps -= min_u64(budget->view.steps, read->walk.count);
     }
     // Gathered merges make up for what the store lacks, but only until their batch is written.
-    const bool is_of_merge = query.kind == APPLY_WALK_VERSION || query.kind == APPLY_WALK_NEWER;
+    const bool is_of_merge = query.kind == APPLY_WALK_VERSION || query.kind == APPLY_WALK_NEWER ||
+                             query.kind == APPLY_WALK_META;
     if (read->state == READ_BY_LOOP && is_of_merge && read->batches != self->batches &&
         !MUTANT(WALK_MISSES_WRITTEN_MERGE)) {
         read->state = READ_PENDING;

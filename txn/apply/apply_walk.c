@@ -18,6 +18,14 @@ static enum status find_version(struct apply_walk *self, struct mvcc_reader *rea
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
 }
 
+static enum status find_meta(struct apply_walk *self, struct mvcc_reader *reader) {
+    struct mvcc_version version;
+    const enum status st = mvcc_read_stored(reader, self->query.start, self->query.ts, &version);
+    if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_OK : st; }
+    self->count = 1;
+    return buf_append(&self->rows, version.meta);
+}
+
 static bool visit_change(void *ctx, const struct mvcc_version *version) {
     const struct visitor *self = ctx;
     self->walk->ts = version->ts;
@@ -91,6 +99,8 @@ static enum status visit(struct visitor *self, struct engine *store, struct mvcc
     switch (query->kind) {
     case APPLY_WALK_VERSION:
         return find_version(self->walk, reader);
+    case APPLY_WALK_META:
+        return find_meta(self->walk, reader);
     case APPLY_WALK_KEYS:
         return mvcc_scan(reader, &scan);
     case APPLY_WALK_JOURNAL:

@@ -15,6 +15,7 @@ enum apply_walk_kind {
     APPLY_WALK_KEYS,     // rows: the live keys of the range, up to COMMAND_OPS_MAX + 1
     APPLY_WALK_NEWER,    // rows: the versions of `start` above the timestamp, newest first
     APPLY_WALK_JOURNAL,  // rows: key and value of the first later journal entry for record `start`
+    APPLY_WALK_META,     // rows: the metadata of the version that VERSION finds, if it is live
 };
 
 struct apply_query {

@@ -21,8 +21,9 @@
 
 #include <cmocka.h>
 
-#define ONE       ((struct shard_id){1})
-#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
+#define ONE          ((struct shard_id){1})
+#define KEY(text)    SLICE_LITERAL("\0\0\0\1" text)
+#define RECORD(text) SLICE_LITERAL("\x13\0\0\1" text)
 
 enum { STEPS = 100, MANY = 3 * ENGINE_SKIPS_MAX };
 
@@ -221,6 +222,33 @@ static void test_point_read_over_collected_versions_waits_for_a_job(void **state
     next_turn();
     assert_int_equal(apply_try_read(f.apply, KEY("g"), HLC_MAX, &version), STATUS_NOT_FOUND);
     assert_int_equal(apply_by_job(commit(OPS(ABSENT("g"), PUT("g", "1")))), STATUS_OK);
+}
+
+static struct slice put_records(uint64_t txn, struct slice value) {
+    const struct command_mutation puts[] = {{COMMAND_PUT, RECORD("a"), .value = value},
+                                            {COMMAND_PUT, RECORD("b"), .value = value}};
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(&w, &(struct command_commit){
+                                  .txn = fixture_id(txn), .mutation_count = 2, .mutations = puts});
+    return buf_slice(&f.payload);
+}
+
+static void test_overwriting_large_records_waits_for_a_job(void **state) {
+    (void)state;
+    static const uint8_t bytes[STEPS << 10];
+    const struct slice large = slice_make(bytes, sizeof(bytes));
+    apply_set_range(f.apply, ONE, RECORD(""), RECORD("z"));
+    assert_int_equal(fixture_apply(&f, 1, put_records(1, large)).status, STATUS_OK);
+    next_turn();
+    assert_int_equal(apply_by_job(put_records(2, large)), STATUS_OK);
+    next_turn();
+    assert_int_equal(apply_by_job(prepare_part(put_records(9999, SLICE_EMPTY))), STATUS_OK);
+    assert_int_equal(apply_by_job(resolve(f.clock)), STATUS_OK);
+    next_turn();
+    assert_int_equal(fixture_apply(&f, 1, put_records(3, SLICE_EMPTY)).status, STATUS_OK);
+    struct mvcc_version version;
+    assert_int_equal(apply_try_read(f.apply, RECORD("b"), HLC_MAX, &version), STATUS_OK);
+    assert_int_equal(command_meta_of(version.meta).version, 4);
 }
 
 static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
@@ -621,6 +649,7 @@ int main(void) {
         CASE(test_other_shards_apply_while_a_rejected_job_is_retried),
         CASE(test_read_validation_finds_a_write_behind_garbage),
         CASE(test_point_read_over_collected_versions_waits_for_a_job),
+        CASE(test_overwriting_large_records_waits_for_a_job),
         CASE(test_prepare_and_commit_each_wait_for_their_walk),
         CASE(test_late_merge_reaches_all_newer_versions),
         CASE(test_cached_read_sees_a_merge_once_it_is_written),
