@@ -56,6 +56,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         "//api/access",
+        "//api/data",
         "//api/homes:home_lookup",
         "//api/node",
         "//controlplane/node:node_core",

@@ -4,6 +4,7 @@
 
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
+#include "api/data/records.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/command/command_versions.h"
@@ -140,6 +141,10 @@ void admin__key_history(struct admin_call *call) {
     if (shard_key_is_progress(key)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "key",
                     "the key is empty; it must be 1 to 4096 bytes");
+        return;
+    }
+    if (command_key_is_reserved(key)) {
+        admin__fail(call, STATUS_INVALID_ARGUMENT, "key", DATA_RESERVED_TEXT);
         return;
     }
     call->keyspace_id = keyspace->id;

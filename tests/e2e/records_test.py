@@ -132,6 +132,7 @@ class NativeTest(RecordCase):
             lambda: self.commit(put(b"\xff\xff")), lambda: self.commit(delete_range(RESERVED, LAST)),
             lambda: self.commit(put(b"a"), conditions=[pb.Condition(key=RESERVED, exists=True)]),
             lambda: self.commit(put(b"a"), reads=[pb.ReadSpan(start=RESERVED)], snapshot=self.start),
+            lambda: self.node.admin.KeyHistory(pb.KeyHistoryRequest(keyspace=self.name, key=RESERVED), timeout=30),
             lambda: self.begin().get(RESERVED), lambda: self.begin().scan(RESERVED), lambda: self.begin().put(RESERVED, b"")]
         for call in calls:
             self.assert_refused("reserved", call)
