@@ -123,7 +123,7 @@ struct rpc_method {
 struct rpc_config {
     const char *address;          // "127.0.0.1:7301", "[::1]:0"
     uint32_t poller_count;        // 1 to RPC_POLLERS_MAX; 0 = 1
-    uint32_t accept_count;        // accepts kept posted per method; 0 = 16
+    uint32_t accept_count;        // accepts kept posted per method; 0 = 2, or 16 for more pollers
     uint32_t calls_max;           // in flight; 0 = 16384
     uint64_t bytes_max;           // of requests in flight; 0 = 256 MiB
     uint64_t reply_bytes_max;     // of replies that clients have not read; 0 = 256 MiB

@@ -22,7 +22,8 @@
 // 256 accepts for each of 20 methods). What finds none waits in the core until the next is posted,
 // which accepting does first.
 enum {
-    RPC_ACCEPT_COUNT = 16,
+    RPC_ACCEPT_COUNT = 2,
+    RPC_ACCEPT_COUNT_SHARED = 16,  // with several pollers, which take over what one cannot accept
     RPC_ACCEPT_COUNT_UNKNOWN = 4,
     RPC_CALLS_MAX = 16384,
     RPC_STREAMS_MAX = 4096,
@@ -171,7 +172,10 @@ static const struct rpc_handler rpc_unknown_handler = {.start = rpc_unknown_star
 static void rpc_defaults(struct rpc_config *config) {
     config->address = NULL;
     if (config->poller_count == 0) { config->poller_count = 1; }
-    if (config->accept_count == 0) { config->accept_count = RPC_ACCEPT_COUNT; }
+    if (config->accept_count == 0) {
+        config->accept_count =
+            config->poller_count == 1 ? RPC_ACCEPT_COUNT : RPC_ACCEPT_COUNT_SHARED;
+    }
     if (config->calls_max == 0) { config->calls_max = RPC_CALLS_MAX; }
     if (config->bytes_max == 0) { config->bytes_max = RPC_BYTES_MAX; }
     if (config->reply_bytes_max == 0) { config->reply_bytes_max = RPC_BYTES_MAX; }
