@@ -186,6 +186,7 @@ static enum status listen_grpc(struct etcd_server *self, struct err *err) {
         .address = self->config.settings.listen[ETCD_PORT_GRPC],
         .tls = self->tls,
         .uses_common_names = self->config.settings.tls != NULL,
+        .has_lasting_streams = true,
         .gate = access_second_gate(self->config.access, rule_of, ETCD_TOKEN_HEADER),
         .message_size_max = ETCD_MESSAGE_SIZE_MAX,
         .meter_prefix = "etcd.",

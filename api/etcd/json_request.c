@@ -21,6 +21,7 @@ enum {
 static void destroy(struct json_exchange *self) {
     buf_deinit(&self->input);
     buf_deinit(&self->output);
+    bytes_unref(self->bridge.chain);
     mem_free(self);
 }
 
@@ -83,6 +84,7 @@ static void open_call(struct json_exchange *self) {
                                     json__header(self, "Grpc-Metadata-" ETCD_LEADER_HEADER),
                                     NULL};
     self->bridge = self->connection->client;
+    if (self->bridge.chain != NULL) { (void)bytes_ref(self->bridge.chain); }
     self->bridge.metadata = metadata;
     self->bridge.changed = json__on_changed;
     self->bridge.released = on_released;

@@ -121,6 +121,7 @@ static void on_connection(void *ctx, struct MHD_Connection *handle, void **state
         DL_DELETE(self->connections, connection);
         self->connection_count--;
         json_credentials_unref(connection->credentials);
+        bytes_unref(connection->client.chain);
         mem_free(connection);
     }
     metrics_set(METRIC_json_connections, NULL, self->connection_count);

@@ -9,6 +9,7 @@
 
 #include <gnutls/gnutls.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <string.h>
@@ -88,6 +89,18 @@ static void name_client(const struct rpc_listener *listener, const X509 *certifi
     OPENSSL_free(text);
 }
 
+static struct bytes *encode_chain(STACK_OF(X509) * chain) {
+    BIO *pem = BIO_new(BIO_s_mem());
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        (void)PEM_write_bio_X509(pem, sk_X509_value(chain, i));
+    }
+    char *text = NULL;
+    const long size = BIO_get_mem_data(pem, &text);
+    struct bytes *result = bytes_copy(slice_make(text, (size_t)size));
+    BIO_free(pem);
+    return result;
+}
+
 const char *json_tls_identify(struct tls_keeper *keeper, const struct rpc_listener *listener,
                               void *session, struct rpc_bridge *out) {
     unsigned count = 0;
@@ -106,7 +119,11 @@ const char *json_tls_identify(struct tls_keeper *keeper, const struct rpc_listen
         }
     }
     if (fault == NULL) { fault = verify(keeper, chain); }
-    if (fault == NULL) { name_client(listener, sk_X509_value(chain, 0), out); }
+    if (fault == NULL) {
+        name_client(listener, sk_X509_value(chain, 0), out);
+        bytes_unref(out->chain);
+        out->chain = encode_chain(chain);
+    }
     sk_X509_pop_free(chain, X509_free);
     ERR_clear_error();
     return fault;

@@ -17,7 +17,7 @@ struct json_credentials *json_tls_attach(struct tls_keeper *keeper, struct json_
                                          void *session);
 // NULL is allowed.
 void json_credentials_unref(struct json_credentials *self);
-// After the handshake. Returns NULL and sets the proof and name of `out`, or returns why the
+// After the handshake. Returns NULL and sets the proof, name and chain of `out`, or returns why the
 // client's certificate is invalid.
 const char *json_tls_identify(struct tls_keeper *keeper, const struct rpc_listener *listener,
                               void *session, struct rpc_bridge *out);

@@ -63,6 +63,7 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/tls",
         "//deploy/bazel/sys:grpc",
+        "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
     ],

@@ -16,6 +16,7 @@ struct rpc_bridge {
     char remote[RPC_REMOTE_SIZE];
     enum rpc_proof proof;
     struct tls_name name;
+    struct bytes *chain;          // the client's certificates as PEM; NULL = none
     const char *const *metadata;  // lowercase names and their values, then NULL; copied on opening
     // The call has a message, wants one, or has finished. Both callbacks run on any thread.
     void (*changed)(void *ctx);

@@ -13,6 +13,9 @@ struct rpc_listener_config {
     const char *address;     // NULL = only bridged calls
     struct tls_keeper *tls;  // NULL = plaintext; otherwise the server must have TLS too
     bool uses_common_names;  // as the user of a certificate that has no Lightcone URI
+    // For clients that expect streams to last: an old stream ends only if its certificate is no
+    // longer valid, and a stalled one ends with UNAVAILABLE.
+    bool has_lasting_streams;
     const struct rpc_gate *gate;
     uint32_t message_size_max;
     const char *meter_prefix;  // of method names in metrics and the audit log

@@ -7,6 +7,8 @@
 
 #include <grpc/grpc_security.h>
 #include <grpc/support/alloc.h>
+#include <openssl/err.h>
+#include <openssl/x509.h>
 
 #include <string.h>
 
@@ -59,6 +61,31 @@ enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_n
     grpc_auth_context_release(context);
     if (proof != RPC_NAMED) { *out_name = (struct tls_name){0}; }
     return proof;
+}
+
+static void write_pem(BIO *out, struct slice pem) {
+    if (pem.size > 0) { (void)BIO_write(out, pem.data, (int)pem.size); }
+}
+
+bool rpc__peer_is_valid(const struct rpc_call *call) {
+    BIO *pem = BIO_new(BIO_s_mem());
+    if (call->bridge != NULL) {
+        write_pem(pem, bytes_slice(call->bridge->chain));
+    } else {
+        grpc_auth_context *context = grpc_call_auth_context(call->call);
+        write_pem(pem, only_value(context, GRPC_X509_PEM_CERT_PROPERTY_NAME));
+        write_pem(pem, only_value(context, GRPC_X509_PEM_CERT_CHAIN_PROPERTY_NAME));
+        grpc_auth_context_release(context);
+    }
+    uint64_t number = 0;
+    struct tls_set *set = tls_keeper_get(call->slot->method.listener->config.tls, &number);
+    STACK_OF(X509) *chain = NULL;
+    const bool is_valid = tls_read_certificates(pem, &chain) &&
+                          (sk_X509_num(chain) == 0 || tls_set_verify_client(set, chain) == NULL);
+    sk_X509_pop_free(chain, X509_free);
+    tls_set_unref(set);
+    ERR_clear_error();
+    return is_valid;
 }
 
 // The core writes a URI: "ipv4:10.0.0.1:5000", "ipv6:%5B::1%5D:5000".

@@ -142,6 +142,7 @@ struct rpc_call {
     uint32_t finish_retry_ms;      // 0 = none
     enum status counted_as;        // instead of STATUS_OK
     uint64_t accepted_ns;
+    uint64_t renewed_ns;  // a stream's age counts from here; the first poller's once it is listed
 
     _Alignas(max_align_t) uint8_t state[];  // the handler's, then the gate's
 };
@@ -238,6 +239,7 @@ struct rpc_server {
     atomic_uint_fast64_t unknown;
     atomic_uint_fast64_t cancelled;
     uint64_t recalled_ns;      // when the streams were last looked at; the first poller's
+    uint32_t renewal_count;    // in that pass
     pthread_mutex_t mu;        // before call->mu
     pthread_cond_t changed;    // shut_down, in_flight == 0 or posted == 0
     struct rpc_call *streams;  // live ones; guarded by mu
@@ -251,6 +253,9 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
 
 // tls.c
 grpc_server_credentials *rpc__credentials(struct rpc_listener *listener);
+
+// peer.c: whether the client has no certificate, or one that a handshake would still accept.
+bool rpc__peer_is_valid(const struct rpc_call *call);
 
 // listener.c
 struct rpc_slot *rpc__listener_method(const struct rpc_listener *self, const char *path);

@@ -12,11 +12,13 @@
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
 static const uint64_t RPC_DEADLINE_GRACE_NS = UINT64_C(1000000000);
 static const uint64_t RPC_RECALL_PAUSE_NS = UINT64_C(250000000);
+enum { RPC_RENEWALS_MAX = 8 };  // in one pass, because each verifies a certificate
 
 void rpc__stream_add(struct rpc_call *call) {
     struct rpc_server *server = call->server;
     (void)pthread_mutex_lock(&server->mu);
     call->listed = true;
+    call->renewed_ns = call->accepted_ns;
     DL_PREPEND2(server->streams, call, previous, next);
     (void)pthread_mutex_unlock(&server->mu);
 }
@@ -96,9 +98,22 @@ void rpc__streams_drain(struct rpc_server *server) {
     rpc_visit_streams(server, rpc__stream_drain);
 }
 
+// Returns false if the stream is too old, and cannot be renewed.
+static bool rpc_check_age(struct rpc_call *call) {
+    struct rpc_server *server = call->server;
+    const struct rpc_method *method = &call->slot->method;
+    const uint64_t age_ns = server->config.stream_age_ms * UINT64_C(1000000);
+    if (age_ns == 0 || method->ignores_age || server->recalled_ns <= call->renewed_ns + age_ns) {
+        return true;
+    }
+    if (!method->listener->config.has_lasting_streams) { return false; }
+    if (++server->renewal_count > RPC_RENEWALS_MAX) { return true; }
+    call->renewed_ns = server->recalled_ns;
+    return rpc__peer_is_valid(call);
+}
+
 static void rpc_recall_if_due(struct rpc_call *call) {
     const struct rpc_gate *gate = call->slot->gate;
-    const uint64_t age_ns = call->server->config.stream_age_ms * UINT64_C(1000000);
     struct rpc_error reason = {
         STATUS_UNAVAILABLE,
         .message = SLICE_LITERAL("the stream has reached its maximum age; open a new one")};
@@ -109,9 +124,7 @@ static void rpc_recall_if_due(struct rpc_call *call) {
     if (rpc_call_is_nested(call) && rpc_call_deadline_ns(call) < call->server->recalled_ns &&
         !MUTANT(NESTED_CALL_NEVER_EXPIRES)) {
         rpc__stream_recall(call, &(struct rpc_error){.status = STATUS_DEADLINE_EXCEEDED});
-    } else if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) ||
-               (age_ns != 0 && !call->slot->method.ignores_age &&
-                call->server->recalled_ns > call->accepted_ns + age_ns)) {
+    } else if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) || !rpc_check_age(call)) {
         rpc__stream_recall(call, &reason);
     }
 }
@@ -142,12 +155,16 @@ void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns) {
         const char *text = rpc_overdue_text(call, now_ns);
         if (text != NULL) {
             MARK("rpc.stream.overdue");
-            (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_DEADLINE_EXCEEDED, text,
-                                               NULL);
+            const bool may_resume = call->slot->method.listener->config.has_lasting_streams &&
+                                    now_ns <= rpc_call_deadline_ns(call);
+            const grpc_status_code code =
+                may_resume ? GRPC_STATUS_UNAVAILABLE : GRPC_STATUS_DEADLINE_EXCEEDED;
+            (void)grpc_call_cancel_with_status(call->call, code, text, NULL);
         }
     }
     (void)pthread_mutex_unlock(&server->mu);
     if (now_ns < server->recalled_ns + RPC_RECALL_PAUSE_NS) { return; }
     server->recalled_ns = now_ns;
+    server->renewal_count = 0;
     rpc_visit_streams(server, rpc_recall_if_due);
 }

@@ -21,6 +21,7 @@ filegroup(
 # What a test reads besides the harness and the support files.
 DATA = {
     "migration_test": ["//:docs/how-to/migrate-from-etcd.md"],
+    "old_streams_test": ["//tests/upgrade:clock_shim.so"],
 }
 
 # The files that only --full runs.

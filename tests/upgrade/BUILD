@@ -22,7 +22,10 @@ cc_binary(
     srcs = ["clock_shim.c"],
     copts = COPTS,
     linkshared = True,
-    visibility = ["//tests/e2e:__pkg__"],
+    visibility = [
+        "//tests/e2e:__pkg__",
+        "//tests/etcd:__pkg__",
+    ],
 )
 
 VERSIONS = [

@@ -2,6 +2,7 @@
 // Preloaded into the programs that write and open the stored data directories. It adds
 // CLOCK_SHIM_OFFSET_S seconds to their wall clock, so that outcomes, pins and TTLs have the same
 // age on any date. It also hides the host name, which RocksDB writes into every table.
+// The size of the file CLOCK_SHIM_SLEPT_FILE counts as seconds for which the machine was suspended.
 //
 // Only calls from the executable are shifted. Libraries pass absolute deadlines to the kernel, and
 // would spin or hang on a clock that differs from the kernel's.
@@ -9,6 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -16,6 +18,7 @@
 static uintptr_t code_start;
 static uintptr_t code_size;
 static long offset_s;
+static const char *slept_file;
 
 static int find_code(struct dl_phdr_info *info, size_t size, void *ctx) {
     (void)size;
@@ -32,14 +35,18 @@ static int find_code(struct dl_phdr_info *info, size_t size, void *ctx) {
 __attribute__((constructor)) static void start(void) {
     const char *offset = getenv("CLOCK_SHIM_OFFSET_S");
     offset_s = offset != NULL ? strtol(offset, NULL, 10) : 0;
+    slept_file = getenv("CLOCK_SHIM_SLEPT_FILE");
     (void)dl_iterate_phdr(find_code, NULL);
 }
 
 int clock_gettime(clockid_t clock_id, struct timespec *tp) {
     const int result = (int)syscall(SYS_clock_gettime, clock_id, tp);
     const uintptr_t caller = (uintptr_t)__builtin_return_address(0);
-    if (result == 0 && clock_id == CLOCK_REALTIME && caller - code_start < code_size) {
-        tp->tv_sec += offset_s;
+    if (result != 0 || caller - code_start >= code_size) { return result; }
+    if (clock_id == CLOCK_REALTIME) { tp->tv_sec += offset_s; }
+    struct stat slept;
+    if (clock_id == CLOCK_BOOTTIME && slept_file != NULL && stat(slept_file, &slept) == 0) {
+        tp->tv_sec += slept.st_size;
     }
     return result;
 }
