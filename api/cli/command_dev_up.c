@@ -359,8 +359,8 @@ static const struct args_option options[] = {
              "the user root"},
     {.name = "etcd",
      .kind = ARGS_FLAG,
-     .help =
-         "create the keyspace etcd and serve etcd's API; the gRPC and JSON ports are 400 and 500 above the client port"},
+     .help = "create the keyspace etcd and serve etcd's API; the gRPC and JSON ports are "
+             "400 and 500 above the client port"},
     {.name = "port",
      .kind = ARGS_NUMBER,
      .placeholder = "PORT",

@@ -44,10 +44,10 @@ static enum cli_exit read_members(struct cli *cli, bool is_secure, struct etcd_s
     while (rest != NULL) {
         const char *address = address_of(strsep(&rest, ","), is_secure ? "https://" : "http://");
         if (address == NULL || out->member_count == ETCD_SOURCE_MEMBERS_MAX) {
-            return cli_usage(
-                cli,
-                "--from: expected up to %d URLs, either all http://HOST:PORT or all https://HOST:PORT",
-                ETCD_SOURCE_MEMBERS_MAX);
+            return cli_usage(cli,
+                             "--from: expected up to %d URLs, either all "
+                             "http://HOST:PORT or all https://HOST:PORT",
+                             ETCD_SOURCE_MEMBERS_MAX);
         }
         out->members[out->member_count++] = address;
     }

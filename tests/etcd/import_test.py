@@ -82,7 +82,7 @@ class ImportTest(unittest.TestCase):
     def run_import(self, *options, url=None, error=None, keyspace=KEYSPACE):
         done = self.cluster.lightcone("etcd", "import", keyspace, "--from", url or self.etcd.url, *options, check=error is None)
         if error is not None:
-            self.assertIn(done.returncode, (1, 2), done.stderr)
+            self.assertEqual(done.returncode, 2 if error.startswith("--") else 1, done.stderr)
             self.assertRegex(done.stderr, error)
         return done
 

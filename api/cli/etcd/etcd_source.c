@@ -6,6 +6,7 @@
 #include "api/cli/base/arena.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -59,6 +60,7 @@ static enum status log_in(struct etcd_source *self, struct err *err) {
 
 static enum status check_header(struct etcd_source *self, const ProtobufCMessage *response,
                                 struct err *err) {
+    ASSERT(response != NULL);
     const size_t offset = response->descriptor->fields[0].offset;
     const Etcdpb__ResponseHeader *header =
         *(Etcdpb__ResponseHeader *const *)(const void *)((const char *)response + offset);
