@@ -325,6 +325,59 @@ static void test_an_unknown_outcome_is_a_timeout(void **state) {
     assert_true(applied_count > 0);
 }
 
+static void allow_few_calls(struct node_core_config *config) {
+    config->calls_max = 16;
+}
+
+static void test_writes_wait_out_an_overload(void **state) {
+    (void)state;
+    enum { COUNT = 100 };
+    static struct request requests[COUNT];
+    fleet->configure = allow_few_calls;
+    stop_node(3);
+    start_node(3);
+    fleet_run(fleet, 3 * SECOND);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        request_start(&requests[i], 3, etcd_kv_put, &op_put("j")->request_put->base);
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        assert_non_null(request_wait(&requests[i]));
+    }
+    const struct router *router = node_core_router(fleet->nodes[3].core);
+    assert_true(
+        gateway_stats(etcds[3]->config.gateway).overloaded + router_stats(router).overloaded > 0);
+    assert_int_equal(get(1, "j")->version, COUNT);
+}
+
+static void ignore_result(struct etcd_op *op) {
+    (void)op;
+}
+
+static void test_an_interrupted_commit_applies_once(void **state) {
+    (void)state;
+    uint8_t key[16];
+    const struct command_mutation write = {COMMAND_PUT,
+                                           .key = etcd_full_key(keyspace, SLICE_LITERAL("j"), key)};
+    int64_t version = 1;
+    uint32_t resent_count = 0;
+    put(1, "j", "", 0);
+    for (uint32_t delay = 0; delay < RACE_STEPS; delay++) {
+        struct etcd_op op;
+        etcd_op_init(&op, etcds[3], &request_caller, NULL);
+        op.deadline_ns = fleet->now_ns + request_timeout_ms * MS;
+        etcd_op_commit(&op, &(struct command_commit){.mutation_count = 1, .mutations = &write},
+                       ignore_result);
+        fleet_run(fleet, delay * FLEET_STEP_MS);
+        if (op.is_calling) { gateway_cancel(etcds[3]->config.gateway, &op.call); }
+        AWAIT(op.done == NULL)
+        etcd_op_deinit(&op);
+        resent_count += op.attempts > 1;
+        version += op.status == STATUS_OK;
+        assert_int_equal(get(1, "j")->version, version);
+    }
+    assert_true(resent_count > 0);
+}
+
 static void test_cancellation_at_every_step(void **state) {
     (void)state;
     const ProtobufCMessage *txn =
@@ -393,6 +446,26 @@ static void test_a_rename_compacts(void **state) {
     range->revision = 0;
     range->revision = list(2, range)->header->revision;
     assert_int_equal(list(2, range)->count, 1);
+}
+
+// The restore ends after the call's floor, while its read is on the way to the leader.
+static void test_a_read_outlasts_a_restore(void **state) {
+    (void)state;
+    struct request request;
+    uint8_t key[16];
+    fleet->nodes[3].deaf_to_shard = LEFT;
+    const int64_t revision = put(1, "a", "", 0);
+    fleet->nodes[3].delay_ms = 100;
+    request_start(&request, 3, etcd_kv_range, &op_range("a", "")->request_range->base);
+    AWAIT(etcd_revision(gateway_mark(etcds[3]->config.gateway, keyspace)) >= revision)
+    const struct hlc_ts end = hlc_from_wall(fleet_true_time_us(fleet));
+    struct codec_writer w = fleet_writer(fleet);
+    command_fence_order_encode(&w, &(struct command_fence_order){COMMAND_FENCE_CREATED, .at = end});
+    assert_int_equal(
+        fleet_call(fleet, 1, COMMAND_RETAIN, etcd_full_key(keyspace, SLICE_EMPTY, key)), STATUS_OK);
+    const Etcdpb__RangeResponse *response = request_wait(&request);
+    assert_non_null(response);
+    assert_true(response->header->revision >= etcd_revision(end));
 }
 
 // --- Size ---
@@ -478,6 +551,26 @@ static void test_responses_fit_in_memory(void **state) {
     assert_memory_equal(list(1, op->request_range)->kvs[0]->key.data, "aa", 2);
 }
 
+// Kubernetes asks for 10,000 objects at a time, whatever their size.
+static void test_a_page_ends_where_memory_does(void **state) {
+    (void)state;
+    fill('a', 5000);
+    etcds[1]->memory.capacity = 400 << 10;
+    Etcdpb__RangeRequest range = *op_range("a", "b")->request_range;
+    range.limit = 10000;
+    for (int pass = 0; pass < 2; pass++) {
+        const Etcdpb__RangeResponse *page = list(1, &range);
+        size_t left = 5000;
+        assert_true(page->more);
+        for (; page->more; page = page_after(1, page, range)) {
+            assert_int_equal(page->count, left);
+            left -= page->n_kvs;
+        }
+        assert_int_equal(page->n_kvs, left);
+        range.sort_order = ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_compare_and_swap),
@@ -489,14 +582,18 @@ int main(void) {
         CASE(test_every_step_needs_permission),
         CASE(test_a_write_survives_a_crash_once),
         CASE(test_an_unknown_outcome_is_a_timeout),
+        CASE(test_writes_wait_out_an_overload),
+        CASE(test_an_interrupted_commit_applies_once),
         CASE(test_cancellation_at_every_step),
         CASE(test_only_serializable_reads_work_without_a_quorum),
         CASE(test_compaction_only_advances),
         CASE(test_a_rename_compacts),
+        CASE(test_a_read_outlasts_a_restore),
         CASE(test_pages_are_counted_once),
         CASE(test_a_long_scan_yields),
         CASE(test_a_large_delete_runs_in_batches),
         CASE(test_responses_fit_in_memory),
+        CASE(test_a_page_ends_where_memory_does),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,8 +23,8 @@ enum {
 };
 
 static const struct etcd_error too_much_data = {
-    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: the response is too large for this node's memory; "
-                                  "read the range in pages, with a limit"};
+    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: the response is too large for this node's memory "
+                                  "(limits.memory_mb); read the range in pages, with a limit"};
 static const struct etcd_error partly_deleted = {
     ETCD_CODE_UNKNOWN,
     "lightcone: some keys were deleted, but their values are too large for this node's memory; "
@@ -83,10 +83,13 @@ static void cancel(struct etcd_call *call) {
 // --- Memory ---
 
 // The rest of the pool is for the page that is being read, and for other calls.
+uint64_t etcd__room(const struct etcd_run *run) {
+    return max_u64(run->op.etcd->memory.capacity / 4 * 3, run->charged) - run->charged;
+}
+
 bool etcd__charge(struct etcd_run *run, uint64_t size) {
-    struct fair_pool *pool = &run->op.etcd->memory;
-    if (run->charged + size > pool->capacity / 4 * 3) { return etcd__fail(run, &too_much_data); }
-    if (!fair_pool_take(pool, run->op.owner, size)) {
+    if (size > etcd__room(run)) { return etcd__fail(run, &too_much_data); }
+    if (!fair_pool_take(&run->op.etcd->memory, run->op.owner, size)) {
         return etcd__fail(run, &etcd_error_too_many_requests);
     }
     run->charged += size;

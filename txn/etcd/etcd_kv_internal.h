@@ -135,6 +135,8 @@ void etcd__enter(struct etcd_run *run, etcd_phase_fn phase);
 void etcd__advance(struct etcd_run *run);
 // Returns whether the operation succeeded, and handles its failure.
 bool etcd__check(struct etcd_run *run);
+// Returns how many more bytes the response may take, if other calls leave them.
+uint64_t etcd__room(const struct etcd_run *run);
 bool etcd__charge(struct etcd_run *run, uint64_t size);
 void etcd__release(struct etcd_run *run, uint64_t size);
 // Returns whether the current step's cell has its row at `at`. If not, reads it together with those

@@ -226,6 +226,19 @@ static bool was_written(const struct etcd_run *run, struct slice key) {
     return false;
 }
 
+// A client that pages in key order continues after a short page, so its limit is lowered to fit.
+static void fit_limit(struct etcd_run *run, const struct etcd_row *next) {
+    struct etcd_listing *self = &run->listing;
+    const size_t count = run->step->state.found.count;
+    const bool is_page = run->step->parent == NULL && self->options.limit > 0 &&
+                         self->options.sort_target == TARGET(KEY) && !has_filters(&self->options);
+    if (!is_page || count < 2) { return; }
+    const Etcdpb__KeyValue item = etcd_row_message(next);
+    if (item_size(&item) <= etcd__room(run)) { return; }
+    self->wanted = count;
+    self->total_at_limit = count - 1;
+}
+
 static bool take_rows(struct etcd_run *run) {
     struct etcd_listing *self = &run->listing;
     struct etcd_items *found = &run->step->state.found;
@@ -235,6 +248,7 @@ static bool take_rows(struct etcd_run *run) {
             continue;
         }
         found->total++;
+        fit_limit(run, &row);
         if (!is_returned(&self->options, &row) ||
             (self->is_ordered && found->count == self->wanted)) {
             continue;
