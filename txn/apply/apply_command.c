@@ -222,8 +222,8 @@ static bool reads_its_key(const struct command_mutation *mutation) {
 static enum status check_write(struct evaluation *self, const struct command_mutation *mutation) {
     show_key(self->apply, mutation->key, true);
     if (puts_record(mutation)) {
-        (void)meta_before(self->apply, mutation->key,
-                          self->now);  // while the entry can be deferred
+        // Reads it now, while the entry can still be deferred.
+        (void)meta_before(self->apply, mutation->key, self->now);
         return STATUS_OK;
     }
     if (apply__is_home_write(mutation)) {
