@@ -505,6 +505,21 @@ static void test_progress_waits_for_the_slowest_watch(void **state) {
     AWAIT(idle->revision >= last)
 }
 
+// Regression: each `created` response overtook the answer, which then needed a newer revision.
+static void test_new_watches_do_not_starve_progress(void **state) {
+    (void)state;
+    struct client *client = open_client(1);
+    (void)watch(client, "i", 0, 0);
+    fleet_run(fleet, SECOND);
+    fleet->nodes[2].delay_ms = 100;
+    (void)write_keys("a");
+    request_progress(client);
+    while (client->progress == 0) {  // fails at WATCHES_MAX
+        (void)write_keys("a");
+        (void)watch(client, "b", 0, 0);
+    }
+}
+
 // --- Everything at once ---
 
 struct planned_watch {
@@ -594,6 +609,7 @@ int main(void) {
         WATCH_TEST(test_a_slow_client_loses_nothing_and_delays_nobody),
         WATCH_TEST(test_a_huge_revision_needs_fragments),
         WATCH_TEST(test_progress_waits_for_the_slowest_watch),
+        WATCH_TEST(test_new_watches_do_not_starve_progress),
         cmocka_unit_test(test_every_watch_gets_its_history_under_faults),
     };
     log_set_level(LOG_LEVEL_ERROR);

@@ -61,7 +61,7 @@ struct progress {
     uint64_t covered;      // requests that this round answers
     struct hlc_ts target;  // of this round; zero = there is none
     uint64_t hold_ns;
-    uint64_t held_until_ns;  // events above the target wait until then; 0 = they do not
+    uint64_t held_until_ns;  // later events and new watches wait until then; 0 = they do not
 };
 
 struct session {
@@ -507,7 +507,8 @@ static void on_timer(void *ctx) {
     if (self->pending.retry_ns != 0 && now_ns >= self->pending.retry_ns) { take_floor(self); }
     if (progress->held_until_ns != 0 && now_ns >= progress->held_until_ns) { end_hold(self); }
     // Answers go first, or a busy watch would take all the room of a slow client.
-    if (self->pending.is_prepared && may_answer(self)) { answer_request(self); }
+    const bool is_held = self->pending.kind == PENDING_CREATE && progress->held_until_ns != 0;
+    if (self->pending.is_prepared && !is_held && may_answer(self)) { answer_request(self); }
     const bool owes_progress = progress->queued + progress->covered > 0;
     if (owes_progress && may_answer(self)) { answer_progress(self, now_ns); }
     if (serve_ready(self, now_ns) && (self->pending.is_prepared || owes_progress)) {
