@@ -484,6 +484,32 @@ static void test_a_huge_revision_needs_fragments(void **state) {
     assert_int_equal(whole->compact_revision, revision + 1);
 }
 
+// Regression: each resumed watch searched all of the shard's recent changes in one turn.
+static void test_resumed_watches_search_in_several_turns(void **state) {
+    (void)state;
+    enum { WAITS = 100, COMMITS = 1500 };
+    static struct etcd_wait waits[WAITS];
+    const struct seen *live = watch(open_client(1), "g", 0, 0);
+    const int64_t start = write_keys("g");
+    for (uint32_t i = 0; i < COMMITS; i++) {
+        (void)commit("abcdef", 1, false);
+    }
+    const int64_t revision = write_keys("g");
+    expect(live, "gg");
+    for (uint32_t i = 0; i < WAITS; i++) {  // each starts earlier, so none shares a source
+        waits[i] = (struct etcd_wait){key_of('g'), .after = {etcd_timestamp(start).v + WAITS - i},
+                                      .changed = on_changed};
+        etcd_wait_start(etcds[1], &waits[i]);
+    }
+    fleet_run(fleet, FLEET_STEP_MS);
+    const bool has_yielded = waits[WAITS - 1].state != NULL;
+    for (uint32_t i = 0; i < WAITS; i++) {
+        AWAIT(waits[i].state == NULL)
+    }
+    assert_int_equal(etcd_revision(changed_at), revision);
+    assert_true(has_yielded);
+}
+
 // --- Progress ---
 
 static void test_progress_waits_for_the_slowest_watch(void **state) {
@@ -608,6 +634,7 @@ int main(void) {
         WATCH_TEST(test_too_many_watches_are_refused),
         WATCH_TEST(test_a_slow_client_loses_nothing_and_delays_nobody),
         WATCH_TEST(test_a_huge_revision_needs_fragments),
+        WATCH_TEST(test_resumed_watches_search_in_several_turns),
         WATCH_TEST(test_progress_waits_for_the_slowest_watch),
         WATCH_TEST(test_new_watches_do_not_starve_progress),
         cmocka_unit_test(test_every_watch_gets_its_history_under_faults),

@@ -23,6 +23,7 @@ static void shard_destroy(struct changes *self, struct changes_shard *shard) {
     changes__cache_clear(shard);
     changes_set_clear(&shard->notes);
     timer_stop(self->config.timers, &shard->timer);
+    timer_stop(self->config.timers, &shard->next_turn);
     HASH_DEL(self->shards, shard);
     mem_free(shard);
 }
@@ -134,9 +135,12 @@ static uint64_t lifetime_ns(const struct changes_reader *reader) {
 static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
     struct changes_shard *shard = reader->shard;
     const uint64_t due_ns = reader->asked_ns + COMMAND_WATCH_HOLD_NS;
-    if (reader->waits) {
+    if (reader->waits && !reader->has_yielded) {
         changes__serve(reader, led ? COMMAND_CHANGES_SERVED : COMMAND_CHANGES_UNLED,
                        now_ns >= due_ns);
+    }
+    if (reader->has_yielded) {
+        timer_by(shard->changes->config.timers, &shard->next_turn, now_ns + 1);
     }
     if (reader->waits) {
         shard->awaited = true;
@@ -174,6 +178,14 @@ static void on_timer(void *ctx) {
     changes__cache_evict(shard, slowest);
 }
 
+static void on_next_turn(void *ctx) {
+    struct changes_shard *shard = ctx;
+    for (struct changes_reader *it = shard->readers; it != NULL; it = it->hh.next) {
+        it->has_yielded = false;
+    }
+    timer_by(shard->changes->config.timers, &shard->timer, TIMER_AT_ONCE);
+}
+
 static struct changes_shard *shard_for(struct changes *self, struct shard_id id) {
     struct changes_shard *shard = find_shard(self, id);
     if (shard == NULL) {
@@ -184,7 +196,8 @@ static struct changes_shard *shard_for(struct changes *self, struct shard_id id)
                                         .notes = {.total = &self->notes_size},
                                         .floor = floor,
                                         .first_floor = floor,
-                                        .timer = {.fire = on_timer, .ctx = shard}};
+                                        .timer = {.fire = on_timer, .ctx = shard},
+                                        .next_turn = {.fire = on_next_turn, .ctx = shard}};
         HASH_ADD(hh, self->shards, id, sizeof(id), shard);
     }
     shard->asked_ns = env_now(self->config.env);

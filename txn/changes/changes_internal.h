@@ -28,6 +28,7 @@ struct changes_shard {
     struct changes_entry *entries;
     uint64_t asked_ns;
     struct timer timer;
+    struct timer next_turn;  // wakes the readers that have yielded
     UT_hash_handle hh;
 };
 
@@ -49,6 +50,7 @@ struct changes_reader {
     struct hlc_ts asked_after;  // where that place began
     uint64_t asked_ns;
     bool waits;
+    bool has_yielded;     // it gets no further page in this turn
     bool scanning;        // the last page said that it waits for a scan
     struct hlc_ts floor;  // of a restored keyspace, if it watches that from the beginning
     struct changes_handle handles[CHANGES_KIND_COUNT];

@@ -8,7 +8,7 @@
 #include "txn/changes/changes_internal.h"
 #include "txn/command/command_merge.h"
 
-enum { CROWDED_SIZE = 16 << 10, LOOKAHEAD_MAX = 256 };
+enum { CROWDED_SIZE = 16 << 10, LOOKAHEAD_MAX = 256, SHARED_SLICES = 128 };
 
 void changes__send(struct changes *self, struct node_id to, const struct command_changes *page) {
     struct codec_writer w = codec_rewrite(&self->message);
@@ -162,6 +162,14 @@ static enum status add_change(const struct changes_reader *reader, struct comman
     return st == STATUS_OK ? w->status : st;
 }
 
+// Returns how many positions of other ranges a page may skip. Clients of on-demand watches resume
+// from their last event, so a reconnect leaves many readers far behind at once.
+static uint64_t skip_limit(const struct changes_reader *reader) {
+    if (!reader->request.on_demand) { return UINT64_MAX; }
+    const uint64_t slice = reader->shard->changes->config.limits.slice;
+    return slice + slice * SHARED_SLICES / (HASH_COUNT(reader->shard->readers) + 1);
+}
+
 static enum status fill(const struct changes_reader *reader, const struct sources *sources,
                         struct command_changes *page) {
     struct changes *self = reader->shard->changes;
@@ -172,6 +180,7 @@ static enum status fill(const struct changes_reader *reader, const struct source
         request->page_size > CROWDED_SIZE && env_crowded(self->config.env, gateway_of(reader));
     const uint32_t page_size = crowded ? CROWDED_SIZE : request->page_size;
     uint32_t room = self->config.limits.slice;
+    uint64_t skips_left = skip_limit(reader);
     struct codec_writer w = codec_rewrite(&self->rows);
     struct changes_iterator its[2] = {changes_set_after(sources->writes, request->after)};
     if (sources->expiries != NULL) {
@@ -182,7 +191,9 @@ static enum status fill(const struct changes_reader *reader, const struct source
         if (command_place_compare(sources->to, place) < 0) { break; }
         // A key that is written exactly at its expiry time is in both sets.
         if (!is_in_range(request, place.key) || command_place_compare(place, page->next) == 0) {
-            continue;
+            if (--skips_left > 0) { continue; }
+            page->next = place;
+            return STATUS_OK;
         }
         if (room-- == 0 || self->rows.size > page_size) { return STATUS_OK; }
         const enum status st = add_change(reader, place, &w);
@@ -237,6 +248,8 @@ static bool fetch(struct changes_reader *reader, struct command_changes *page, b
         if (command_place_compare(page->next, closed) == 0) { request->after = closed; }
         if (!needed && command_place_compare(page->next, request->after) == 0) { return false; }
     }
+    // A gateway on this node would ask for page after page within one turn.
+    reader->has_yielded = request->on_demand && command_place_compare(page->next, sources.to) < 0;
     reader->scanning = sources.scanning;
     if (sources.scanning) { page->state = COMMAND_CHANGES_WALKING; }
     page->next_expiry = next_expiry(request, sources.expiries, page->next);
