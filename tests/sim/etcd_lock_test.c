@@ -82,6 +82,25 @@ static void test_a_late_withdrawal_spares_the_retry(void **state) {
     assert_non_null(get(1, "l/2"));
 }
 
+static void test_a_late_entry_spares_the_retry(void **state) {
+    (void)state;
+    struct request first;
+    struct request retry;
+    hold();
+    create_paused(2);
+    fleet->nodes[2].delay_ms = 100;
+    request_start(&first, PAUSED, etcd_lock, LOCK(2));
+    first.call.cancel(&first.call);
+    request_start(&retry, 3, etcd_lock, LOCK(2));
+    pause_after(COMMAND_SCAN, "l/");
+    fleet->nodes[2].delay_ms = 0;
+    revoke_lease(1);
+    assert_non_null(request_wait(&retry));
+    run_paused(SECOND);
+    assert_null(etcds[PAUSED]->contenders);
+    assert_non_null(get(1, "l/2"));
+}
+
 static void test_a_canceled_repeat_keeps_the_lock(void **state) {
     (void)state;
     struct request repeat;
@@ -144,6 +163,7 @@ int main(void) {
         LEASE_TEST(test_a_waiter_outlasts_an_outage),
         LEASE_TEST(test_a_canceled_waiter_leaves_no_key),
         LEASE_TEST(test_a_late_withdrawal_spares_the_retry),
+        LEASE_TEST(test_a_late_entry_spares_the_retry),
         LEASE_TEST(test_a_canceled_repeat_keeps_the_lock),
         LEASE_TEST(test_a_lock_needs_both_permissions),
         LEASE_TEST(test_a_slow_observer_sees_each_value_until_a_compaction),

@@ -2,10 +2,12 @@
 // Lock and Campaign. A contender waits only for the one just before it, so a release wakes one.
 //
 //   [GRANT] -> ENTER -> CHECK <-> wait
+//                         |-> REWRITE, if it wins with another call's version of its key
 //                         \-> WITHDRAW, after the call has failed or was canceled
 //
 // ENTER always rewrites the key, and WITHDRAW deletes only that version, so a late withdrawal
-// cannot release a lock that a retry with the same lease has acquired.
+// cannot release a lock that a retry with the same lease has acquired. That needs the retry's
+// version to be the latest when it wins.
 #include "txn/etcd/etcd_lock.h"
 
 #include "dataplane/base/assert.h"
@@ -34,7 +36,7 @@ struct etcd_contender {
     struct etcd_call inner;
     struct timer timer;
     struct timer deadline;
-    enum { STEP_GRANT, STEP_ENTER, STEP_CHECK, STEP_WITHDRAW, STEP_END } step;
+    enum { STEP_GRANT, STEP_ENTER, STEP_CHECK, STEP_REWRITE, STEP_WITHDRAW, STEP_END } step;
     bool is_calling;
     bool is_campaign;
     bool may_withdraw;  // no earlier call holds the lock through this key
@@ -139,10 +141,18 @@ static void on_checked(struct etcd_contender *self, const Etcdpb__TxnResponse *r
         fail(self, &session_expired);
         return;
     }
+    if (self->step == STEP_REWRITE) {
+        acquire(self, response->header);
+        return;
+    }
+    const Etcdpb__RangeResponse *own = response->responses[1]->response_range;
+    const bool is_overwritten = own->n_kvs > 0 && own->kvs[0]->mod_revision != self->mod_revision;
     const Etcdpb__RangeResponse *earlier = response->responses[0]->response_range;
     self->may_withdraw |= earlier->n_kvs > 0;
     if (self->call == NULL) {
         self->step = self->may_withdraw ? STEP_WITHDRAW : STEP_END;
+    } else if (earlier->n_kvs == 0 && is_overwritten) {
+        self->step = STEP_REWRITE;
     } else if (earlier->n_kvs == 0) {
         acquire(self, response->header);
     } else {
@@ -183,7 +193,7 @@ static void on_done(struct etcd_call *inner, ProtobufCMessage *response,
         self->step = STEP_ENTER;
     } else if (self->step == STEP_ENTER) {
         on_entered(self, (Etcdpb__TxnResponse *)response);
-    } else if (self->step == STEP_CHECK) {
+    } else if (self->step == STEP_CHECK || self->step == STEP_REWRITE) {
         on_checked(self, (Etcdpb__TxnResponse *)response);
     } else {
         self->step = STEP_END;
@@ -201,7 +211,13 @@ static void build_txn(struct etcd_contender *self) {
         txn->range.sort_order = ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
         txn->range.max_create_revision = self->create_revision - 1;
         txn->range.keys_only = true;
+        etcd__lock_txn_get(txn, key);
         if (MUTANT(ETCD_LOCKS_WITHOUT_KEY)) { return; }
+        etcd__lock_txn_require(txn, key, ETCDPB__COMPARE__COMPARE_TARGET__CREATE,
+                               self->create_revision);
+    } else if (self->step == STEP_REWRITE) {
+        etcd__lock_txn_put(txn, key, etcd_binary(SLICE_EMPTY), self->lease);
+        txn->put.ignore_value = true;
         etcd__lock_txn_require(txn, key, ETCDPB__COMPARE__COMPARE_TARGET__CREATE,
                                self->create_revision);
     } else {

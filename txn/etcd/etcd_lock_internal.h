@@ -25,13 +25,15 @@ void etcd__lock_name_deinit(struct etcd_lock_name *self);
 // Returns a request for the oldest contender.
 Etcdpb__RangeRequest etcd__lock_holder_request(const struct etcd_lock_name *name);
 
-// A transaction with one operation.
+// A transaction with one operation, and perhaps a get.
 struct etcd_lock_txn {
     Etcdpb__TxnRequest request;
     Etcdpb__Compare compare;
     Etcdpb__Compare *compares[1];
     Etcdpb__RequestOp op;
-    Etcdpb__RequestOp *ops[1];
+    Etcdpb__RequestOp *ops[2];
+    Etcdpb__RequestOp get_op;
+    Etcdpb__RangeRequest get;
     union {
         Etcdpb__RangeRequest range;
         Etcdpb__PutRequest put;
@@ -44,6 +46,8 @@ void etcd__lock_txn_put(struct etcd_lock_txn *self, ProtobufCBinaryData key,
                         ProtobufCBinaryData value, int64_t lease);
 void etcd__lock_txn_delete(struct etcd_lock_txn *self, ProtobufCBinaryData key);
 void etcd__lock_txn_holder(struct etcd_lock_txn *self, const struct etcd_lock_name *name);
+// Makes it also return the key, without its value.
+void etcd__lock_txn_get(struct etcd_lock_txn *self, ProtobufCBinaryData key);
 // Makes it depend on the key's CREATE or MOD revision.
 void etcd__lock_txn_require(struct etcd_lock_txn *self, ProtobufCBinaryData key,
                             Etcdpb__Compare__CompareTarget target, int64_t revision);

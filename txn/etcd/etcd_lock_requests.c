@@ -66,6 +66,17 @@ void etcd__lock_txn_holder(struct etcd_lock_txn *self, const struct etcd_lock_na
     self->range = etcd__lock_holder_request(name);
 }
 
+void etcd__lock_txn_get(struct etcd_lock_txn *self, ProtobufCBinaryData key) {
+    etcdpb__range_request__init(&self->get);
+    self->get.key = key;
+    self->get.keys_only = true;
+    etcdpb__request_op__init(&self->get_op);
+    self->get_op.request_case = ETCDPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    self->get_op.request_range = &self->get;
+    self->ops[1] = &self->get_op;
+    self->request.n_success = 2;
+}
+
 void etcd__lock_txn_require(struct etcd_lock_txn *self, ProtobufCBinaryData key,
                             Etcdpb__Compare__CompareTarget target, int64_t revision) {
     etcdpb__compare__init(&self->compare);
