@@ -206,6 +206,14 @@ class ImportTest(unittest.TestCase):
         self.cluster.lightcone("backup", "restore", backup, "--into", KEYSPACE, "--replace")
         self.assert_copied()
 
+    def test_an_unfinished_import_continues_under_its_real_name(self) -> None:
+        self.follow().finish(-signal.SIGKILL, signal.SIGKILL)
+        self.cluster.lightcone("keyspace", "delete", STAGING)
+        self.cluster.lightcone("keyspace", "restore", STAGING, "--name", KEYSPACE)
+        self.source.DeleteRange(key=b"k00050")
+        self.run_import()
+        self.assert_copied()
+
     def test_a_continuous_backup_picks_up_the_imported_keys(self):
         def restores(name):
             done = self.cluster.lightcone("backup", "restore", str(backup.folder / "to"), "--keyspace", KEYSPACE, "--into", name, check=False)

@@ -73,14 +73,15 @@ static enum status refuse_used(struct etcd_target *self, const char *why, struct
     return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s %s", self->name, why);
 }
 
-static enum status check_empty(struct etcd_target *self, struct err *err) {
+// Rows after `frozen` come from an earlier run, which had passed this check.
+static enum status check_empty(struct etcd_target *self, uint64_t frozen, struct err *err) {
     uint8_t room[ETCD_RESERVED_KEY_SIZE];
     const struct slice leases =
         shard_user_key(etcd_reserved_key(self->session.keyspace, ETCD_KEY_LEASE, room));
     struct backup_source *rows = backup_live_open(&self->session, NULL, SLICE_EMPTY);
     struct backup_row row;
     enum status st = rows->next(rows, &row, err);
-    while (st == STATUS_OK && row.key.size > 0) {
+    while (st == STATUS_OK && row.key.size > 0 && row.version <= frozen) {
         const bool is_data = etcd_key_is_visible(row.key) || slice_has_prefix(row.key, leases);
         st = is_data ? refuse_used(self, "is not empty", err) : rows->next(rows, &row, err);
     }
@@ -103,7 +104,7 @@ static enum status refuse_ended(struct etcd_target *self, struct err *err) {
 static enum status check_usable(struct etcd_target *self, struct err *err) {
     const Lightcone__V1__KeyspaceFenceResponse *fence = send_action(self, ACTION(LOOK), err);
     if (fence == NULL) { return err->status; }
-    if (fence->restore == 0) { return check_empty(self, err); }
+    if (fence->restore == 0) { return check_empty(self, UINT64_MAX, err); }
     if (slice_equal(slice_make(fence->note.data, fence->note.len), slice_from_string(self->name))) {
         return fence->fenced ? STATUS_OK : refuse_ended(self, err);
     }
@@ -121,7 +122,8 @@ static enum status take(struct etcd_target *self, struct err *err) {
     lc_set_restore(self->session.client, fence->restore, self->run);
     if (self->is_staged) { return STATUS_OK; }
     // A client may have written just before the fence.
-    const enum status st = MUTANT(ETCD_IMPORT_OVERWRITES) ? STATUS_OK : check_empty(self, err);
+    const enum status st =
+        MUTANT(ETCD_IMPORT_OVERWRITES) ? STATUS_OK : check_empty(self, fence->frozen, err);
     if (st == STATUS_FAILED_PRECONDITION) {
         (void)send_action(self, ACTION(ABORT), &(struct err){0});
     }
