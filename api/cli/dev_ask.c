@@ -82,7 +82,7 @@ enum status dev_ask_create_etcd(const struct dev_cluster *cluster, struct err *e
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
     request.name = "etcd";
     request.etcd = true;
-    request.replicas = cluster->node_count >= 3 ? 3 : 1;
+    request.replicas = cluster->node_count >= 3 ? 3 : 0;  // 0 grows with the cluster
     char importing[ETCD_TARGET_NAME_SIZE];
     etcd_target_staging_name(request.name, importing);
     if (knows_keyspace(cluster, &cluster->nodes[0], importing, err)) { return STATUS_OK; }

@@ -58,6 +58,8 @@ class EtcdctlTest(unittest.TestCase):
         url, root = f"https://127.0.0.1:{port + 400}", f"{folder}/certs/root"
         self.assertIn(url, dev(folder, "up", "--etcd", "--secure", "--nodes", "1", "--port", str(port)).stdout)
         etcdctl([url], f"--cacert={root}/ca.crt", f"--cert={root}/client.crt", f"--key={root}/client.key", "put", "a", "1")
+        shown = cli("--certs", root, "keyspace", "show", "etcd", address=f"127.0.0.1:{port}").stdout
+        self.assertIn("3 voters", shown)  # so it gains replicas when the cluster grows
 
     def test_keys_transactions_and_history(self):
         first = self.put("k/a", "1")
