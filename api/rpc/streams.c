@@ -106,10 +106,12 @@ static bool rpc_check_age(struct rpc_call *call) {
     if (age_ns == 0 || method->ignores_age || server->recalled_ns <= call->renewed_ns + age_ns) {
         return true;
     }
-    if (!method->listener->config.has_lasting_streams) { return false; }
+    if (!method->listener->config.has_lasting_streams || MUTANT(LASTING_STREAM_EXPIRES)) {
+        return false;
+    }
     if (++server->renewal_count > RPC_RENEWALS_MAX) { return true; }
     call->renewed_ns = server->recalled_ns;
-    return rpc__peer_is_valid(call);
+    return rpc__peer_is_valid(call) || MUTANT(LASTING_STREAM_UNCHECKED);
 }
 
 static void rpc_recall_if_due(struct rpc_call *call) {

@@ -510,6 +510,19 @@ static void test_resumed_watches_search_in_several_turns(void **state) {
     assert_true(has_yielded);
 }
 
+// Regression: a real clock advances during a turn, so any wakeup ended the pause.
+static void test_a_source_yields_until_the_next_turn(void **state) {
+    (void)state;
+    const struct seen *seen = watch(open_client(2), "az", commit("aiq", MIB, true), 0);
+    const struct etcd_watches *hub = etcds[2]->watch_state;
+    AWAIT(hub->queued_size > 0)
+    fleet->now_ns++;
+    etcd__source_wake(hub->sources);
+    (void)timers_fire(etcds[2]->config.timers, TIMER_AT_ONCE);
+    assert_int_equal(hub->queued_size / MIB, 1);
+    expect(seen, "aiq");
+}
+
 // --- Progress ---
 
 static void test_progress_waits_for_the_slowest_watch(void **state) {
@@ -635,6 +648,7 @@ int main(void) {
         WATCH_TEST(test_a_slow_client_loses_nothing_and_delays_nobody),
         WATCH_TEST(test_a_huge_revision_needs_fragments),
         WATCH_TEST(test_resumed_watches_search_in_several_turns),
+        WATCH_TEST(test_a_source_yields_until_the_next_turn),
         WATCH_TEST(test_progress_waits_for_the_slowest_watch),
         WATCH_TEST(test_new_watches_do_not_starve_progress),
         cmocka_unit_test(test_every_watch_gets_its_history_under_faults),

@@ -25,6 +25,7 @@ cc_binary(
     visibility = [
         "//tests/e2e:__pkg__",
         "//tests/etcd:__pkg__",
+        "//tests/mutants:__pkg__",
     ],
 )
 

@@ -30,6 +30,12 @@ void etcd__source_wake(void *source) {
     wake_at(source, TIMER_AT_ONCE);
 }
 
+// Unlike the source's own timer, this one is not brought forward by a wakeup.
+static void pause_until(struct etcd_source *self, uint64_t at_ns) {
+    timer_stop(self->hub->etcd->config.timers, &self->pause);
+    timer_by(self->hub->etcd->config.timers, &self->pause, at_ns);
+}
+
 // --- Cursors ---
 
 static uint32_t count_starting_by(const struct etcd_source *self, struct slice key) {
@@ -185,15 +191,13 @@ static void take_changes(struct etcd_source *self, struct hlc_ts limit, uint64_t
         cost += CHANGE_COST + change.now.value.size + change.old.value.size;
         if (change.now.found || change.old.found) { cost += distribute(self, &change); }
     }
-    self->resume_ns = now_ns + 1;
-    wake_at(self, self->resume_ns);
+    pause_until(self, now_ns + 1);
 }
 
 static void reopen_later(struct etcd_source *self, uint64_t now_ns) {
     watch_close(self->watch);
     self->watch = NULL;
-    self->resume_ns = now_ns + REOPEN_NS;
-    wake_at(self, self->resume_ns);
+    pause_until(self, now_ns + REOPEN_NS);
 }
 
 static void advance(struct etcd_source *self, uint64_t now_ns) {
@@ -224,11 +228,9 @@ static void advance(struct etcd_source *self, uint64_t now_ns) {
 static void on_timer(void *ctx) {
     struct etcd_source *self = ctx;
     const uint64_t now_ns = etcd_now(self->hub->etcd);
-    if (now_ns < self->resume_ns) {
-        wake_at(self, self->resume_ns);
-    } else if (self->count > 0) {
-        advance(self, now_ns);
-    }
+    const bool is_paused = heap_has(&self->pause.node) &&
+                           !(MUTANT(ETCD_SOURCE_NEVER_YIELDS) && now_ns >= self->pause.node.key);
+    if (!is_paused && self->count > 0) { advance(self, now_ns); }
     if (self->count == 0) { etcd__source_destroy(self); }
 }
 
@@ -246,6 +248,7 @@ struct etcd_source *etcd__source_create(struct etcd_watches *hub, struct slice s
                                  bytes_copy(start),
                                  bytes_copy(end),
                                  shard_keyspace_of(start),
+                                 .pause = {.fire = on_timer, .ctx = self},
                                  .taken = after,
                                  .resolved = after,
                                  .timer = {.fire = on_timer, .ctx = self}};
@@ -264,6 +267,7 @@ void etcd__source_destroy(struct etcd_source *self) {
     hub->source_count--;
     if (self->watch != NULL) { watch_close(self->watch); }
     timer_stop(hub->etcd->config.timers, &self->timer);
+    timer_stop(hub->etcd->config.timers, &self->pause);
     bytes_unref(self->start);
     bytes_unref(self->end);
     mem_free(self->block_ends);

@@ -16,7 +16,7 @@ struct etcd_source {
     struct bytes *end;
     uint32_t keyspace;
     struct watch *watch;           // NULL while it waits for a restore to end
-    uint64_t resume_ns;            // it rests until then
+    struct timer pause;            // it does no work while this is set
     struct hlc_ts taken;           // the timestamp of its last change, or its origin
     struct hlc_ts resolved;        // published
     struct hlc_ts goal;            // it has caught up once this is resolved

@@ -507,7 +507,8 @@ static void on_timer(void *ctx) {
     if (self->pending.retry_ns != 0 && now_ns >= self->pending.retry_ns) { take_floor(self); }
     if (progress->held_until_ns != 0 && now_ns >= progress->held_until_ns) { end_hold(self); }
     // Answers go first, or a busy watch would take all the room of a slow client.
-    const bool is_held = self->pending.kind == PENDING_CREATE && progress->held_until_ns != 0;
+    const bool is_held = self->pending.kind == PENDING_CREATE && progress->held_until_ns != 0 &&
+                         !MUTANT(ETCD_PROGRESS_STARVES);
     if (self->pending.is_prepared && !is_held && may_answer(self)) { answer_request(self); }
     const bool owes_progress = progress->queued + progress->covered > 0;
     if (owes_progress && may_answer(self)) { answer_progress(self, now_ns); }
