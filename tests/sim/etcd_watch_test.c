@@ -559,6 +559,15 @@ static void test_new_watches_do_not_starve_progress(void **state) {
     }
 }
 
+// Regression: they stayed at the last revision that their own node had seen.
+static void test_quiet_watches_follow_writes_of_other_nodes(void **state) {
+    (void)state;
+    const struct seen *seen = watch(open_client(3), "q", 0, NOTIFY);
+    fleet_run(fleet, 2 * SECOND);
+    const int64_t revision = write_keys("a");
+    AWAIT(seen->revision >= revision)
+}
+
 // --- Everything at once ---
 
 struct planned_watch {
@@ -649,6 +658,7 @@ int main(void) {
         WATCH_TEST(test_a_huge_revision_needs_fragments),
         WATCH_TEST(test_resumed_watches_search_in_several_turns),
         WATCH_TEST(test_a_source_yields_until_the_next_turn),
+        WATCH_TEST(test_quiet_watches_follow_writes_of_other_nodes),
         WATCH_TEST(test_progress_waits_for_the_slowest_watch),
         WATCH_TEST(test_new_watches_do_not_starve_progress),
         cmocka_unit_test(test_every_watch_gets_its_history_under_faults),

@@ -16,6 +16,7 @@ enum {
     CURSORS_SIZE_MAX = 16 << 20,
     SHARED_LAG_US = 1000000,  // a cursor does not wait for a source that is further behind it
     SWEEP_NS = 1000000000,
+    FLOOR_TIMEOUT_NS = 2000000000,
     PATIENCE_NS = 1000000000,  // with a consumer that leaves a batch waiting
     PATIENCE_NS_FULL = 50000000,
 };
@@ -27,6 +28,21 @@ struct range {
 
 struct hlc_ts etcd__hub_mark(const struct etcd_watches *hub, uint32_t keyspace) {
     return gateway_mark(hub->etcd->config.gateway, keyspace);
+}
+
+// The gateway has stored the mark. After a failure, the next sweep tries again.
+static void on_floor(struct gateway_tick *tick, const struct router_result *result) {
+    (void)tick, (void)result;
+}
+
+// Positions and progress notifications stop at the known mark. On a node that serves only quiet
+// watches, nothing else raises it, and they would fall behind compactions and the retention.
+static void refresh_mark(struct etcd_watches *hub) {
+    const struct etcd *etcd = hub->etcd;
+    if (etcd->keyspace == 0 || gateway_tick_is_waiting(&hub->floor)) { return; }
+    hub->floor = (struct gateway_tick){
+        etcd->keyspace, .deadline_ns = etcd_now(etcd) + FLOOR_TIMEOUT_NS, .done = on_floor};
+    gateway_floor(etcd->config.gateway, &hub->floor);
 }
 
 // --- Sharing ---
@@ -155,6 +171,7 @@ static void on_sweep(void *ctx) {
     struct etcd_watches *hub = ctx;
     const bool is_full = etcd__queues_are_full(hub);
     struct census census = {0};
+    if (!MUTANT(ETCD_QUIET_NODE_LAGS)) { refresh_mark(hub); }
     for (struct etcd_source *source = hub->sources; source != NULL; source = source->next) {
         regroup(source);
         if (!MUTANT(ETCD_WATCH_UNBOUNDED)) { detach_slow(source, is_full, &census); }
@@ -190,6 +207,7 @@ void etcd__hub_release(struct etcd_watches *hub) {
         etcd__source_destroy(hub->sources);
     }
     timer_stop(hub->etcd->config.timers, &hub->sweep);
+    gateway_tick_cancel(&hub->floor);
     fair_pool_deinit(&hub->cursors);
     hub->etcd->watch_state = NULL;
     mem_free(hub);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "txn/etcd/etcd_cursor.h"
+#include "txn/gateway/gateway_strict.h"
 #include "txn/watch/watch.h"
 
 struct etcd_source {
@@ -44,6 +45,7 @@ struct etcd_watches {
     struct etcd_source *favored;
     struct hlc_ts favored_until;
     struct timer sweep;
+    struct gateway_tick floor;
 };
 
 static inline bool etcd__queues_are_full(const struct etcd_watches *hub) {
