@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_home_wait.h"
+#include "api/cli/backup/backup_mode.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_folder.h"
@@ -133,6 +134,14 @@ static enum status begin_anew(struct creating *self) {
     return st;
 }
 
+static enum status discard(struct creating *self, const struct backup_manifest *found,
+                           const char *why, bool keeps_pin) {
+    cli_warn(self->cli, "restarting backup %s: %s", found->id, why);
+    const enum status st =
+        keeps_pin ? STATUS_OK : retain_release(self->order->session, found->pin, self->err);
+    return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
+}
+
 // Leaves the backup without an id when there is none that can go on.
 static enum status resume(struct creating *self) {
     const struct backup_manifest *found = latest(self, false);
@@ -141,14 +150,16 @@ static enum status resume(struct creating *self) {
     memcpy(backup.folder, found->folder, sizeof(backup.folder));
     enum status st = backup_folder_lock(found, self->err);
     if (st == STATUS_OK) { st = backup_manifest_read(&backup, self->err); }
+    struct err why;
+    if (st == STATUS_OK && backup_mode_check(&backup, &why) != STATUS_OK) {
+        backup_manifest_deinit(&backup);
+        return discard(self, found, why.message, found->pin == self->order->pin);
+    }
     if (st == STATUS_OK) { st = pin(self, &backup); }
     backup_manifest_deinit(st == STATUS_OK ? self->backup : &backup);
     if (st == STATUS_OK) { *self->backup = backup; }
     if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
-    cli_warn(self->cli, "restarting backup %s: the cluster no longer retains data at its timestamp",
-             found->id);
-    st = retain_release(self->order->session, found->pin, self->err);
-    return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
+    return discard(self, found, "the cluster no longer retains data at its timestamp", false);
 }
 
 // Call it once `progress` names the parent; command_backup_prune.c explains why. A backup that

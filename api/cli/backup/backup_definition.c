@@ -9,6 +9,7 @@
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_mode.h"
 
 #include <string.h>
 
@@ -100,6 +101,7 @@ static enum status read_definition(const struct session *session, const json_t *
     json_t *definition =
         json_pack("{s:O*,s:O*,s:[],s:[]}", "policy", json_object_get(keyspace, "policy"), "home",
                   json_object_get(keyspace, "home"), "topics", "grants");
+    if (shard_has_records(session->keyspace)) { cli_json_bool(definition, "whole_records", true); }
     enum status st = read_topics(session, backup_json_text(keyspace, "name"),
                                  json_object_get(definition, "topics"), err);
     if (st == STATUS_OK) {

@@ -8,6 +8,7 @@
 #include "api/cli/backup/backup_create.h"
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/backup_mode.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -111,7 +112,8 @@ static const struct backup_manifest *find_base(const struct backup_follower *sel
 
 static enum status probe_chain(const struct backup_shelf *shelf, const struct backup_manifest *it,
                                struct err *err) {
-    enum status st = STATUS_OK;
+    // An incremental backup supplies what an older CLI left out of its parents.
+    enum status st = it != NULL ? backup_mode_check(it, err) : STATUS_OK;
     for (; it != NULL && st == STATUS_OK && !MUTANT(BASE_NOT_CHECKED);
          it = backup_shelf_find(shelf, it->parent)) {
         st = backup_folder_probe(it, err);
@@ -119,7 +121,8 @@ static enum status probe_chain(const struct backup_shelf *shelf, const struct ba
     return st;
 }
 
-// Sets *base to NULL if a file of it or of its parents has expired or been archived.
+// Sets *base to NULL if a file of it or of its parents has expired or been archived, or if it or
+// the log lacks the metadata of records.
 static enum status check_base(struct backup_follower *self, const struct backup_shelf *shelf,
                               const struct backup_manifest **base) {
     const char *name = self->follow.keyspace;
@@ -129,7 +132,10 @@ static enum status check_base(struct backup_follower *self, const struct backup_
                  "unreadable; taking a new backup",
                  name);
     }
-    const enum status st = probe_chain(shelf, *base, &self->err);
+    enum status st = probe_chain(shelf, *base, &self->err);
+    if (st == STATUS_OK && *base != NULL) {
+        st = backup_mode_check_log(&self->log, *base, &self->err);
+    }
     if (st == STATUS_OK || st == STATUS_UNAVAILABLE || shelf->store->refused) { return st; }
     cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
              self->err.message);

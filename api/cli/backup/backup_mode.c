@@ -2,6 +2,7 @@
 // A manifest has the id of its keyspace, and with it the mode.
 #include "api/cli/backup/backup_mode.h"
 
+#include "api/cli/backup/format/backup_segment.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_mode.h"
 
@@ -37,4 +38,32 @@ enum status backup_mode_choose(const struct backup_restore *order, const struct 
     }
     *out = (struct backup_mode){strict, shard_has_records(order->of->keyspace_id)};
     return STATUS_OK;
+}
+
+static enum status check_definition(const json_t *definition, struct err *err) {
+    if (json_is_true(json_object_get(definition, "whole_records"))) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "an older CLI saved the keys without their versions and leases");
+}
+
+enum status backup_mode_check(const struct backup_manifest *backup, struct err *err) {
+    return shard_has_records(backup->keyspace_id) ? check_definition(backup->definition, err)
+                                                  : STATUS_OK;
+}
+
+static enum status check_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                               struct err *err) {
+    (void)ctx;
+    if (kind != BACKUP_ENTRY_SETTINGS) { return STATUS_OK; }
+    json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
+    const enum status st = check_definition(json_object_get(settings, "definition"), err);
+    json_decref(settings);
+    return st;
+}
+
+enum status backup_mode_check_log(const struct backup_log *log, const struct backup_manifest *base,
+                                  struct err *err) {
+    if (!shard_has_records(base->keyspace_id) || log->end <= base->timestamp) { return STATUS_OK; }
+    const struct backup_segment *last = backup_log_next(log, NULL, log->end - 1);
+    return last != NULL ? backup_segment_read(log, last, check_entry, NULL, err) : STATUS_OK;
 }

@@ -3,11 +3,12 @@
 // Invariants: a name never loses its mode, and records are restored only as records. The staging
 //             keyspace of an in-place restore has the mode of its target.
 // Ownership:  values.
-// Thread:     pure.
+// Thread:     any.
 // See:        docs/how-to/restore.md; tests/e2e/keyspace_modes_test.py
 #pragma once
 
 #include "api/cli/backup/backup_restore.h"
+#include "api/cli/backup/format/backup_log.h"
 
 struct backup_mode {
     bool strict;
@@ -19,3 +20,9 @@ struct backup_mode {
 NODISCARD enum status backup_mode_choose(const struct backup_restore *order,
                                          const struct session *target, bool to_homes,
                                          struct backup_mode *out, struct err *err);
+
+// Release 0.3 saves only the values of records. Both fail with FAILED_PRECONDITION if it wrote the
+// backup, or the last segment after the base, so that nothing is added to those.
+NODISCARD enum status backup_mode_check(const struct backup_manifest *backup, struct err *err);
+NODISCARD enum status backup_mode_check_log(const struct backup_log *log,
+                                            const struct backup_manifest *base, struct err *err);
