@@ -2,6 +2,7 @@
 // Answers requests that meet a fence. The log decides what a fence refuses; the leader checks first
 // only to keep retries out of it. No refusal is certified, since none leaves a record.
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_mode.h"
 #include "txn/participant/participant_internal.h"
 
 #include <inttypes.h>
@@ -9,6 +10,15 @@
 
 const struct command_fence *participant__fence(const struct participant_exec *self) {
     return apply_fence(self->participant->config.apply, self->shard);
+}
+
+// `cluster status` omits a keyspace that is fenced under its own id.
+static bool may_be_import(const struct participant_exec *self) {
+    const struct replica *replica = participant__replica(self);
+    if (replica == NULL) { return false; }
+    const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    return shard_key_has_record(start) &&
+           shard_restore_id(shard_keyspace_of(start)) == participant__fence(self)->restore.id;
 }
 
 static void answer_fenced(const struct participant_exec *self, struct command_response *out) {
@@ -19,9 +29,14 @@ static void answer_fenced(const struct participant_exec *self, struct command_re
     (void)snprintf(participant->fence_text, sizeof(participant->fence_text),
                    "the keyspace is fenced by restore %" PRIu32 "; see `lightcone cluster status`",
                    fence->restore.id);
-    participant__refuse(out, STATUS_UNAVAILABLE,
-                        fence->sealed ? "the keyspace is being replaced or deleted"
-                                      : participant->fence_text);
+    const char *text = participant->fence_text;
+    if (fence->sealed) {
+        text = "the keyspace is being replaced or deleted";
+    } else if (may_be_import(self)) {
+        text =
+            "the keyspace has an unfinished import or restore; if that has stopped, run it again";
+    }
+    participant__refuse(out, STATUS_UNAVAILABLE, text);
     out->payload = slice_make(fence->sealed ? &seal : &restore, 1);
 }
 
