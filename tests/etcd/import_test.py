@@ -32,6 +32,7 @@ class Proxy(grpc.GenericRpcHandler):
 
     def __init__(self, etcd):
         self.etcd, self.actions, self.alter = etcd, [], lambda response: response
+        self.call = etcd.client.call
         address, = loopback(1)
         self.url = f"http://{address}"
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(8), [self])
@@ -50,7 +51,7 @@ class Proxy(grpc.GenericRpcHandler):
                 self.actions.pop(0)[2]()
             try:
                 if method != "Watch":
-                    yield self.etcd.client.call(method, request)
+                    yield self.call(method, request)
                     return
                 stream = self.etcd.client.stream(method).send(request)
                 context.add_callback(stream.__exit__)
@@ -149,6 +150,41 @@ class ImportTest(unittest.TestCase):
         self.assertNotIn("comparing", follower.finish())
         self.assert_copied()
 
+    def test_follow_outlasts_members_that_hang_lag_and_die(self) -> None:
+        members = first, second, third = [RealEtcd(f"--name=m{i}", "--election-timeout=500") for i in range(3)]
+        for member in members:
+            member.command.append("--initial-cluster=" + ",".join(f"m{i}={it.peer_url}" for i, it in enumerate(members)))
+            self.enterContext(member)
+        self.source = third.client
+        wait(self.source.serves, DEADLINE, "etcd")
+        follower = self.follow("--timeout", "3s", url=",".join(it.url for it in members))
+        second.kill()
+        wait(self.source.serves, DEADLINE, "a leader")
+        self.fill(b"missed", 500)
+        self.source.LeaseGrant(ID=1, TTL=3600)
+        self.source.Put(key=b"leased", lease=1)
+        assert first.process is not None
+        first.process.send_signal(signal.SIGSTOP)
+        second.start()
+        wait(self.source.serves, DEADLINE, "a quorum")
+        self.source.DeleteRange(key=b"missed00001")
+        self.assertIn("500 keys, with 1 leases", follower.finish())
+        self.assert_copied()
+
+    def test_a_lagging_member_hides_no_lease(self) -> None:
+        def lagging(method: str, request: object) -> object:
+            response = self.source.call(method, request)
+            asked.append(method)
+            if method == "LeaseLeases" and "Range" not in asked:  # only a read waits for the leader's log
+                response.ClearField("leases")
+            return response
+        asked: list[str] = []
+        self.source.LeaseGrant(ID=1, TTL=3600)
+        first, second = self.proxy(), self.proxy()
+        first.before("LeaseLeases", lambda: first.server.stop(0))
+        second.call = lagging
+        self.assertIn("with 1 leases", self.run_import(url=f"{first.url},{second.url}").stdout)
+
     def test_changes_and_compactions_in_every_phase(self):
         self.source.LeaseGrant(ID=1, TTL=3600)
         self.source.Put(key=b"leased", lease=1)
@@ -210,6 +246,7 @@ class ImportTest(unittest.TestCase):
         self.follow().finish(-signal.SIGKILL, signal.SIGKILL)
         self.cluster.lightcone("keyspace", "delete", STAGING)
         self.cluster.lightcone("keyspace", "restore", STAGING, "--name", KEYSPACE)
+        self.assertIn("unfinished import", self.cluster.lightcone("--timeout", "2s", "kv", "get", KEYSPACE, "a", check=False).stderr)
         self.source.DeleteRange(key=b"k00050")
         self.run_import()
         self.assert_copied()

@@ -75,6 +75,20 @@ static enum status check_header(struct etcd_source *self, const ProtobufCMessage
                    self->revision, header->revision);
 }
 
+static struct rpc_outbound_call range_call(const Etcdpb__RangeRequest *request) {
+    return (struct rpc_outbound_call){"/etcdserverpb.KV/Range", &request->base,
+                                      .response = &etcdpb__range_response__descriptor};
+}
+
+// A member lists its leases even if it lags, and a grant has no revision that would reveal that.
+// A read waits until the member has caught up.
+static enum status await_member(struct etcd_source *self, struct err *err) {
+    Etcdpb__RangeRequest request = ETCDPB__RANGE_REQUEST__INIT;
+    request.key = ZERO;
+    void *response = NULL;
+    return call_once(self, range_call(&request), &response, err);
+}
+
 static enum status attempt(struct etcd_source *self, struct rpc_outbound_call call, void **out,
                            struct err *err) {
     const bool had_token = self->token != NULL;
@@ -82,6 +96,7 @@ static enum status attempt(struct etcd_source *self, struct rpc_outbound_call ca
     if (self->link == NULL) {
         self->link = rpc_outbound_create(self->members[self->member], self->tls);
         if (self->user != NULL) { st = log_in(self, err); }
+        if (st == STATUS_OK) { st = await_member(self, err); }
     }
     if (st == STATUS_OK) { st = call_once(self, call, out, err); }
     if (st == STATUS_OK) { st = check_header(self, *out, err); }
@@ -110,10 +125,7 @@ static void *ask(struct etcd_source *self, struct rpc_outbound_call call, struct
 static const Etcdpb__RangeResponse *ask_range(struct etcd_source *self,
                                               const Etcdpb__RangeRequest *request,
                                               struct err *err) {
-    return ask(self,
-               (struct rpc_outbound_call){"/etcdserverpb.KV/Range", &request->base,
-                                          .response = &etcdpb__range_response__descriptor},
-               err);
+    return ask(self, range_call(request), err);
 }
 
 enum status etcd_source_refresh(struct etcd_source *self, struct err *err) {
