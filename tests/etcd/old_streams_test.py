@@ -6,14 +6,23 @@ import unittest
 
 import grpc
 
-from cluster import wait
-from etcd_client import DEADLINE, METHODS, Client, epb
-from etcd_servers import EtcdCluster, SecureEtcdCluster
+from cluster import pb, wait
+from etcd_client import DEADLINE, METHODS, Client, Stream, epb
+from etcd_servers import KEYSPACE, EtcdCluster, SecureEtcdCluster
 from json_client import JsonClient, b64, next_chunk
 from scrape import series
 from secure import Pki, credentials, install, reload
 
 SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
+
+
+def next_code(stream: Stream) -> int:
+    """Returns 0 after an event, or the gRPC code that ended the stream."""
+    try:
+        stream.events(1)
+    except grpc.RpcError as error:
+        return error.code().value[0]
+    return 0
 
 
 class OldStreamsTest(unittest.TestCase):
@@ -33,10 +42,17 @@ class OldStreamsTest(unittest.TestCase):
         server = cluster.pki.issue("node", "DNS:node.lightcone", "serverAuth")
         install(server, folder, cas=cluster.pki.ca + retired.ca)
         install(retired.client("root"), cluster.path / "former", cas=cluster.pki.ca)
+        intermediate = Pki(cluster.path / "intermediate", parent=cluster.pki)
+        chained = cluster.path / "chained"
+        install(intermediate.client("root"), chained, cas=cluster.pki.ca)
+        (chained / "client.crt").write_text((chained / "client.crt").read_text() + intermediate.ca)
         node.config.write_text(f"{node.config.read_text()}etcd: {{tls_dir: {folder}}}\n")
         self.start(cluster)
+        # The node checks its oldest stream last, so this one ends after the others were checked.
+        native = node.data_service.Watch(pb.WatchRequest(keyspace=KEYSPACE))
+        next(native)
         streams, responses = [], []
-        for certs in (cluster.path / "former", cluster.root):
+        for certs in (cluster.path / "former", cluster.root, chained):
             client = self.enterContext(Client(cluster.endpoints[0], credentials(certs)))
             http = self.enterContext(JsonClient(cluster.http_endpoints[0], certs))
             streams.append(self.enterContext(client.watch(key=b"a")))
@@ -45,11 +61,12 @@ class OldStreamsTest(unittest.TestCase):
         install(server, folder)
         reload(node)
         self.skip_ahead(3600)
-        self.assertRaises(grpc.RpcError, streams[0].receive)
-        self.assertEqual((streams[0].call.code(), next_chunk(responses[0])["error"]["code"]), (grpc.StatusCode.UNAVAILABLE, 14))
+        self.assertRaisesRegex(grpc.RpcError, "maximum age", list, native)
         cluster.wait_until_served()
         cluster.clients[0].Put(key=b"a")
-        self.assertEqual((len(streams[1].events(1)), len(next_chunk(responses[1])["result"]["events"])), (1, 1))
+        expected = [grpc.StatusCode.UNAVAILABLE.value[0], 0, 0]
+        self.assertEqual([next_code(stream) for stream in streams], expected)
+        self.assertEqual([next_chunk(response).get("error", {}).get("code", 0) for response in responses], expected)
 
     # Regression: it ended with DEADLINE_EXCEEDED, after which the Go client gives up all its watches.
     def test_a_stalled_stream_ends_with_a_retryable_code(self) -> None:
