@@ -55,5 +55,7 @@ test_suite(
         "//tests/clients:txn_test",
         "//tests/e2e:batch_nested_test",
         "//tests/e2e:busy_test",
+        "//tests/etcd:etcdctl_test",
+        "//tests/etcd:json_test",
     ],
 )
