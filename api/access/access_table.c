@@ -237,6 +237,11 @@ bool access_rights_reach(const struct access_rights *self, uint32_t keyspace) {
                             next_range(&self->ranges[ACCESS_READ], keyspace, SLICE_EMPTY) != NULL);
 }
 
+bool access_rights_write_some(const struct access_rights *self, uint32_t keyspace) {
+    return self != NULL && (self->is_admin ||
+                            next_range(&self->ranges[ACCESS_WRITE], keyspace, SLICE_EMPTY) != NULL);
+}
+
 bool access_rights_cover(const struct access_rights *self, const struct access_span *span,
                          enum access_use use) {
     if (self == NULL || self->is_admin) { return self != NULL; }

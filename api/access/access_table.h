@@ -52,6 +52,8 @@ bool access_rights_is_operator(const struct access_rights *self);
 bool access_rights_has_data(const struct access_rights *self);
 // Tells whether a key of the keyspace may be read; with CATALOG_ALL_KEYSPACES, of each keyspace.
 bool access_rights_reach(const struct access_rights *self, uint32_t keyspace);
+// Whether any key of the keyspace may be written.
+bool access_rights_write_some(const struct access_rights *self, uint32_t keyspace);
 bool access_rights_cover(const struct access_rights *self, const struct access_span *span,
                          enum access_use use);
 // Narrows a range to begin with its first readable key, and to end behind its last one. Returns

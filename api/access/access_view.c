@@ -127,6 +127,11 @@ enum status access_need_keyspace(const struct access_view *self, uint32_t keyspa
     return access__explain(self->pass, fault, err);
 }
 
+enum status access_need_writer(const struct access_view *self, uint32_t keyspace, struct err *err) {
+    if (access_rights_write_some(self->rights, keyspace)) { return STATUS_OK; }
+    return access_need(self, &(struct access_span){.keyspace = keyspace}, ACCESS_WRITE, err);
+}
+
 enum status access_need(const struct access_view *self, const struct access_span *span,
                         enum access_use use, struct err *err) {
     if (access_view_is_free(self)) { return STATUS_OK; }

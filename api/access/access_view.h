@@ -30,6 +30,9 @@ static inline bool access_view_is_free(const struct access_view *self) {
 
 // --- Needs: UNAUTHENTICATED or PERMISSION_DENIED, with a sentence for the caller ---
 
+// Needs `writer` on any part of the keyspace.
+NODISCARD enum status access_need_writer(const struct access_view *self, uint32_t keyspace,
+                                         struct err *err);
 // Needs any grant on the keyspace. 0 stands for a name that no keyspace has, and is refused in the
 // same words. NOT_FOUND for an id that no keyspace has.
 NODISCARD enum status access_need_keyspace(const struct access_view *self, uint32_t keyspace,

@@ -128,6 +128,12 @@ static void on_timer(void *ctx) {
     rpc_call_unref(rpc_call_of(self));
 }
 
+// These methods write without naming a key.
+static bool changes_leases(const struct etcd_method *method) {
+    return method->call == etcd_lease_grant || method->call == etcd_lease_revoke ||
+           method->stream == &etcd_lease_keep_alive;
+}
+
 static enum status admit(struct etcd_job *self, struct err *err) {
     const struct etcd *etcd = self->server->etcd;
     if (etcd == NULL || (etcd->keyspace == 0 && self->method->kind != ETCD_LOCAL)) {
@@ -139,7 +145,10 @@ static enum status admit(struct etcd_job *self, struct err *err) {
     struct access_view view;
     access_view_open(&view, rpc_call_of(self));
     if (!access_view_is_free(&view)) { self->call.caller.permits = permits; }
-    const enum status st = access_need_keyspace(&view, etcd->keyspace, err);
+    enum status st = access_need_keyspace(&view, etcd->keyspace, err);
+    if (st == STATUS_OK && changes_leases(self->method) && !MUTANT(ETCD_READER_LEASES)) {
+        st = access_need_writer(&view, etcd->keyspace, err);
+    }
     access_view_close(&view);
     return st;
 }

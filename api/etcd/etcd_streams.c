@@ -23,6 +23,9 @@ static bool may_continue(struct etcd_job *self) {
     enum status st = access_need_again(rpc_call_of(self), &err);
     access_view_open(&view, rpc_call_of(self));
     if (st == STATUS_OK) { st = access_need_keyspace(&view, self->stream.caller.keyspace, &err); }
+    if (st == STATUS_OK && self->method->rule.effect == PROTO_COMMITS) {
+        st = access_need_writer(&view, self->stream.caller.keyspace, &err);
+    }
     access_view_close(&view);
     if (st != STATUS_OK) { etcd__job_abort(self, (struct rpc_error){.status = st}); }
     return st == STATUS_OK;

@@ -71,6 +71,17 @@ class GrantTest(AccessCase):
         self.cluster.lightcone("grant", "add", "eve", "writer", "other")
         self.assertEqual(outcome(self.clients(self.cluster.pki.client("eve"))[0].future("LeaseGrant", TTL=60)), DENIED)
 
+    def test_a_reader_changes_no_lease(self) -> None:
+        self.user("wes")
+        self.cluster.lightcone("grant", "add", "rae", "reader", "etcd")
+        writer, (reader, http) = self.clients(self.cluster.pki.client("wes"))[0], self.clients(self.cluster.pki.client("rae"))
+        lease = writer.LeaseGrant(TTL=600).ID
+        self.assertEqual(outcome(reader.future("LeaseGrant", TTL=60)), DENIED)
+        self.assertEqual(outcome(reader.future("LeaseRevoke", ID=lease)), DENIED)
+        self.assertIn(DENIED[1], str(http.ask("lease/keepalive", {"ID": str(lease)})))
+        self.assertEqual(reader.LeaseTimeToLive(ID=lease).grantedTTL, 600)
+        writer.LeaseRevoke(ID=lease)
+
     def test_login(self) -> None:
         token, anonymous = self.user("bob"), self.cluster.pki.anonymous()
         client, http = self.clients(anonymous)
