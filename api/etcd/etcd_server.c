@@ -16,7 +16,6 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_mode.h"
-#include "dataplane/shard/shard_recovery.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -87,17 +86,7 @@ static const struct catalog_keyspace *find_keyspace(struct etcd_server *self) {
 // Older revisions may belong to another keyspace, or to commits that an unsafe recovery has lost.
 static struct hlc_ts history_start(const struct shard_map *map,
                                    const struct catalog_keyspace *keyspace) {
-    struct hlc_ts latest = keyspace->named_at;
-    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
-    shard_keyspace_prefix(keyspace->id, prefix);
-    const struct slice start = slice_make(prefix, sizeof(prefix));
-    for (const struct shard_descriptor *it = shard_map_at_or_after(map, start);
-         it != NULL && slice_has_prefix(bytes_slice(it->start), start);
-         it = shard_map_at_or_after(map, bytes_slice(it->end))) {
-        struct shard_recovery recovery;
-        if (shard_recovery_of(it, &recovery)) { latest = hlc_larger(latest, recovery.since); }
-    }
-    return latest;
+    return hlc_larger(keyspace->named_at, etcd_recovered_at(map, keyspace->id));
 }
 
 // A watch that resumes before history_start ends as compacted, so its client lists again.

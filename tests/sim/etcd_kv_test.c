@@ -571,6 +571,34 @@ static void test_a_page_ends_where_memory_does(void **state) {
     }
 }
 
+static void test_large_lists_take_turns(void **state) {
+    (void)state;
+    enum { COUNT = 12, OTHER_OWNER = 7 };
+    static struct request requests[COUNT];
+    struct fair_pool *pool = &etcds[2]->memory;
+    Etcdpb__RangeRequest range = *op_range("a", "b")->request_range;
+    fill('a', 5000);
+    pool->capacity = 1 << 20;
+    for (uint32_t i = 0; i < COUNT; i++) {
+        range.serializable = i % 2 == 0;
+        request_start(&requests[i], 2, etcd_kv_range, &range.base);
+    }
+    for (uint32_t i = 0; i < COUNT; i++) {
+        const Etcdpb__RangeResponse *response = request_wait(&requests[i]);
+        assert_non_null(response);
+        assert_int_equal(response->n_kvs, 5000);
+        assert_int_equal(response->count, 5000);
+    }
+    // A wait also ends with a cancellation, or at the deadline.
+    fair_pool_charge(pool, OTHER_OWNER, pool->capacity);
+    request_start(&requests[0], 2, etcd_kv_range, &range.base);
+    AWAIT(etcds[2]->waiting_size > 0)
+    requests[0].call.cancel(&requests[0].call);
+    request_fails(2, etcd_kv_range, &range.base, &etcd_error_too_many_requests);
+    fair_pool_release(pool, OTHER_OWNER, pool->capacity);
+    assert_int_equal(etcds[2]->waiting_size, 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_compare_and_swap),
@@ -594,6 +622,7 @@ int main(void) {
         CASE(test_a_large_delete_runs_in_batches),
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),
+        CASE(test_large_lists_take_turns),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -320,20 +320,71 @@ static void test_many_leases_are_renewed_together_and_expire(void **state) {
 
 static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state) {
     (void)state;
-    for (int64_t id = 1; id <= 40; id++) {
-        grant(id, 8);
-        (void)put(1, "k", "", id);
+    for (int64_t id = 1; id <= 200; id++) {
+        grant(id, 60);
+        (void)put(1, (char[]){'k', (char)id, 0}, "", id);
     }
-    grant(41, 8);
+    grant(201, 60);
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->nodes[node].deaf_to_shard = RIGHT;
     }
-    AWAIT(time_to_live(41)->ttl == -1)
-    assert_int_equal(leases()->n_leases, 40);
+    fleet_run(fleet, 68 * SECOND);
+    assert_int_equal(time_to_live(201)->ttl, -1);
+    assert_int_equal(leases()->n_leases, 200);
     for (uint32_t node = 1; node <= 3; node++) {
         fleet->nodes[node].deaf_to_shard = 0;
     }
     AWAIT(leases()->n_leases == 0)
+}
+
+// --- Repair ---
+
+static void expect_ok(struct etcd_op *op) {
+    assert_int_equal(op->status, STATUS_OK);
+}
+
+// Deletes the reserved rows of some kinds, and makes the last repair look outdated.
+static void lose(const char *kinds) {
+    enum { KINDS_MAX = 5 };
+    uint8_t keys[1 + KINDS_MAX][2][ETCD_RESERVED_KEY_SIZE];
+    struct command_mutation writes[1 + KINDS_MAX] = {
+        {COMMAND_PUT, etcd_reserved_key(keyspace, ETCD_KEY_REPAIRED, keys[0][0]),
+         .value = SLICE_LITERAL("outdated")}};
+    uint32_t count = 1;
+    for (; *kinds != 0; kinds++, count++) {
+        writes[count] = (struct command_mutation){
+            COMMAND_DELETE_RANGE, etcd_reserved_key(keyspace, (uint8_t)*kinds, keys[count][0]),
+            .value = etcd_reserved_key(keyspace, (uint8_t)(*kinds + 1), keys[count][1])};
+    }
+    stop_keeper();
+    struct etcd_op op;
+    etcd_op_init(&op, etcds[3], &request_caller, NULL);
+    op.deadline_ns = fleet->now_ns + request_timeout_ms * MS;
+    etcd_op_commit(&op, &(struct command_commit){.mutation_count = count, .mutations = writes},
+                   expect_ok);
+    AWAIT(op.done == NULL)
+    etcd_op_deinit(&op);
+    etcds[1]->config.is_in_use = NULL;
+}
+
+static void test_damaged_leases_are_repaired(void **state) {
+    (void)state;
+    const char *const losses[] = {"", "q", "n", "x", "t", "m", "mn", "mnqtx"};
+    put_many(0, 600);
+    for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
+        grant(1, 12);
+        grant(2, 12);
+        (void)put(1, "z", "", 1);
+        lose(losses[i]);
+        fleet_run(fleet, 10 * SECOND);
+        assert_int_equal(get(1, "z") == NULL, losses[i][0] == ETCD_KEY_LEASE);
+        fleet_run(fleet, 12 * SECOND);
+        assert_null(get(1, "z"));
+        for (const char *kind = "mnqx"; *kind != 0; kind++) {
+            assert_int_equal(reserved_count((uint8_t)*kind), 0);
+        }
+    }
+    assert_non_null(get(1, "k0599"));
 }
 
 int main(void) {
@@ -355,6 +406,7 @@ int main(void) {
         LEASE_TEST(test_pruning_spares_a_reattached_key),
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
+        LEASE_TEST(test_damaged_leases_are_repaired),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -130,6 +130,28 @@ static void test_a_lock_needs_both_permissions(void **state) {
     assert_null(get(1, "l/1"));
 }
 
+static bool permits_l(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
+    (void)ctx, (void)access, (void)end;
+    return slice_has_prefix(shard_user_key(start), SLICE_LITERAL("l"));
+}
+
+static void test_a_foreign_lease_takes_no_key(void **state) {
+    (void)state;
+    const struct etcd_error denied = {ETCD_CODE_UNKNOWN, etcd_error_permission_denied.text};
+    grant(1, HOUR);
+    (void)put(1, "z", "", 1);
+    request_caller.permits = permits_l;
+    request_fails(1, etcd_kv_put, MESSAGE(PutRequest, put_request, .key = binary("l"), .lease = 1),
+                  &etcd_error_permission_denied);
+    request_fails(1, etcd_lock, LOCK(1), &denied);
+    // A stale index row does not count.
+    request_caller.permits = NULL;
+    (void)put(1, "z", "", 0);
+    request_caller.permits = permits_l;
+    (void)put(1, "l", "", 1);
+    (void)request_succeeds(1, etcd_lock, LOCK(1));
+}
+
 static void test_a_slow_observer_sees_each_value_until_a_compaction(void **state) {
     (void)state;
     struct test_stream observer;
@@ -166,6 +188,7 @@ int main(void) {
         LEASE_TEST(test_a_late_entry_spares_the_retry),
         LEASE_TEST(test_a_canceled_repeat_keeps_the_lock),
         LEASE_TEST(test_a_lock_needs_both_permissions),
+        LEASE_TEST(test_a_foreign_lease_takes_no_key),
         LEASE_TEST(test_a_slow_observer_sees_each_value_until_a_compaction),
     };
     log_set_level(LOG_LEVEL_ERROR);

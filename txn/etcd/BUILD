@@ -37,6 +37,7 @@ lightcone_cc_library(
     srcs = [
         "etcd.c",
         "etcd_answer.c",
+        "etcd_attach.c",
         "etcd_batches.c",
         "etcd_compact.c",
         "etcd_counts.c",
@@ -50,6 +51,7 @@ lightcone_cc_library(
         "etcd_lease.c",
         "etcd_lease_index.c",
         "etcd_lease_prune.c",
+        "etcd_lease_repair.c",
         "etcd_lease_store.c",
         "etcd_list.c",
         "etcd_plan.c",

@@ -38,6 +38,7 @@ struct etcd {
     // Each of these is private to its module.
     uint64_t mark_fresh_until_ns;  // serializable reads need no floor until then
     uint64_t isolated_until_ns;    // and until then they assume that there is no quorum
+    uint64_t waiting_size;         // of the plans of reads that wait for memory
     struct etcd_count *counts;
     struct etcd_watches *watch_state;
     struct etcd_leases *leases;
@@ -51,6 +52,8 @@ void etcd_destroy(struct etcd *self);
 // Names the served keyspace, or 0. Calls in progress keep theirs. Cheap if nothing changes, and
 // safe in any callback.
 void etcd_set_keyspace(struct etcd *self, uint32_t keyspace);
+// Returns the time of the latest unsafe recovery of any shard of the keyspace, or zero.
+struct hlc_ts etcd_recovered_at(const struct shard_map *map, uint32_t keyspace);
 
 static inline uint64_t etcd_now(const struct etcd *self) {
     return env_now(self->config.env);

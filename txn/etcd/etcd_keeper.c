@@ -27,6 +27,7 @@ struct duty {
     struct duty *next;
     struct etcd *etcd;
     struct etcd_pruner *pruner;
+    struct etcd_repair *repair;
     // The lease clock showed `base_ns` at the monotonic time `based_at_ns`.
     uint64_t base_ns;
     uint64_t based_at_ns;
@@ -44,6 +45,7 @@ struct duty {
     enum { SWEEP_IDLE, SWEEP_READING, SWEEP_HAS_ROWS } sweep_state;
     struct expiry *expiries;
     uint32_t expiry_count;
+    struct etcd_stalls stalls;
 };
 
 struct etcd_keeper {
@@ -113,6 +115,7 @@ static void expire(struct duty *self, int64_t id) {
     expiry->revocation =
         (struct etcd_revocation){.lease.id = id, .due_ms = clock_ms(self), .has_no_deadline = true};
     etcd__system_op_init(&expiry->revocation.page.op, self->etcd, self->sweep.keyspace, self);
+    if (!MUTANT(ETCD_FORGETS_STALLS)) { expiry->revocation.page.stalls = &self->stalls; }
     DL_APPEND(self->expiries, expiry);
     self->expiry_count++;
     etcd__revoke(&expiry->revocation, on_expired);
@@ -241,6 +244,7 @@ static struct duty *duty_create(struct etcd *etcd, uint32_t keyspace) {
     struct duty *self = mem_alloc(sizeof(*self));
     self->etcd = etcd;
     self->pruner = etcd__pruner_create(etcd, keyspace);
+    self->repair = etcd__repair_create(etcd, keyspace);
     etcd__system_op_init(&self->round, etcd, keyspace, self);
     etcd__system_op_init(&self->sweep, etcd, keyspace, self);
     self->round.is_required = self->sweep.is_required = true;
@@ -263,6 +267,7 @@ static void duties_destroy(struct duty *first) {
         timer_stop(self->etcd->config.timers, &self->round_timer);
         timer_stop(self->etcd->config.timers, &self->sweep_timer);
         etcd__pruner_destroy(self->pruner);
+        etcd__repair_destroy(self->repair);
         mem_free(self);
     }
 }

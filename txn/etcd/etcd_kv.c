@@ -12,6 +12,8 @@
 #include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
+#define MEMORY_POLL_NS UINT64_C(50000000)
+
 // For serializable reads.
 #define MARK_FRESH_NS  UINT64_C(10000000)    // how long a floor serves later calls
 #define QUORUM_WAIT_NS UINT64_C(500000000)   // until a call settles for what the replicas have
@@ -46,9 +48,23 @@ static void free_rows(struct etcd_run *run) {
     buf_deinit(&run->rows);
 }
 
+static void unreserve(struct etcd_run *run, uint64_t size) {
+    fair_pool_release(&run->op.etcd->memory, run->op.owner, size);
+    run->reserved -= size;
+}
+
+static void stop_waiting(struct etcd_run *run) {
+    if (!run->is_waiting) { return; }
+    run->is_waiting = false;
+    run->op.etcd->waiting_size -= run->size;
+    timer_stop(run->op.etcd->config.timers, &run->memory_timer);
+}
+
 static void finish(struct etcd_run *run, ProtobufCMessage *response,
                    const struct etcd_error *error) {
     etcd__drop_claims(run);
+    stop_waiting(run);
+    unreserve(run, run->reserved);
     etcd__release(run, run->charged);
     run->call->done(run->call, response, error);
     etcd_op_deinit(&run->op);
@@ -87,11 +103,61 @@ uint64_t etcd__room(const struct etcd_run *run) {
     return max_u64(run->op.etcd->memory.capacity / 4 * 3, run->charged) - run->charged;
 }
 
-bool etcd__charge(struct etcd_run *run, uint64_t size) {
-    if (size > etcd__room(run)) { return etcd__fail(run, &too_much_data); }
-    if (!fair_pool_take(&run->op.etcd->memory, run->op.owner, size)) {
+static void forget_attempt(struct etcd_run *run) {
+    free_rows(run);
+    etcd__release(run, run->charged - run->size);
+    for (struct etcd_step *step = run->steps; step < run->end; step++) {
+        step->state = (struct etcd_step_state){0};
+    }
+}
+
+static void poll_memory_later(struct etcd_run *run) {
+    const struct etcd *etcd = run->op.etcd;
+    timer_by(etcd->config.timers, &run->memory_timer,
+             min_u64(etcd_now(etcd) + MEMORY_POLL_NS, run->call->deadline_ns));
+}
+
+// Reservations leave an eighth of the pool for the pages that are being read.
+static void poll_memory(void *ctx) {
+    struct etcd_run *run = ctx;
+    struct fair_pool *pool = &run->op.etcd->memory;
+    const uint64_t size = min_u64(run->estimate, etcd__room(run));
+    if (etcd_now(run->op.etcd) >= run->call->deadline_ns) {
+        (void)etcd__fail(run, &etcd_error_too_many_requests);
+    } else if (pool->used + size > pool->capacity / 8 * 7) {
+        poll_memory_later(run);
+    } else {
+        stop_waiting(run);
+        fair_pool_charge(pool, run->op.owner, size);
+        run->reserved = size;
+        run->op.status = STATUS_OK;
+        run->op.ts = run->snapshot;
+        etcd__on_snapshot(&run->op);
+    }
+}
+
+// A read waits without its rows, since two that kept theirs could block each other.
+static bool wait_or_fail(struct etcd_run *run) {
+    struct etcd *etcd = run->op.etcd;
+    if (run->may_write || run->snapshot.v == 0 || MUTANT(ETCD_READS_NEVER_WAIT) ||
+        etcd->waiting_size + run->size > etcd->memory.capacity / 16) {
         return etcd__fail(run, &etcd_error_too_many_requests);
     }
+    run->estimate = max_u64(run->estimate, 2 * run->charged);
+    unreserve(run, run->reserved);
+    forget_attempt(run);
+    etcd_op_deinit(&run->op);
+    run->is_waiting = true;
+    etcd->waiting_size += run->size;
+    run->memory_timer = (struct timer){.fire = poll_memory, .ctx = run};
+    poll_memory_later(run);
+    return false;
+}
+
+bool etcd__charge(struct etcd_run *run, uint64_t size) {
+    if (size > etcd__room(run)) { return etcd__fail(run, &too_much_data); }
+    unreserve(run, min_u64(size, run->reserved));
+    if (!fair_pool_take(&run->op.etcd->memory, run->op.owner, size)) { return wait_or_fail(run); }
     run->charged += size;
     return true;
 }
@@ -117,16 +183,10 @@ void etcd__advance(struct etcd_run *run) {
 
 static void attempt(struct etcd_run *run, struct hlc_ts snapshot) {
     ASSERT(snapshot.v != 0 && run->commit.v == 0);
-    if (run->snapshot.v != 0) {
-        free_rows(run);
-        etcd__release(run, run->charged - run->size);
-        for (struct etcd_step *step = run->steps; step < run->end; step++) {
-            step->state = (struct etcd_step_state){0};
-        }
-    }
+    if (run->snapshot.v != 0) { forget_attempt(run); }
     run->snapshot = snapshot;
     run->op.floor = snapshot;
-    etcd__enter(run, run->is_blind ? etcd__write : etcd__decide);
+    etcd__enter(run, etcd__check_leases);
 }
 
 void etcd__on_snapshot(struct etcd_op *op) {
@@ -209,6 +269,7 @@ bool etcd__check(struct etcd_run *run) {
         etcd_op_floor(op, etcd__on_snapshot);
         return false;
     }
+    if (op->status == STATUS_OVERLOADED) { return wait_or_fail(run); }
     const struct etcd_error error = etcd_op_error(op);
     return etcd__fail(run, &error);
 }

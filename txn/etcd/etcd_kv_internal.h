@@ -100,6 +100,7 @@ struct etcd_run {
     struct hlc_ts snapshot;
     struct hlc_ts commit;  // zero until the writes are applied
     struct txn_id txn;
+    int64_t checked_lease;  // the caller may attach keys to it
     bool has_second_floor;
     bool may_write;
     bool is_serializable;
@@ -113,6 +114,11 @@ struct etcd_run {
     uint32_t older_capacity;
     uint64_t size;     // of this allocation
     uint64_t charged;  // including that
+    // For a read that found the pool full.
+    struct timer memory_timer;
+    bool is_waiting;
+    uint64_t estimate;  // what its next attempt reserves
+    uint64_t reserved;  // taken from the pool, but not yet part of `charged`
     struct etcd_step steps[];
 };
 
@@ -145,6 +151,11 @@ bool etcd__fetch(struct etcd_run *run, struct hlc_ts at,
                  struct hlc_ts (*wants)(const struct etcd_run *run, const struct etcd_step *step));
 bool etcd__fail(struct etcd_run *run, const struct etcd_error *error);
 void etcd__succeed(struct etcd_run *run);
+
+// etcd_attach.c
+bool etcd__may_write_all(const struct etcd_caller *caller);
+// The first phase of an attempt.
+void etcd__check_leases(struct etcd_run *run);
 
 // etcd_decide.c: chooses the branches, and checks their operations at the snapshot.
 void etcd__decide(struct etcd_run *run);

@@ -23,6 +23,7 @@ enum {
     ETCD_KEY_LEASE = 'm',      // + lease: holds its TTL in seconds, as a number
     ETCD_KEY_RENEWAL = 'n',    // + lease: holds its deadline on the lease clock
     ETCD_KEY_QUEUE = 'q',      // + deadline + lease: empty
+    ETCD_KEY_REPAIRED = 'r',   // holds the time of the last recovery whose leases were repaired
     ETCD_KEY_CLOCK = 't',      // holds the lease clock, in milliseconds
     ETCD_KEY_INDEX = 'x',      // + lease + key: empty; the key may have that lease
 };

@@ -5,6 +5,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "txn/etcd/etcd_kv_internal.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
 enum { PAGE_ROWS = 2000, ITEM_OVERHEAD = 48 };
@@ -173,20 +174,11 @@ static void on_revoked(struct etcd_op *op) {
     finish(self, &response.base, NULL);
 }
 
-static bool may_write_all(const struct etcd_caller *caller) {
-    uint8_t start[ETCD_BOUND_EXTRA];
-    uint8_t end[ETCD_BOUND_EXTRA + 1];
-    return caller->permits == NULL ||
-           caller->permits(caller->ctx, ETCD_WRITE_OPTIONAL,
-                           etcd_range_start(caller->keyspace, SLICE_EMPTY, start),
-                           etcd_range_end(caller->keyspace, SLICE_LITERAL("\0"), end));
-}
-
 void etcd_lease_revoke(struct etcd *self, struct etcd_call *call) {
     struct lease_job *job =
         job_create(self, call, ((const Etcdpb__LeaseRevokeRequest *)call->request)->id);
     job->revocation.due_ms = INT64_MAX;
-    job->revocation.caller = may_write_all(&call->caller) ? NULL : &call->caller;
+    job->revocation.caller = etcd__may_write_all(&call->caller) ? NULL : &call->caller;
     etcd__revoke(&job->revocation, on_revoked);
 }
 

@@ -9,6 +9,7 @@
 
 enum {
     BATCH_MAX = 512,
+    HASH_PRIME = 1000003,
     VALUES_SIZE_MAX = 32 << 20,  // ends a page, which might otherwise never meet its deadline
 };
 
@@ -34,6 +35,41 @@ void etcd__index_reset(struct etcd_index_page *self) {
     resume_at(self, SLICE_EMPTY);
 }
 
+static struct etcd_stall *find_stall(const struct etcd_index_page *self) {
+    for (uint32_t i = 0; i < ETCD_STALLS_MAX; i++) {
+        if (self->stalls->items[i].shards == self->shards) { return &self->stalls->items[i]; }
+    }
+    return NULL;
+}
+
+static void update_stalls(struct etcd_index_page *self) {
+    struct etcd_stall *stall = find_stall(self);
+    if (self->op.status == STATUS_OK && stall != NULL) {
+        stall->shards = 0;
+    } else if (self->op.status != STATUS_OK && stall == NULL) {
+        self->stalls->items[self->stalls->added++ % ETCD_STALLS_MAX] =
+            (struct etcd_stall){.shards = self->shards};
+    }
+}
+
+// Returns false if the shards of these sorted keys have stalled, and another page is probing them.
+static bool admit_read(struct etcd_index_page *self, const struct slice *keys, uint32_t count) {
+    const struct shard_descriptor *last = NULL;
+    self->shards = 1;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct shard_descriptor *shard = shard_map_find(self->op.etcd->config.map, keys[i]);
+        if (shard != NULL && shard != last) {
+            self->shards = self->shards * HASH_PRIME + shard->id.v;
+        }
+        last = shard;
+    }
+    struct etcd_stall *stall = find_stall(self);
+    if (stall == NULL) { return true; }
+    if (etcd_now(self->op.etcd) < stall->next_probe_ns) { return false; }
+    stall->next_probe_ns = self->op.deadline_ns;
+    return true;
+}
+
 static void on_records(struct etcd_op *op) {
     struct etcd_index_page *self = (struct etcd_index_page *)op;
     const bool is_too_large =
@@ -43,6 +79,7 @@ static void on_records(struct etcd_op *op) {
         compare_next(self);
         return;
     }
+    if (self->stalls != NULL && !is_too_large) { update_stalls(self); }
     if (op->status != STATUS_OK) {
         self->done(op);
         return;
@@ -66,7 +103,10 @@ static void compare_next(struct etcd_index_page *self) {
     for (uint32_t i = 0; i < count; i++) {
         keys[i] = self->entries[self->compared + i].key;
     }
-    if (count > 0) {
+    if (count > 0 && self->stalls != NULL && !admit_read(self, keys, count)) {
+        self->op.status = STATUS_UNAVAILABLE;
+        self->done(&self->op);
+    } else if (count > 0) {
         etcd_op_read(&self->op, self->at, keys, count, on_records);
     } else {
         self->done(&self->op);

@@ -38,13 +38,25 @@ struct etcd_index_entry {
     bool is_attached;  // the key has that lease
 };
 
+enum { ETCD_STALLS_MAX = 16 };
+
+// The sets of shards that recently failed to answer a read.
+struct etcd_stalls {
+    struct etcd_stall {
+        uint64_t shards;  // a hash; 0 = unused
+        uint64_t next_probe_ns;
+    } items[ETCD_STALLS_MAX];
+    uint32_t added;
+};
+
 // Some rows of the index, compared with the keys that they name.
 struct etcd_index_page {
     struct etcd_op op;  // first
     // Set by the caller.
     struct hlc_ts at;
     uint32_t limit;
-    int64_t lease;  // 0 = all
+    int64_t lease;               // 0 = all
+    struct etcd_stalls *stalls;  // one page at a time waits for each; may be NULL
     // The result. Only the last page can be empty.
     struct etcd_index_entry *entries;
     uint32_t count;
@@ -54,6 +66,7 @@ struct etcd_index_page {
     struct buf rows;
     uint64_t charged;
     uint64_t values_size;
+    uint64_t shards;  // of the current read, as in etcd_stall
     uint32_t compared;
     uint32_t batch;
 };
@@ -90,6 +103,12 @@ void etcd__revoke(struct etcd_revocation *self, etcd_op_fn done);
 // Keeps deleting the stale index rows of a keyspace.
 struct etcd_pruner *etcd__pruner_create(struct etcd *etcd, uint32_t keyspace);
 void etcd__pruner_destroy(struct etcd_pruner *self);
+
+// --- etcd_lease_repair.c ---
+
+// Repairs the leases of a keyspace after each unsafe recovery.
+struct etcd_repair *etcd__repair_create(struct etcd *etcd, uint32_t keyspace);
+void etcd__repair_destroy(struct etcd_repair *self);
 
 // --- For etcd.c ---
 

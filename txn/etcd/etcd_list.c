@@ -232,7 +232,7 @@ static void fit_limit(struct etcd_run *run, const struct etcd_row *next) {
     const size_t count = run->step->state.found.count;
     const bool is_page = run->step->parent == NULL && self->options.limit > 0 &&
                          self->options.sort_target == TARGET(KEY) && !has_filters(&self->options);
-    if (!is_page || count < 2) { return; }
+    if (!is_page || count < 2 || MUTANT(ETCD_PAGE_NEVER_SHORT)) { return; }
     const Etcdpb__KeyValue item = etcd_row_message(next);
     if (item_size(&item) <= etcd__room(run)) { return; }
     self->wanted = count;

@@ -151,7 +151,7 @@ static void on_checked(struct etcd_contender *self, const Etcdpb__TxnResponse *r
     self->may_withdraw |= earlier->n_kvs > 0;
     if (self->call == NULL) {
         self->step = self->may_withdraw ? STEP_WITHDRAW : STEP_END;
-    } else if (earlier->n_kvs == 0 && is_overwritten) {
+    } else if (earlier->n_kvs == 0 && is_overwritten && !MUTANT(ETCD_WINS_OVERWRITTEN)) {
         self->step = STEP_REWRITE;
     } else if (earlier->n_kvs == 0) {
         acquire(self, response->header);
@@ -227,7 +227,13 @@ static void build_txn(struct etcd_contender *self) {
     }
 }
 
-// The inner calls outlive the caller, so they check nothing themselves.
+static bool permits_entry(void *ctx, enum etcd_access access, struct slice start,
+                          struct slice end) {
+    const struct etcd_call *call = ((struct etcd_contender *)ctx)->call;
+    return call != NULL && call->caller.permits(call->caller.ctx, access, start, end);
+}
+
+// The inner calls outlive the caller, so only ENTER checks anything itself.
 static bool is_permitted(const struct etcd_contender *self) {
     const struct etcd_caller *caller = &self->call->caller;
     return caller->permits == NULL ||
@@ -249,6 +255,9 @@ static void on_step(void *ctx) {
         return;
     }
     if (self->call == NULL && self->may_withdraw) { self->step = STEP_WITHDRAW; }
+    const bool checks =
+        self->step == STEP_ENTER && self->call != NULL && self->call->caller.permits != NULL;
+    self->inner.caller.permits = checks ? permits_entry : NULL;
     self->is_calling = true;
     self->inner.deadline_ns = etcd_now(self->etcd) + ETCD_ATTEMPT_NS;
     if (self->step == STEP_GRANT) {
@@ -303,7 +312,6 @@ static void contend(struct etcd *etcd, struct etcd_call *call,
                                     .name = name,
                                     .charged = charged,
                                     .value = bytes_copy(etcd_slice(request->value))};
-    self->inner.caller.permits = NULL;
     self->inner.caller.ctx = self;
     set_lease(self, request->lease);
     DL_APPEND(etcd->contenders, self);
