@@ -126,11 +126,21 @@ static bool write_directly(struct json_exchange *self) {
 
 // --- libmicrohttpd ---
 
+// If this closes the connection, the library would free it only after all older idle ones. But it
+// visits a connection with its own timeout in every run.
+static ssize_t end_response(const struct json_exchange *self, bool is_whole) {
+    if (!is_whole || !self->is_chunked) {
+        (void)MHD_set_connection_option(self->connection->handle, MHD_CONNECTION_OPTION_TIMEOUT,
+                                        (unsigned)JSON_IDLE_S);
+    }
+    return is_whole ? MHD_CONTENT_READER_END_OF_STREAM : MHD_CONTENT_READER_END_WITH_ERROR;
+}
+
 // The library asks for more only after it has written everything.
 static ssize_t on_read(void *ctx, uint64_t position, char *out, size_t size_max) {
     struct json_exchange *self = ctx;
     (void)position;
-    if (json__is_gone(self->connection)) { return MHD_CONTENT_READER_END_WITH_ERROR; }
+    if (json__is_gone(self->connection)) { return end_response(self, false); }
     if (!refill(self)) {
         json__suspend(self->connection, false);
         return 0;
@@ -140,14 +150,14 @@ static ssize_t on_read(void *ctx, uint64_t position, char *out, size_t size_max)
         frame(self);
     }
     if (self->writer.status != STATUS_OK || !write_directly(self)) {
-        return MHD_CONTENT_READER_END_WITH_ERROR;
+        return end_response(self, false);
     }
     if (self->sent_size < self->direct_size) {
         json__suspend(self->connection, true);
         return 0;
     }
     const size_t size = min_u64(self->output.size - self->sent_size, size_max);
-    if (size == 0) { return MHD_CONTENT_READER_END_OF_STREAM; }
+    if (size == 0) { return end_response(self, true); }
     memcpy(out, self->output.data + self->sent_size, size);
     self->sent_size += size;
     json__allow(self->connection, JSON_TRANSFER_S);

@@ -119,6 +119,16 @@ class JsonTest(unittest.TestCase):
         waiter.connection.close()
         wait(lambda: self.cluster.clients[0].Range(**prefix(b"z/")).count == 1, DEADLINE)
 
+    def test_ended_streams_are_freed_while_an_older_connection_stays(self) -> None:
+        prober, watcher = self.client(), self.client()
+        prober.ask("/livez", verb="GET")
+        with watcher, watcher.open("watch", {"create_request": {"key": A}}) as response:
+            next_chunk(response)
+        with connect(self.cluster.http_endpoints[0]) as unchunked, unchunked.makefile("rb") as answer:
+            unchunked.sendall(b"POST /v3/lease/keepalive HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}")
+            self.assertIn(b"result", answer.read())
+        wait(lambda: prober.ask("/livez", verb="GET") and series(self.cluster.nodes[0])["json_connections"] == 1, DEADLINE)
+
     def test_bad_requests(self) -> None:
         client = self.client()
         for path, body, status, text in (("kv/txn", "[" * 100_000, 400, "nested too deeply"),
