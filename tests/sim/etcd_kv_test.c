@@ -599,6 +599,26 @@ static void test_large_lists_take_turns(void **state) {
     assert_int_equal(etcds[2]->waiting_size, 0);
 }
 
+static void test_a_reservation_does_not_block_its_own_read(void **state) {
+    (void)state;
+    enum { OTHER_OWNER = 7 };
+    static char value[124 << 10];
+    static struct request request;
+    struct fair_pool *pool = &etcds[2]->memory;
+    memset(value, 'v', sizeof(value) - 1);
+    put(1, "c", value, 0);
+    put(1, "d", value + 1024, 0);  // so that the buffer of rows doubles only once
+    fill('a', 1500);
+    pool->capacity = 720 << 10;
+    fair_pool_charge(pool, OTHER_OWNER, pool->capacity / 2);
+    Etcdpb__RequestOp **reads = OPS(op_range("c", ""), op_range("d", ""), op_range("a", "b"));
+    request_start(&request, 2, etcd_kv_txn, txn_of(NULL, reads, NULL));
+    AWAIT(etcds[2]->waiting_size > 0)
+    fair_pool_release(pool, OTHER_OWNER, pool->capacity / 2);
+    (void)request_wait(&request);
+    assert_string_equal(request.text, "");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_compare_and_swap),
@@ -623,6 +643,7 @@ int main(void) {
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),
         CASE(test_large_lists_take_turns),
+        CASE(test_a_reservation_does_not_block_its_own_read),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -316,6 +316,8 @@ bool etcd__fetch(struct etcd_run *run, struct hlc_ts at,
     for (const struct etcd_step *cell = run->steps; cell < run->end; cell++) {
         if (cell->state.is_reading) { keys[count++] = cell->span.start; }
     }
+    // Several values may not fit beside the reservation that was made for them.
+    if (count > 1) { unreserve(run, min_u64(run->reserved, COMMAND_READ_SIZE_MAX)); }
     etcd_op_read(&run->op, at, keys, count, on_fetched);
     return false;
 }
