@@ -367,6 +367,12 @@ static void lose(const char *kinds) {
     etcds[1]->config.is_in_use = NULL;
 }
 
+static void note_loss(void *ctx, enum log_level level, const char *line, size_t size) {
+    (void)level;
+    static const char event[] = "etcd.lease.missing";
+    *(bool *)ctx |= memmem(line, size, event, sizeof(event) - 1) != NULL;
+}
+
 static void test_damaged_leases_are_repaired(void **state) {
     (void)state;
     const char *const losses[] = {"", "q", "n", "x", "t", "m", "mn", "mnqtx"};
@@ -376,7 +382,13 @@ static void test_damaged_leases_are_repaired(void **state) {
         grant(2, 12);
         (void)put(1, "z", "", 1);
         lose(losses[i]);
+        bool was_logged = false;
+        log_set_sink(note_loss, &was_logged);
+        log_set_level(LOG_LEVEL_WARN);
         fleet_run(fleet, 10 * SECOND);
+        log_set_level(LOG_LEVEL_ERROR);
+        log_set_sink(NULL, NULL);
+        assert_int_equal(was_logged, losses[i][0] == ETCD_KEY_LEASE);
         assert_int_equal(get(1, "z") == NULL, losses[i][0] == ETCD_KEY_LEASE);
         fleet_run(fleet, 12 * SECOND);
         assert_null(get(1, "z"));

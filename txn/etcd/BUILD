@@ -77,6 +77,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/replica",
         "//dataplane/shard",

@@ -3,6 +3,7 @@
 // One pass over the keyspace rewrites the rows, and seals the leases that have lost their TTL.
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/obs/log.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
@@ -81,6 +82,10 @@ static void on_lease(struct etcd_op *op) {
     const int64_t clock_ms = etcd__leases_take(op, &self->lease, 1);
     struct etcd_lease before = self->lease;
     const struct etcd_lease after = repaired(before, clock_ms);
+    if (before.ttl == 0 && before.deadline_ms != ETCD_LEASE_SEALED) {
+        LOG_WARN("etcd.lease.missing", LOG_U64("keyspace", op->keyspace),
+                 LOG_I64("lease", before.id), LOG_STR("action", "deleting any keys that have it"));
+    }
     if (before.deadline_ms == after.deadline_ms) { before.deadline_ms = 0; }  // rewrites its rows
     struct etcd_lease_rows rows;
     struct command_mutation writes[ETCD_LEASE_MUTATIONS_MAX + 1];
