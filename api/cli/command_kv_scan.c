@@ -9,6 +9,7 @@
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_mode.h"
 
 #include <inttypes.h>
 
@@ -172,6 +173,10 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
+    if (read->consistency == LC_STRICT && !shard_is_strict(cli->session->keyspace)) {
+        return cli_usage(cli, "--consistency strict supports scans only in a strict keyspace; use "
+                              "--at to read at one timestamp");
+    }
     bool raw = args_flag(&cli->args, "raw");
     struct printing printing = {
         .cli = cli,

@@ -61,6 +61,8 @@ class StrictTest(unittest.TestCase):
             cli("kv", command, "t", "--consistency", "strict", address=self.last.rpc)
             refused = cli("kv", command, "ordinary", "--consistency", "strict", address=self.last.rpc, check=False)
             self.assertIn("only in a strict keyspace", refused.stderr)
+            if command == "scan":
+                self.assertEqual(refused.returncode, 2)
 
     def test_a_lock_passes_from_owner_to_owner(self) -> None:
         def hold(node: Node) -> str:
