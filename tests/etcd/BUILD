@@ -41,7 +41,7 @@ SLOW = {
         "RealEtcdTest",
     ],
     "server_test": [
-        "NodeTest.test_an_unsafe_recovery_makes_watchers_list_again",
+        "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
         "NodeTest.test_members_quorum_loss_and_shutdown",
     ],
     "lease_test": [

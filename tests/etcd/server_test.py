@@ -8,7 +8,7 @@ from typing import Any
 
 import grpc
 
-from cluster import get, run_daemon, wait
+from cluster import get, pb, run_daemon, wait
 from etcd_client import DEADLINE, Client, epb, prefix
 from etcd_servers import EtcdCluster, etcd_cluster
 from json_client import JsonClient, b64, next_chunk
@@ -132,13 +132,21 @@ class NodeTest(unittest.TestCase):
                 self.assertRegex(outcome(stream.call), "^UNAVAILABLE.*renamed")
             expect("being imported")
 
-    def test_an_unsafe_recovery_makes_watchers_list_again(self) -> None:
+    def test_an_unsafe_recovery_ends_watches_and_repairs_leases(self) -> None:
         cluster = self.enterContext(EtcdCluster(3))
         cluster.found(replicas=1, deadline=DEADLINE)
         cluster.create("etcd", shards=1, etcd=True)
         cluster.wait_until_served()
         client = cluster.clients[0]
+        for lease, key in enumerate((b"lease/kept", b"lease/lost"), 1):
+            client.LeaseGrant(ID=lease, TTL=3600)
+            client.Put(key=key, lease=lease)
+        # As if the shard with the lease's TTL had been rolled back.
+        loss = pb.Mutation(delete=pb.Delete(key=b"\xff\xffm" + (2).to_bytes(8, "big")))
+        cluster.nodes[0].data_service.Commit(pb.CommitRequest(keyspace="etcd", mutations=[loss], raw=True), timeout=DEADLINE)
         revision = client.Put(key=b"a").header.revision
+        survivor = pb.ReadRequest(keyspace="etcd", keys=[b"a"], consistency=pb.CONSISTENCY_ANY)
+        wait(lambda: cluster.nodes[0].data_service.Read(survivor, timeout=DEADLINE).rows[0].found, DEADLINE)
         stream = self.enterContext(client.watch(key=b"a"))
         stream.receive()
         for node in cluster.nodes[1:]:
@@ -154,6 +162,8 @@ class NodeTest(unittest.TestCase):
         cluster.wait_until_served()
         self.assertRegex(outcome(client.future("Range", key=b"a", revision=revision)), "has been compacted")
         self.assertRaisesRegex(grpc.RpcError, "UNAVAILABLE", stream.receive)
+        wait(lambda: [kv.key for kv in client.Range(**prefix(b"lease/")).kvs] == [b"lease/kept"], DEADLINE, "the repair")
+        self.assertIn("etcd.lease.missing", cluster.nodes[0].log.read_text())
 
     def test_members_quorum_loss_and_shutdown(self) -> None:
         cluster = EtcdCluster(3)
