@@ -61,6 +61,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:pthread",
         "//txn/etcd",
+        "//txn/etcd:layout",
         "//txn/etcd:lock",
         "//txn/etcd:watch",
         "//txn/gateway",

@@ -16,6 +16,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_mode.h"
+#include "txn/etcd/etcd_layout.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -62,7 +63,7 @@ static const struct catalog_keyspace *find_keyspace(struct etcd_server *self) {
         catalog_keyspace_by_name(catalog, slice_from_string(name));
     if (keyspace != NULL && shard_has_records(keyspace->id)) { return keyspace; }
     char import_name[CATALOG_NAME_SIZE_MAX];
-    (void)snprintf(import_name, sizeof(import_name), "restoring-%.40s-etcdcopy", name);
+    (void)snprintf(import_name, sizeof(import_name), ETCD_IMPORT_NAME_FORMAT, name);
     if (keyspace != NULL) {
         (void)err_set(
             &self->unavailable, STATUS_UNAVAILABLE,

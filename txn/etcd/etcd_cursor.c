@@ -29,15 +29,11 @@ static struct slice copy_to(uint8_t *out, struct slice from) {
 }
 
 static struct etcd_row copy_row(struct slice key, const struct command_row *row, uint8_t *out) {
-    const struct command_meta meta = command_meta_of(row->meta);
-    return (struct etcd_row){.found = row->found,
-                             .key = key,
-                             .value = copy_to(out, row->value),
-                             .ts = row->version,
-                             .create_revision = meta.create_revision,
-                             .mod_revision = etcd_revision(row->version),
-                             .version = meta.version,
-                             .lease = meta.lease};
+    struct etcd_row copy = etcd_row_of(row);
+    copy.key = key;
+    copy.value = copy_to(out, row->value);
+    copy.mod_revision = etcd_revision(row->version);  // a deletion has one too
+    return copy;
 }
 
 static struct etcd_event *create_event(struct etcd_watches *hub,

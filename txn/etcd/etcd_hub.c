@@ -61,9 +61,8 @@ static struct range widen(const struct etcd_watches *hub, uint32_t keyspace, str
     const struct shard_descriptor *first = shard_map_find(hub->etcd->config.map, range.start);
     const struct shard_descriptor *last = shard_map_before(hub->etcd->config.map, range.end);
     if (first == NULL || last == NULL) { return range; }
-    const struct slice reserved = command_reserved_start(keyspace, buffer);
-    struct range wide = {bytes_slice(first->start), bytes_slice(last->end)};
-    if (slice_compare(reserved, wide.end) < 0) { wide.end = reserved; }
+    const struct range wide = {bytes_slice(first->start),
+                               command_visible_end(keyspace, bytes_slice(last->end), buffer)};
     return covers(wide, range) ? wide : range;
 }
 

@@ -17,6 +17,9 @@ enum {
     ETCD_BOUND_EXTRA = SHARD_KEYSPACE_PREFIX_SIZE + 2,
 };
 
+// The name of a keyspace during an import, as a format for its real name.
+#define ETCD_IMPORT_NAME_FORMAT "restoring-%.40s-etcdcopy"
+
 // The byte that follows \xff\xff. The keys of a kind end where those of `kind + 1` would begin.
 enum {
     ETCD_KEY_COMPACTED = 'c',  // holds the compacted revision, as a number

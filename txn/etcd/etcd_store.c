@@ -181,7 +181,6 @@ static enum status take_outcome(struct etcd_op *self, const struct router_result
         codec_reader_init(&r, result->payload);
         if (command_outcome_decode(&r, &outcome) != STATUS_OK) { return STATUS_UNKNOWN_OUTCOME; }
         self->ts = outcome.timestamp;
-        self->failed_condition = outcome.failed_condition;
         return result->status;
     }
     // Only a shard can tell what became of an earlier attempt.

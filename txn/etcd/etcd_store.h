@@ -46,11 +46,10 @@ struct etcd_op {
     struct hlc_ts floor;  // spares a commit its own; zero = none
     // The result.
     enum status status;
-    struct hlc_ts ts;           // the floor, the snapshot, or the timestamp of the outcome
-    uint32_t failed_condition;  // with CONDITION_FAILED
-    uint64_t count;             // of rows, read or counted
-    bool more;                  // the scan goes on at `resume`, even after an empty page
-    struct slice resume;        // the next start, or the next end in reverse
+    struct hlc_ts ts;     // the floor, the snapshot, or the timestamp of the outcome
+    uint64_t count;       // of rows, read or counted
+    bool more;            // the scan goes on at `resume`, even after an empty page
+    struct slice resume;  // the next start, or the next end in reverse
     // Private.
     etcd_op_fn done;
     struct router_call call;

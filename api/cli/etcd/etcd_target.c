@@ -19,7 +19,7 @@
 
 // Backups skip such a name, and restores do not take it for theirs, which end in hex digits.
 void etcd_target_staging_name(const char *name, char out[ETCD_TARGET_NAME_SIZE]) {
-    (void)snprintf(out, ETCD_TARGET_NAME_SIZE, "restoring-%.40s-etcdcopy", name);
+    (void)snprintf(out, ETCD_TARGET_NAME_SIZE, ETCD_IMPORT_NAME_FORMAT, name);
 }
 
 static enum status find(struct etcd_target *self, struct err *err) {
