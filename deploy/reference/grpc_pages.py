@@ -13,7 +13,8 @@ SOURCE = "api/proto/lightcone.proto"
 # Each page's title, and patterns for its RPCs and types. Any other type goes on the first page that uses it.
 TOPICS = {
     "common": ("Headers and errors", "Data.Hello ResponseHeader ErrorDetail"),
-    "reads": ("Reads and scans", "Data.Read Data.Scan Data.Count"),
+    "reads": ("Reads", "Data.Read"),
+    "scans": ("Scans and counts", "Data.Scan Data.Count"),
     "commits": ("Commits", "Data.Commit Data.TxnStatus"),
     "mutations": ("Conditions and mutations", "Condition Mutation MergeType"),
     "transactions": ("Interactive transactions", "Data.Transact"),

@@ -49,15 +49,9 @@ setting until then. If the file is invalid, the node keeps its settings and logs
 
 ## Listen addresses
 
-At startup the node logs each socket's bound address as `daemon.peer.listening`, `daemon.rpc.listening` or
-`daemon.http.listening`, and likewise for `etcd` and `etcd_http`.
+At startup the node logs each socket's bound address: `daemon.rpc.listening` for `listen.rpc`, and so on.
 Where IPv6 is available, a `listen.rpc` of `0.0.0.0` binds `[::]`, which accepts both IPv4 and
 IPv6. `lightcone node list` shows the advertised addresses instead.
-
-## Running without a configuration
-
-`lightconed dev` starts a single-node cluster on loopback, with clients on port 7401. `--rpc 127.0.0.1:0` selects a free
-port and prints it. The data goes in a temporary directory that is removed on exit; use `--data DIR` to keep it.
 """
 CLUSTER_INTRO = """
 Cluster settings are stored in the catalog and apply to all nodes. Each node also has its own
