@@ -161,7 +161,7 @@ class ImportTest(CommandCase):
     def test_shapes_are_named(self):
         for text, options, says in [
                 (b'{"users": [{"id": 1}]}', "", r"""wraps an array.*'\."users"\[]'"""), (b'{"users": [{"n": 1}]}', "--key-column n", "wraps"),
-                (b'{"users": [' + b'{"id": 1},' * 700000, "", "wraps"), (b'{"a": "1"}', "", "maps keys to values"),
+                (b'{"users": [' + b'{"id": 1},' * 1000000, "", "wraps"), (b'{"a": "1"}', "", "maps keys to values"),
                 (self.sh("lightcone --format json kv scan $KS"), "", "output of `kv scan`"), (b"v,id\nkg, \n", "", 'column "id" is empty'),
                 (b'{"id": ""}', "", 'field "id" is empty'), (rb'{"id":1,"a":{"\u0000":x}}', "", "invalid JSON")]:
             self.sh(IMPORT + options, text, 1, says)
