@@ -60,16 +60,25 @@ static void resize_pools(const struct sim_stream *stream) {
     table->urgent.capacity = 1;
 }
 
+// A restore takes effect at its end, so a watch that opens during one starts before its writes.
+static void take_origin(struct sim_watcher *self) {
+    self->origin = watch_origin(self->watch);
+    const struct command_gap restore = watch_first_restore(self->watch);
+    const struct hlc_ts lowest =
+        command_gap_contains(restore, self->origin_min) ? restore.after : self->origin_min;
+    if (self->origin.v != 0 && hlc_before(self->origin, lowest)) {
+        sim_fail(self->stream.world,
+                 "real time: a watch from now starts before a commit that was seen");
+    }
+}
+
 static void on_take(struct sim_world *world, struct sim_event *event) {
     struct sim_watcher *self =
         (struct sim_watcher *)(void *)((char *)event - offsetof(struct sim_watcher, take));
     if (!sim_stream_is_open(&self->stream)) { return; }
     resize_pools(&self->stream);
     if (watch_is_too_old(self->watch)) { begin_anew(self); }
-    if (self->origin.v == 0) { self->origin = watch_origin(self->watch); }
-    if (self->origin.v != 0 && hlc_before(self->origin, self->origin_min)) {
-        sim_fail(world, "real time: a watch from now starts before a commit that was seen");
-    }
+    if (self->origin.v == 0) { take_origin(self); }
     resolve(self);
     for (struct command_change change; watch_next(self->watch, &change); resolve(self)) {
         if (change.now.version.v != self->resolved.v + 1) {
