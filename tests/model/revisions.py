@@ -154,13 +154,15 @@ def explore(model: Any) -> tuple[int, Any]:
 
 
 def main() -> int:
-    failures = 0
+    passes = failures = 0
     for kind, mutants in ((Records, Records.MUTANTS), (Stamps, Stamps.MUTANTS)):
         for mutant in ("", *mutants):
             count, violation = explore(kind(mutant))
             passed = (violation is not None) == bool(mutant)
+            passes += passed
             failures += not passed
             print(f"{kind.__name__} {mutant or 'as designed'}: {count} states, {'ok' if passed else f'FAILED {violation}'}")
+    print(f"{passes} passed, {failures} failed")
     return 1 if failures else 0
 
 
