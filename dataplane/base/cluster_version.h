@@ -106,4 +106,8 @@ enum cluster_version {
     CLUSTER_VERSION_STRICT = CLUSTER_VERSION_12,          // strict keyspaces and their ticks
     CLUSTER_VERSION_RECORDS = CLUSTER_VERSION_12,         // record keyspaces; timestamp slots
     CLUSTER_VERSION_WATCH_DEMAND = CLUSTER_VERSION_12,    // watches resolve a timestamp on demand
+
+    CLUSTER_VERSION_PROVENANCE = CLUSTER_VERSION_12,  // versions record their writers
+    CLUSTER_VERSION_LIMITS = CLUSTER_VERSION_12,      // keyspace quotas and rate limits
+    CLUSTER_VERSION_REVOCATION = CLUSTER_VERSION_12,  // revoked certificates in the catalog
 };
