@@ -142,6 +142,7 @@ static void publish_directory(struct daemon *self) {
         add_topics(directory, keyspace);
         add_homes(self, directory, keyspace->id);
         directory_set_ttl(directory, keyspace->id, keyspace->ttl_ms);
+        if (keyspace->options.provenance) { directory_set_provenance(directory, keyspace->id); }
     }
     self->published = directory;
     self->renew_due_ns = 0;

@@ -20,6 +20,7 @@ struct directory {
     uint8_t *text;
     struct directory **topics;  // as ids; NULL = none
     uint64_t *ttls_ms;          // as ids
+    bool *provenance;           // as ids; NULL = off everywhere
     struct home_list *lists;
     uint32_t list_count;
     uint32_t list_capacity;
@@ -86,6 +87,7 @@ void directory_unref(struct directory *self) {
     }
     mem_free(self->topics);
     mem_free(self->ttls_ms);
+    mem_free(self->provenance);
     mem_free(self->lists);
     mem_free(self->by_name);
     mem_free(self->ids);
@@ -138,6 +140,18 @@ void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_m
 uint64_t directory_ttl_ms(const struct directory *self, uint32_t keyspace) {
     const uint32_t *id = directory_id(self, keyspace);
     return id == NULL ? 0 : self->ttls_ms[id - self->ids];
+}
+
+void directory_set_provenance(struct directory *self, uint32_t keyspace) {
+    const uint32_t *id = directory_id(self, keyspace);
+    ASSERT(id != NULL);
+    if (self->provenance == NULL) { self->provenance = mem_alloc_array(self->count, sizeof(bool)); }
+    self->provenance[id - self->ids] = true;
+}
+
+bool directory_has_provenance(const struct directory *self, uint32_t keyspace) {
+    const uint32_t *id = self->provenance != NULL ? directory_id(self, keyspace) : NULL;
+    return id != NULL && self->provenance[id - self->ids];
 }
 
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name) {

@@ -39,6 +39,9 @@ bool directory_is_stale(const struct directory *self);
 void directory_set_ttl(struct directory *self, uint32_t keyspace, uint64_t ttl_ms);
 // 0 = none, or no such keyspace.
 uint64_t directory_ttl_ms(const struct directory *self, uint32_t keyspace);
+// Turns provenance on for a keyspace, before the directory is shared.
+void directory_set_provenance(struct directory *self, uint32_t keyspace);
+bool directory_has_provenance(const struct directory *self, uint32_t keyspace);
 // 0 = no such topic.
 uint32_t directory_find_topic(const struct directory *self, uint32_t keyspace, struct slice name);
 // Gives a directory of topics the id that stands for deleted ones, before it is shared.

@@ -22,6 +22,8 @@ lightcone_cc_library(
         "catalog_machine.c",
         "catalog_merge.c",
         "catalog_object.c",
+        "catalog_options.c",
+        "catalog_options.h",
         "catalog_policy.c",
         "catalog_range.c",
         "catalog_rebuild.c",

@@ -14,6 +14,7 @@
 #include "dataplane/port/state_machine.h"
 #include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_map.h"
+#include "dataplane/shard/shard_options.h"
 #include "storage/engine/engine.h"
 #include "txn/command/command_topic.h"
 
@@ -145,6 +146,7 @@ struct catalog_keyspace {
     enum catalog_home_state home_state;
     struct hlc_ts named_at;  // of its last creation, rename, deletion or undeletion; zero = unknown
     struct hlc_ts previously_named_at;  // the value that this replaced
+    struct shard_options options;
 };
 // Returns the id of a topic of the outbox; 0 = there is none of this name.
 uint32_t catalog_topic(const struct catalog_keyspace *keyspace, struct slice name);
@@ -254,6 +256,7 @@ struct catalog_create_keyspace {
     struct node_id unfit[CATALOG_NODES_MAX];  // get replicas only if no other node can
     char homes[CATALOG_REGIONS_SIZE];         // the regions of an active-active keyspace, or empty
     uint8_t mode;  // 0, SHARD_STRICT_TAG or SHARD_RECORD_TAG; needs CLUSTER_VERSION_STRICT
+    struct shard_options options;
 };
 // Intent: the members that a shard is to have. The shard's leader goes there step by step and
 // reports; until then no other intent is taken, but for the same one again.

@@ -3,6 +3,7 @@
 // gateway (for an early answer) and when the command is applied (because a log entry is input: a
 // node of another version may have proposed it).
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_options.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -18,7 +19,8 @@ enum {
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
     CREATE_TTL_MARK = 1,        // behind the splits: a default ttl follows
     CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy, unfit nodes, any homes
-    CREATE_MODE_MARK = 3,       // before either: the mode
+    CREATE_OPTIONS_MARK = 'O',
+    CREATE_MODE_MARK = 3,  // before either: the mode
 };
 
 // --- Encoding -----------------------------------------------------------------------------------
@@ -57,6 +59,10 @@ void catalog_create_keyspace_encode(struct codec_writer *w,
     if (self->mode != 0) {
         codec_put_u8(w, CREATE_MODE_MARK);
         codec_put_u8(w, self->mode);
+    }
+    if (shard_has_options(&self->options)) {
+        codec_put_u8(w, CREATE_OPTIONS_MARK);
+        catalog__options_encode(w, &self->options);
     }
     const bool placed = catalog__is_placed_creation(self);
     if (self->ttl_ms == 0 && !placed) { return; }
@@ -117,6 +123,12 @@ static void catalog_create_keyspace_decode(struct codec_reader *r, struct catalo
     if (mark == CREATE_MODE_MARK) {
         create->mode = codec_get_u8(r);
         if (!shard_is_strict(shard_mode_keyspace(create->mode, 0))) { codec_fail(r); }
+        if (codec_remaining(r) == 0) { return; }
+        mark = codec_get_u8(r);
+    }
+    if (mark == CREATE_OPTIONS_MARK) {
+        create->options = catalog__options_decode(r);
+        if (!shard_has_options(&create->options)) { codec_fail(r); }
         if (codec_remaining(r) == 0) { return; }
         mark = codec_get_u8(r);
     }

@@ -113,6 +113,7 @@ enum status catalog__create_homes(struct catalog *self,
     }
     const uint32_t first = shard_home_keyspace(self->next_keyspace, 0);
     struct addition addition = {*command, .model = {first, .retention_ms = CATALOG_RETENTION_MS}};
+    addition.model.options = command->options;
     memcpy(addition.model.name, command->name, sizeof(command->name));
     const enum status st = plan(self, &addition, err);
     if (st != STATUS_OK) { return st; }

@@ -2,6 +2,7 @@
 // Applies CREATE_KEYSPACE. Every replica must place the shards alike, so load is counted from the
 // replicated shards, and the command lists the nodes that its proposer found unfit.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_options.h"
 #include "controlplane/placement/placement.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -268,6 +269,9 @@ enum status catalog_creation_check(const struct catalog *self,
     if (st == STATUS_OK && command->ttl_ms != 0) {
         st = catalog_ttl_check(self, command->ttl_ms, err);
     }
+    if (st == STATUS_OK && shard_has_options(&command->options)) {
+        st = catalog__options_check(self, &command->options, err);
+    }
     if (st != STATUS_OK || !catalog__is_placed_creation(command)) { return st; }
     st = catalog__check_version(self, CLUSTER_VERSION_PLACED_CREATION,
                                 "creating a keyspace with a placement policy", err);
@@ -293,8 +297,10 @@ enum status catalog__apply_create(struct catalog *self,
     if (command->homes[0] != '\0') { return catalog__create_homes(self, command, out_id, err); }
     st = catalog__check_room(self, command, 1, err);
     if (st != STATUS_OK) { return st; }
-    struct catalog_keyspace keyspace = {
-        .id = shard_mode_keyspace(command->mode, self->next_keyspace), .ttl_ms = command->ttl_ms};
+    struct catalog_keyspace keyspace = {.id =
+                                            shard_mode_keyspace(command->mode, self->next_keyspace),
+                                        .ttl_ms = command->ttl_ms,
+                                        .options = command->options};
     st = catalog__decide_replicas(self, command, &keyspace.replicas, err);
     if (st != STATUS_OK) { return st; }
     // Decided; from here on nothing is refused.

@@ -2,6 +2,7 @@
 // Design: one encoding per object, shared by commands, deltas, digests and the store, so that a
 // field added in one place cannot be forgotten in another. Shards use shard_descriptor_encode.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_options.h"
 #include "controlplane/catalog/catalog_slot.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_expiry.h"
@@ -144,6 +145,7 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
 }
 
 enum {
+    HAS_OPTIONS = 1 << 5,
     WAS_RENAMED = 1 << 6,
     HAS_NAMED_AT = 1 << 7,
     IS_RESTORED = 1 << 9,
@@ -204,7 +206,8 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     const uint32_t restored = keyspace->restored ? IS_RESTORED : 0;
     const uint32_t named = keyspace->named_at.v != 0 ? HAS_NAMED_AT : 0;
     const uint32_t renamed = keyspace->previously_named_at.v != 0 ? WAS_RENAMED : 0;
-    codec_put_u32(w, keyspace->replicas | named | renamed | restored | generations | ttl |
+    const uint32_t options = shard_has_options(&keyspace->options) ? HAS_OPTIONS : 0;
+    codec_put_u32(w, keyspace->replicas | options | named | renamed | restored | generations | ttl |
                          retention | deletion | policy | settings | keyspace->topic_count << 16);
     codec_put_varint(w, keyspace->version);
     if (named != 0) { codec_put_u64(w, keyspace->named_at.v); }
@@ -212,6 +215,7 @@ void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keysp
     if (shard_is_home(keyspace->id)) { put_history(w, keyspace); }
     if (retention != 0) { codec_put_varint(w, keyspace->retention_ms); }
     if (ttl != 0) { codec_put_varint(w, keyspace->ttl_ms); }
+    if (options != 0) { catalog__options_encode(w, &keyspace->options); }
     if (deletion != 0) { catalog__deletion_encode(w, &keyspace->deletion); }
     if (policy != 0) {
         codec_put_varint(w, keyspace->policy.version);
@@ -240,7 +244,8 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
     struct catalog_keyspace keyspace = {.id = codec_get_u32(r)};
     catalog__get_text(r, keyspace.name, sizeof(keyspace.name));
     const uint32_t counts = codec_get_u32(r);
-    keyspace.replicas = counts % IS_RESTORED & ~(uint32_t)(HAS_NAMED_AT | WAS_RENAMED);
+    keyspace.replicas =
+        counts % IS_RESTORED & ~(uint32_t)(HAS_NAMED_AT | WAS_RENAMED | HAS_OPTIONS);
     keyspace.restored = (counts & IS_RESTORED) != 0;
     keyspace.topic_count = counts >> 16;
     keyspace.version = codec_get_varint(r);
@@ -251,6 +256,10 @@ enum status catalog__keyspace_decode(struct codec_reader *r, struct catalog_keys
         keyspace.retention_ms = get_duration(r, CATALOG_RETENTION_MS_MAX);
     }
     if ((counts & HAS_TTL) != 0) { keyspace.ttl_ms = get_duration(r, COMMAND_TTL_MS_MAX); }
+    if ((counts & HAS_OPTIONS) != 0) {
+        keyspace.options = catalog__options_decode(r);
+        if (!shard_has_options(&keyspace.options)) { codec_fail(r); }
+    }
     if ((counts & HAS_DELETION) != 0) { catalog__deletion_decode(r, &keyspace.deletion); }
     if ((counts & HAS_POLICY) != 0) {
         keyspace.policy.version = codec_get_varint(r);

@@ -59,6 +59,12 @@ enum catalog_policy_field {
     CATALOG_POLICY_READ_AGE = 256,
     // For a home: the policy fields apply to its siblings too.
     CATALOG_ALTER_ALL_HOMES = 512,
+    // From CLUSTER_VERSION_LIMITS on.
+    CATALOG_ALTER_PROVENANCE = 1024,
+    CATALOG_ALTER_MAX_SIZE = 2048,
+    CATALOG_ALTER_MAX_OPS = 4096,
+    CATALOG_ALTER_MAX_BANDWIDTH = 8192,
+    CATALOG_ALTER_OPTIONS = 2 * CATALOG_ALTER_MAX_BANDWIDTH - CATALOG_ALTER_PROVENANCE,
 };
 enum { CATALOG_READ_AGE_MS_MIN = 1000, CATALOG_READ_AGE_MS_MAX = 24 * 3600 * 1000 };
 #define CATALOG_RETENTION_MS_MAX (UINT64_C(3660) * 24 * 3600 * 1000)
@@ -73,6 +79,7 @@ struct catalog_alter_keyspace {
     struct catalog_deletion deletion;  // of that one: since and by
     uint64_t ttl_ms;                   // 0 = none
     uint64_t replaced_version;         // that `replaced` must still have; 0 = any
+    struct shard_options options;
 };
 void catalog_alter_keyspace_encode(struct codec_writer *w,
                                    const struct catalog_alter_keyspace *self);

@@ -2,6 +2,7 @@
 // The policy of a keyspace is a part of its record. A policy may name regions without nodes: they
 // may come later, and until then the shards stay where they are.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_options.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/command/command_expiry.h"
@@ -77,6 +78,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
     catalog__policy_encode(w, &self->policy);
     if ((self->sets & CATALOG_ALTER_RETENTION) != 0) { codec_put_varint(w, self->retention_ms); }
     if ((self->sets & CATALOG_ALTER_TTL) != 0) { codec_put_varint(w, self->ttl_ms); }
+    if ((self->sets & CATALOG_ALTER_OPTIONS) != 0) { catalog__options_encode(w, &self->options); }
     if ((self->sets & CATALOG_ALTER_NAME) == 0) { return; }
     catalog__put_text(w, self->name, sizeof(self->name));
     codec_put_u32(w, self->replaced);
@@ -88,11 +90,12 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
     *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
     const uint64_t sets = codec_get_varint(r);
-    if (sets >= UINT64_C(2) * CATALOG_ALTER_ALL_HOMES) { codec_fail(r); }
+    if (sets >= UINT64_C(2) * CATALOG_ALTER_MAX_BANDWIDTH) { codec_fail(r); }
     out->sets = (uint16_t)sets;
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
     if ((out->sets & CATALOG_ALTER_TTL) != 0) { out->ttl_ms = codec_get_varint(r); }
+    if ((out->sets & CATALOG_ALTER_OPTIONS) != 0) { out->options = catalog__options_decode(r); }
     if ((out->sets & CATALOG_ALTER_NAME) == 0) { return; }
     catalog__get_text(r, out->name, sizeof(out->name));
     out->replaced = codec_get_u32(r);
@@ -317,6 +320,9 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
                                          const struct catalog_alter_keyspace *self,
                                          struct err *err) {
     enum status st = check_sets(catalog, self, err);
+    if (st == STATUS_OK && (self->sets & CATALOG_ALTER_OPTIONS) != 0) {
+        st = catalog__options_check(catalog, &self->options, err);
+    }
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
@@ -378,8 +384,11 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     }
     if ((command->sets & CATALOG_ALTER_TTL) != 0) { keyspace.ttl_ms = command->ttl_ms; }
     if ((command->sets & CATALOG_ALTER_NAME) != 0) {
+        const struct catalog_keyspace *holder = name_holder(self, command);
+        if (holder != NULL) { catalog__options_inherit(&keyspace.options, &holder->options); }
         free_name(self, command);
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));
     }
+    catalog__options_alter(&keyspace.options, command);
     return catalog__put_shared(self, &keyspace);
 }

@@ -13,6 +13,7 @@
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_memory.h"
+#include "controlplane/node/node_quota.h"
 #include "controlplane/node/node_readers.h"
 #include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
@@ -218,6 +219,7 @@ static void create_gateway(struct node_core *self) {
         .may_coordinate = may_coordinate,
         .homes_of = node_core__homes_of,
         .borrow = node_core__borrow,
+        .options_of = node_core__options_of,
         .retention_us = node_core__retention_us,
         .is_partitioned = node_core__is_partitioned,
         .read_age = node_core__read_age,

@@ -195,6 +195,7 @@ struct node_core {
     uint32_t refused_count;
 
     struct node_operations *operations;
+    struct node_quota *quotas;  // a table of the keyspaces that have one
     struct node_load *load;
     bool shy;  // it leads nothing that another node can
 

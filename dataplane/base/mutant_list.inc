@@ -1056,3 +1056,7 @@ X(LEDGER_HIDES_GAP, 64, "a ledger continues in another keyspace without a new st
 X(LEDGER_ACCEPTS_NULL, 64, "a ledger may lack a record that no erasure lists")
 X(LEDGER_IGNORES_SINCE, 64, "a ledger need not extend the auditor's checkpoint")
 X(LEDGER_ERASES_LIVE_KEY, 64, "a ledger erases a key that still exists")
+X(SWAP_DROPS_OPTIONS, 64, "a swap lifts the limits and ends the provenance of a name")
+X(QUOTA_REFUSES_DELETES, 64, "a keyspace over its quota refuses deletes")
+X(QUOTA_REFUSES_UPKEEP, 64, "a quota stops restores, home replication and etcd's own rows")
+X(QUOTA_NEVER_CLEARS, 64, "a keyspace stays over its quota after it has shrunk")

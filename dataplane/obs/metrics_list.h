@@ -86,6 +86,8 @@ X(GAUGE, process_max_fds, "Limit on open file descriptors.", NULL)              
 X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certificate")             \
 X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
+X(GAUGE, quota_used_bytes, "Size of each keyspace that has a storage quota.", "keyspace")          \
+X(GAUGE, quota_limit_bytes, "The storage quota, set with --max-size.", "keyspace")                 \
 X(GAUGE, backup_lag_seconds, "Continuous backup lag on shards this node leads.", NULL)             \
 X(GAUGE, backup_overdue_seconds, "Time by which a scheduled backup is overdue.", NULL)             \
 X(GAUGE, home_lag_seconds, "Replication lag of a home behind another.", "home", "source")          \

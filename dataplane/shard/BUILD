@@ -17,6 +17,7 @@ lightcone_cc_library(
         "shard_mode.h",
         "shard_merge.h",
         "shard_margin.h",
+        "shard_options.h",
         "shard_recovery.h",
         "shard_split.h",
     ],
