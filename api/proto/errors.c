@@ -63,6 +63,7 @@ static const struct {
      PROTO_REASON_NO_COMPLETE_REPLICA},
     {STATUS_INVALID_ARGUMENT, "a mutation must be one of", PROTO_REASON_UNKNOWN_MUTATION},
     {STATUS_DEADLINE_EXCEEDED, PROTO_REASON_STREAM_STALLED ":", PROTO_REASON_STREAM_STALLED},
+    {STATUS_OVERLOADED, "rate limit reached", PROTO_REASON_RATE_LIMITED},
 };
 
 const char *proto_reason_of(enum status st, struct slice message) {

@@ -21,6 +21,8 @@ X(COUNTER, json_responses_total, "Responses on `listen.etcd_http`, by HTTP statu
 X(COUNTER, gateway_attempts_total, "Attempts to route a request to a shard.", "result")            \
 X(COUNTER, gateway_unknown_outcomes_total, "Commits that returned UNKNOWN_OUTCOME.", NULL)         \
 X(HISTOGRAM, gateway_share_wait_duration_seconds, "Waits of commits for their fair share.", NULL)  \
+X(HISTOGRAM, gateway_limit_wait_duration_seconds, "Waits of requests for a rate limit.", NULL)     \
+X(COUNTER, gateway_limit_refused_total, "Requests refused by a rate limit.", "keyspace")           \
 X(COUNTER, txn_commits_total, "Successful commits.", "shards")                                     \
 X(COUNTER, txn_aborts_total, "Commits that failed and changed nothing.", "reason")                 \
 X(HISTOGRAM, txn_commit_duration_seconds, "Commit latency, including failures.", "shards")         \

@@ -18,6 +18,7 @@ const char *command_wait_name(enum command_wait cause) {
         [COMMAND_WAIT_CLOCK] = "clock",
         [COMMAND_WAIT_OVERLOAD] = "overload",
         [COMMAND_WAIT_RESOLVE] = "resolve",
+        [COMMAND_WAIT_LIMIT] = "limit",
     };
     ASSERT((unsigned)cause < COMMAND_WAIT_COUNT);
     return names[cause];
@@ -62,7 +63,7 @@ void command_waits_encode(struct codec_writer *w, const struct command_waits *se
 void command_waits_decode(struct codec_reader *r, struct command_waits *out) {
     *out = (struct command_waits){0};
     const uint64_t causes = codec_get_varint(r);
-    if (causes == 0 || causes >> COMMAND_WAIT_COUNT != 0) { codec_fail(r); }
+    if (causes == 0 || causes >> COMMAND_WAIT_LIMIT != 0) { codec_fail(r); }
     for (uint32_t i = 0; i < COMMAND_WAIT_COUNT; i++) {
         if ((causes >> i & 1) == 0) { continue; }
         const uint64_t us = codec_get_varint(r);

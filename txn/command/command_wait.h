@@ -19,6 +19,7 @@ enum command_wait {
     COMMAND_WAIT_CLOCK,
     COMMAND_WAIT_OVERLOAD,
     COMMAND_WAIT_RESOLVE,  // the end of an attempt on the shards of a transaction
+    COMMAND_WAIT_LIMIT,    // the keyspace's rate limit; only at a gateway, so it is never sent
     COMMAND_WAIT_COUNT
 };
 
