@@ -242,19 +242,12 @@ static void warn_if_given(const char *value, const char *option, const char *set
              LOG_STR("why", "it applies only to `lightconed dev`"), LOG_STR("set", setting));
 }
 
-// Other threads may log while the retained log is saved, so the reason is then repeated at the end.
-static void on_fatal(void *log, const char *reason) {
-    const uint64_t count = log_sequence();
-    retained_log_fatal(log, reason);
-    if (log_sequence() != count) { (void)fprintf(stderr, "%s\n", reason); }
-}
-
 // Returns NULL if the retained log is disabled.
 static struct retained_log *open_retained_log(const struct node_config *config) {
     if (config->log_retain_mb == 0) { return NULL; }
     struct retained_log *log = retained_log_create(config->log_retain_mb << 20);
     log_set_copy(retained_log_add, log);
-    stop_set_hook(on_fatal, log);
+    stop_set_hook(retained_log_fatal, log);
     return log;
 }
 

@@ -16,11 +16,17 @@ enum { STOP_FRAMES_MAX = 48, STOP_REASON_SIZE = 512 };
 static stop_hook_fn stop_hook;
 static void *stop_hook_ctx;
 static atomic_flag stop_hook_called = ATOMIC_FLAG_INIT;
+static atomic_bool stop_fatal;
 
 void stop_set_hook(stop_hook_fn hook, void *ctx) {
     stop_hook = hook;
     stop_hook_ctx = ctx;
     atomic_flag_clear(&stop_hook_called);
+    atomic_store(&stop_fatal, false);
+}
+
+bool stop_is_fatal(void) {
+    return atomic_load(&stop_fatal);
 }
 
 // At most once after it was set: a hook that itself fails, or a second thread that fails meanwhile,
@@ -45,6 +51,7 @@ _Noreturn void assert_fail(const char *file, int line, const char *expression) {
 }
 
 _Noreturn void fatal_stop(const char *file, int line, const char *format, ...) {
+    atomic_store(&stop_fatal, true);
     char text[STOP_REASON_SIZE / 2];
     va_list args;
     va_start(args, format);

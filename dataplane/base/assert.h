@@ -6,10 +6,14 @@
 // See:        dataplane/base/README.md; tests/unit/dataplane/base/assert_test.c
 #pragma once
 
+#include <stdbool.h>
+
 // Told once, before the process ends, what ended it. It may print more (a simulation its seed);
 // when it returns, the process ends all the same. NULL takes it away. Set it before threads start.
 typedef void (*stop_hook_fn)(void *ctx, const char *reason);
 void stop_set_hook(stop_hook_fn hook, void *ctx);
+// Returns whether a FATAL is ending the process. Its reason must stay the last line of output.
+bool stop_is_fatal(void);
 
 // Prints file, line, expression and a back trace, flushes, aborts.
 _Noreturn void assert_fail(const char *file, int line, const char *expression);

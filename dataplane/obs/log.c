@@ -420,7 +420,7 @@ static void write_line(enum log_level level, const char *event, const struct log
     struct line line;
     build_line(&line, level, event, fields);
     if (level >= LOG_LEVEL_INFO && !is_audit(event)) { copy_line(level, &line); }
-    if (!is_output(level, event)) { return; }
+    if (!is_output(level, event) || (stop_is_fatal() && !is_audit(event))) { return; }
     if (has_room && log_output_write(&log_output, line.text, line.size)) { return; }
     atomic_fetch_add_explicit(&log_lost, 1, memory_order_relaxed);
     log_lost_untold++;

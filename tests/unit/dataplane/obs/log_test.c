@@ -2,6 +2,7 @@
 // Log lines: exact text, hostile values, bounds, levels, counts, and where they go.
 #include "dataplane/obs/log.h"
 
+#include "dataplane/base/assert.h"
 #include "tests/unit/dataplane/base/death.h"
 
 #include <errno.h>
@@ -215,6 +216,26 @@ static void test_log_bad_key_is_asserted(void **state) {
     assert_true(death_by_assert(log_a_bad_key, NULL));
 }
 
+static void log_late(void *ctx, const char *reason) {
+    (void)ctx, (void)reason;
+    LOG_WARN("too_late", LOG_U64("n", 1));
+}
+
+static void fail_fatally(void *ctx) {
+    log_set_sink(NULL, NULL);
+    stop_set_hook(log_late, ctx);
+    LOG_WARN("in_time", LOG_U64("n", 1));
+    FATAL("%s", "the disk failed");
+}
+
+// Regression: other threads buried the reason while the stop hook ran.
+static void test_log_ends_with_a_fatal_reason(void **state) {
+    (void)state;
+    const struct death death = death_of(fail_fatally, NULL);
+    assert_non_null(strstr(death.text, "in_time"));
+    assert_null(strstr(death.text, "too_late"));
+}
+
 // Goal: the system's clock stamps lines when nothing else is set, and odd clocks do not stop the
 // log.
 static uint64_t end_of_clocks(void *ctx) {
@@ -250,6 +271,7 @@ int main(void) {
         WITH_CAPTURE(test_log_errors_are_counted),
         WITH_CAPTURE(test_log_descriptor_gets_whole_lines),
         WITH_CAPTURE(test_log_bad_key_is_asserted),
+        WITH_CAPTURE(test_log_ends_with_a_fatal_reason),
         WITH_CAPTURE(test_log_clock_may_be_anything),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
