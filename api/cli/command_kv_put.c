@@ -4,17 +4,17 @@
 #include "api/cli/commands.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/write.h"
+#include "txn/command/command_meta.h"
 
 #include <errno.h>
 #include <string.h>
 
-enum { PUT_VALUE_SIZE_MAX = 3 << 19 };  // of a record; the node enforces the usual limit
-
+// The node enforces the lower limit of ordinary keyspaces.
 static enum status read_all(FILE *file, struct buf *out) {
     char chunk[65536];
     size_t got = 0;
     while ((got = fread(chunk, 1, sizeof(chunk), file)) > 0) {
-        if (out->size + got > PUT_VALUE_SIZE_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
+        if (out->size + got > COMMAND_RECORD_VALUE_SIZE_MAX) { return STATUS_RESOURCE_EXHAUSTED; }
         text_add(out, slice_make(chunk, got));
     }
     return ferror(file) != 0 ? STATUS_IO : STATUS_OK;

@@ -4,6 +4,7 @@
 #include "api/data/records.h"
 
 #include "api/data/data_internal.h"
+#include "txn/command/command_meta.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -54,7 +55,7 @@ enum status data__guard_range(struct slice start, struct slice *end, struct data
     if (data_is_reserved(start)) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "start", 0, DATA_RESERVED_TEXT);
     }
-    if (data_reaches_reserved(*end)) { *end = DATA_RESERVED_START; }
+    if (data_reaches_reserved(*end)) { *end = COMMAND_RESERVED_PREFIX; }
     return STATUS_OK;
 }
 

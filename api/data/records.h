@@ -9,20 +9,20 @@
 
 #include "api/proto/wire.h"
 #include "txn/command/command.h"
+#include "txn/command/command_meta.h"
 
 enum { DATA_TYPE_RECORD = 6 };
 
-#define DATA_RESERVED_START SLICE_LITERAL("\xFF\xFF")
 #define DATA_RESERVED_TEXT \
     "keys that begin with the bytes FF FF are reserved in this keyspace; use another key"
 
 // These two take user keys of a record keyspace. An empty end is unbounded.
 static inline bool data_is_reserved(struct slice key) {
-    return slice_compare(key, DATA_RESERVED_START) >= 0;
+    return slice_compare(key, COMMAND_RESERVED_PREFIX) >= 0;
 }
 
 static inline bool data_reaches_reserved(struct slice end) {
-    return end.size == 0 || slice_compare(end, DATA_RESERVED_START) > 0;
+    return end.size == 0 || slice_compare(end, COMMAND_RESERVED_PREFIX) > 0;
 }
 
 // Marks a row for a raw request.

@@ -9,8 +9,6 @@
 #include <endian.h>
 #include <string.h>
 
-#define RESERVED SLICE_LITERAL("\xff\xff")
-
 int64_t etcd_revision(struct hlc_ts ts) {
     return (int64_t)max_u64((uint64_t)command_revision_of(ts), 1);
 }
@@ -43,7 +41,7 @@ static struct slice skip(struct slice key, size_t size) {
 
 bool etcd_key_is_visible(struct slice user_key) {
     return user_key.size > 0 && user_key.size <= SHARD_USER_KEY_SIZE_MAX &&
-           !slice_has_prefix(user_key, RESERVED);
+           !slice_has_prefix(user_key, COMMAND_RESERVED_PREFIX);
 }
 
 struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out) {
@@ -52,7 +50,9 @@ struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *ou
 }
 
 struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t *out) {
-    if (slice_has_prefix(user_key, RESERVED)) { return etcd_full_key(keyspace, RESERVED, out); }
+    if (slice_has_prefix(user_key, COMMAND_RESERVED_PREFIX)) {
+        return etcd_full_key(keyspace, COMMAND_RESERVED_PREFIX, out);
+    }
     if (user_key.size <= SHARD_USER_KEY_SIZE_MAX) { return etcd_full_key(keyspace, user_key, out); }
     // The next key that is short enough to exist. One of the first two bytes ends the loop.
     user_key.size = SHARD_USER_KEY_SIZE_MAX;
@@ -66,12 +66,13 @@ struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t 
 
 struct slice etcd_range_end(uint32_t keyspace, struct slice range_end, uint8_t *out) {
     const bool is_open = slice_equal(range_end, SLICE_LITERAL("\0"));
-    return etcd_range_start(keyspace, is_open ? RESERVED : range_end, out);
+    return etcd_range_start(keyspace, is_open ? COMMAND_RESERVED_PREFIX : range_end, out);
 }
 
 struct slice etcd_reserved_key(uint32_t keyspace, uint8_t kind,
                                uint8_t out[ETCD_RESERVED_KEY_SIZE]) {
-    return append(out, etcd_full_key(keyspace, RESERVED, out).size, slice_make(&kind, 1));
+    return append(out, etcd_full_key(keyspace, COMMAND_RESERVED_PREFIX, out).size,
+                  slice_make(&kind, 1));
 }
 
 struct slice etcd_lease_key(uint32_t keyspace, uint8_t kind, int64_t lease,

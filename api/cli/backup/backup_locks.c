@@ -9,6 +9,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
+#include "txn/command/command_meta.h"
 
 #include <inttypes.h>
 
@@ -48,16 +49,14 @@ bool backup_locks_skip(struct backup_locks *self, const struct backup_row *resto
 }
 
 static bool is_reserved(const struct backup_row *row) {
-    return row->type == LC_RECORD && slice_has_prefix(row->key, SLICE_LITERAL("\xff\xff"));
+    return row->type == LC_RECORD && slice_has_prefix(row->key, COMMAND_RESERVED_PREFIX);
 }
 
 static bool is_leased(const struct backup_row *row) {
     if (row->type != LC_RECORD) { return false; }
     struct codec_reader r;
     codec_reader_init(&r, row->value);
-    (void)codec_get_varint(&r);  // the create revision
-    (void)codec_get_varint(&r);  // the version
-    return codec_get_varint(&r) != 0;
+    return command_meta_decode(&r).lease != 0;
 }
 
 bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,

@@ -143,10 +143,9 @@ static enum status compare_key(void *ctx, const Etcdpb__KeyValue *kv) {
     return st == STATUS_OK && exists ? advance(self) : st;
 }
 
-#define RESERVED_PREFIX SLICE_LITERAL("\xff\xff")
-
 static enum status delete_reserved(struct etcd_copy *self) {
-    struct pass pass = {self, .rows = backup_live_open(self->session, NULL, RESERVED_PREFIX)};
+    struct pass pass = {self,
+                        .rows = backup_live_open(self->session, NULL, COMMAND_RESERVED_PREFIX)};
     enum status st = advance(&pass);
     if (st == STATUS_OK) { st = delete_until(&pass, SLICE_EMPTY); }
     pass.rows->close(pass.rows);
@@ -166,7 +165,7 @@ enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision) {
     if (st == STATUS_OK) {
         st = etcd_source_keys(self->source, revision, compare_key, &pass, self->err);
     }
-    if (st == STATUS_OK) { st = delete_until(&pass, RESERVED_PREFIX); }
+    if (st == STATUS_OK) { st = delete_until(&pass, COMMAND_RESERVED_PREFIX); }
     progress_end(&pass.progress);
     pass.rows->close(pass.rows);
     if (st == STATUS_OK) { st = etcd_copy_flush(self); }

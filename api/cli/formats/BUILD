@@ -45,5 +45,6 @@ lightcone_cc_library(
         "//api/cli/base",
         "//dataplane/base",
         "//deploy/bazel/sys:z",
+        "//txn/command",
     ],
 )

@@ -10,13 +10,14 @@
 
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
+#include "txn/command/command_meta.h"
 
 #include <stdint.h>
 #include <stdio.h>
 
 enum {
     JOURNAL_KEY_SIZE_MAX = 4096,
-    JOURNAL_VALUE_SIZE_MAX = 3 << 19,  // as in a record keyspace
+    JOURNAL_VALUE_SIZE_MAX = COMMAND_RECORD_VALUE_SIZE_MAX,
     JOURNAL_LINE_SIZE_MAX = 2 * (JOURNAL_KEY_SIZE_MAX + JOURNAL_VALUE_SIZE_MAX) + 1,
 };
 

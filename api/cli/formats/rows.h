@@ -10,8 +10,13 @@
 #include "api/cli/formats/keyset.h"
 #include "api/cli/formats/lines.h"
 #include "api/cli/formats/warnings.h"
+#include "txn/command/command_meta.h"
 
-enum { ROWS_KEY_SIZE_MAX = 4096, ROWS_VALUE_SIZE_MAX = 1 << 20, ROWS_RECORD_SIZE_MAX = 3 << 19 };
+enum {
+    ROWS_KEY_SIZE_MAX = 4096,
+    ROWS_VALUE_SIZE_MAX = 1 << 20,
+    ROWS_RECORD_SIZE_MAX = COMMAND_RECORD_VALUE_SIZE_MAX,
+};
 
 enum rows_format {
     ROWS_AUTO,
