@@ -8,6 +8,7 @@ lightcone_cc_library(
         "access_caller.c",
         "access_held.c",
         "access_internal.h",
+        "access_stamp.c",
         "access_table.c",
         "access_view.c",
         "audit.c",
@@ -17,6 +18,7 @@ lightcone_cc_library(
         "access.h",
         "access_caller.h",
         "access_held.h",
+        "access_stamp.h",
         "access_table.h",
         "access_view.h",
         "audit.h",
@@ -36,5 +38,6 @@ lightcone_cc_library(
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
+        "//txn/command",
     ],
 )

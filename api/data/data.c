@@ -132,6 +132,7 @@ struct data_scratch *data__scratch_take(struct data *self) {
     buf_reset(&scratch->encoded);
     scratch->directory = directory_holder_get(&self->directory);
     scratch->trace.present = false;
+    scratch->call = NULL;
     scratch->commit_size_max = self->config.commit_size_max;
     return scratch;
 }
@@ -139,6 +140,7 @@ struct data_scratch *data__scratch_take(struct data *self) {
 struct data_scratch *data__scratch_take_for(struct data *self, struct rpc_call *call) {
     struct data_scratch *scratch = data__scratch_take(self);
     access_view_open(&scratch->access, call);
+    scratch->call = call;
     return scratch;
 }
 

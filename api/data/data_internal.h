@@ -14,6 +14,7 @@
 #include "api/homes/home_wire.h"
 #include "api/rpc/admission.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_stamp.h"
 #include "txn/command/command_trace.h"
 #include "txn/interactive/interactive.h"
 
@@ -80,6 +81,8 @@ struct data_scratch {
     struct access_view access;   // of the call, opened after the directory was taken
     struct command_trace trace;  // of the call; none unless the handler sets it
     uint64_t commit_size_max;
+    struct rpc_call *call;       // NULL = its user is unknown
+    struct command_stamp stamp;  // of the commit at hand
 };
 
 struct data_span {

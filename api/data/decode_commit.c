@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Commits, and what transactions have in common with them: mutations and conditions, field by field
 // from the wire. Each costs memory only after it was counted.
+#include "api/access/access_stamp.h"
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -375,6 +376,7 @@ static enum status data_read_span(struct data_scratch *scratch, struct slice mes
 struct data_commit_fields {
     struct data_common common;
     struct slice txn;
+    struct slice note;
     struct command_restore restore;
     struct hlc_ts snapshot;
     uint32_t read_count;
@@ -463,6 +465,9 @@ static enum status data_commit_fields(struct data_scratch *scratch, struct slice
         case 11:
             out->settle = proto_get_bool(&r, &field);
             break;
+        case PROTO_NOTE:
+            out->note = proto_get_bytes(&r, &field);
+            break;
         case PROTO_RAW:
             out->common.is_raw = proto_get_bool(&r, &field);
             break;
@@ -541,6 +546,15 @@ static enum status data_commit_txn(const struct data_commit_fields *fields, bool
     return STATUS_OK;
 }
 
+static enum status data_commit_stamp(struct data_scratch *scratch, uint32_t keyspace,
+                                     struct slice note, struct data_refusal *refusal) {
+    struct err err;
+    const bool provenance = directory_has_provenance(scratch->directory, keyspace);
+    const enum status st = access_stamp(scratch->call, provenance, note, &scratch->stamp, &err);
+    if (st == STATUS_OK) { return st; }
+    return data__refuse(refusal, st, "note", COMMAND_STAMP_NOTE_SIZE_MAX, "%s", err.message);
+}
+
 // Encodes the commit and notes the bounds of its keys.
 static enum status data_commit_encode(struct data_scratch *scratch,
                                       const struct command_commit *commit,
@@ -549,6 +563,7 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     codec_writer_init(&w, &scratch->encoded);
     const size_t traced_at = scratch->encoded.size;
     command_trace_encode(&w, &scratch->trace, commit);
+    command_stamp_encode(&w, &scratch->stamp);
     size_t at = scratch->encoded.size;
     command_commit_encode(&w, commit);
     enum status st = data__span_since(scratch, traced_at, &w, &out->payload, refusal);
@@ -609,6 +624,7 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
                         refusal);
     if (st != STATUS_OK) { return st; }
     st = data_commit_txn(&fields, needs_id, &out->txn, refusal);
+    if (st == STATUS_OK) { st = data_commit_stamp(scratch, keyspace, fields.note, refusal); }
     if (st != STATUS_OK) { return st; }
     if (fields.read_count + fields.condition_count + fields.mutation_count == 0) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "mutations", COMMAND_OPS_MAX,
@@ -654,6 +670,7 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     scratch->operation_count = 0;
     proto_reader_init(&r, message);
     while (st == STATUS_OK && proto_next(&r, &field)) {
+        if (field.number == PROTO_NOTE && !mutations) { fields.note = proto_get_bytes(&r, &field); }
         if (field.number != 1) { continue; }
         struct slice operation = proto_get_bytes(&r, &field);
         if (r.status != STATUS_OK) { break; }
@@ -662,6 +679,9 @@ enum status data__decode_operations(struct data_scratch *scratch, uint32_t keysp
     if (st != STATUS_OK) { return st; }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     st = data__decode_effects(scratch, keyspace, fields.mutation_count, false, refusal);
+    if (st == STATUS_OK && !mutations) {
+        st = data_commit_stamp(scratch, keyspace, fields.note, refusal);
+    }
     if (st == STATUS_OK) { st = data_commit_values(scratch, keyspace, &fields, refusal); }
     if (st != STATUS_OK) { return st; }
     data_commit_prefix(scratch, keyspace, &fields);

@@ -319,6 +319,7 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     state->home = commit.mutation_count > 0 ? commit.mutations[0].key : commit.conditions[0].key;
     struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_trace_encode(&w, &state->trace, &commit);
+    command_stamp_encode(&w, &scratch->stamp);
     const size_t at = scratch->encoded.size;
     command_commit_encode(&w, &commit);
     if (w.status != STATUS_OK) {

@@ -3,6 +3,7 @@
 //
 // Lock and Campaign are registered as server streams, which look the same on the wire. That way
 // they notice a client that leaves, a revoked grant and a shutdown.
+#include "api/access/access_stamp.h"
 #include "api/access/access_view.h"
 #include "api/etcd/etcd_decode.h"
 #include "api/etcd/etcd_server_internal.h"
@@ -150,7 +151,9 @@ static enum status admit(struct etcd_job *self, struct err *err) {
         st = access_need_writer(&view, etcd->keyspace, err);
     }
     access_view_close(&view);
-    return st;
+    if (st != STATUS_OK) { return st; }
+    return access_stamp(rpc_call_of(self), self->server->has_provenance, SLICE_EMPTY,
+                        &self->call.caller.stamp, err);
 }
 
 static void begin(struct etcd_job *self) {

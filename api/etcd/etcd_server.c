@@ -42,6 +42,7 @@ static void start_services(struct etcd_server *self) {
         .gateway = node_core_gateway(core),
         .watches = node_core_watches(core),
         .table = node_core_table(core),
+        .apply = node_core_apply(core),
         .map = catalog_shard_map(node_core_catalog(core)),
         .memory_size = rpc_pool_stats(self->config.rpc, RPC_POOL_TRANSACTIONS).capacity,
         .progress_ns = self->config.settings.progress_ms * MS_NS,
@@ -110,6 +111,7 @@ void etcd_server_on_catalog(struct etcd_server *self) {
         keyspace != NULL ? history_start(self->etcd->config.map, keyspace) : HLC_ZERO;
     if (id != self->etcd->keyspace || start.v != self->etcd->named_at.v) { end_streams(self); }
     etcd_set_keyspace(self->etcd, id);
+    self->has_provenance = keyspace != NULL && keyspace->options.provenance;
     self->etcd->named_at = start;
 }
 

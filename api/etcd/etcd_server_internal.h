@@ -55,6 +55,7 @@ struct etcd_server {
     uint32_t drain_ms;
     // The loop's.
     struct etcd *etcd;       // NULL until the catalog is current
+    bool has_provenance;     // in the served keyspace
     struct err unavailable;  // why no keyspace is served
     uint64_t cluster_id;
     uint64_t memory_charged;

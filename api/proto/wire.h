@@ -83,3 +83,4 @@ struct proto_snapshot_fields {
 #define PROTO_SNAPSHOT_OF_RANGE ((struct proto_snapshot_fields){9, 10, 11, 12, 13})
 enum { PROTO_IGNORE_FENCE = 15 };  // in both
 enum { PROTO_RAW = 21 };           // in reads, scans, watches and commits
+enum { PROTO_NOTE = 22 };          // in all requests that commit

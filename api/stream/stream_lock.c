@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Acquire and Data.Observe: performs the steps of lock_wait.h, one gateway call at a time.
 // Acquire runs as a stream of one message, so that its wait can be ended like any stream.
+#include "api/access/access_stamp.h"
 #include "api/data/answers.h"
 #include "api/stream/lock_wait.h"
 #include "api/stream/stream_internal.h"
@@ -24,6 +25,7 @@ struct request {
     uint64_t ttl_ms;
     uint32_t wait_ms;
     struct slice txn;
+    struct slice note;
     struct hlc_ts hlc;
 };
 
@@ -32,6 +34,8 @@ struct waiter {
     struct lock_wait wait;
     struct buf key;  // a full key
     struct txn_id txn;
+    struct command_stamp stamp;
+    bool has_note;
     uint64_t ttl_ms;
     uint64_t until_ns;
     struct watch *watch;
@@ -173,6 +177,12 @@ static void encode_commit(const struct waiter *self, struct codec_writer *w) {
     const struct command_mutation put = {
         COMMAND_PUT, key_of(self), slice_make(self->wait.mine.data, self->wait.mine.size),
         .expiry = {.kind = COMMAND_EXPIRES_AFTER, .ttl_ms = self->ttl_ms}};
+    // The setting may have changed during the wait.
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(node_core_catalog(self->stream.core), self->stream.keyspace);
+    if (self->has_note || (keyspace != NULL && keyspace->options.provenance)) {
+        command_stamp_encode(w, &self->stamp);
+    }
     command_commit_encode(w, &(struct command_commit){.txn = self->txn,
                                                       .condition_count = 1,
                                                       .conditions = &absent,
@@ -324,6 +334,7 @@ static enum status decode(struct slice message, bool acquires, struct request *o
         if (field.number == 6) { out->ttl_ms = proto_get_uint(&r, &field); }
         if (field.number == 7) { out->wait_ms = proto_get_uint32(&r, &field); }
         if (field.number == 8) { out->txn = proto_get_bytes(&r, &field); }
+        if (field.number == PROTO_NOTE) { out->note = proto_get_bytes(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
@@ -401,6 +412,9 @@ static enum status take_acquire(struct stream *stream, struct slice message, str
     struct request request = {0};
     enum status st = decode(message, true, &request, err);
     if (st == STATUS_OK) { st = check_acquisition(&request, &self->txn, err); }
+    if (st == STATUS_OK) {
+        st = access_stamp(rpc_call_of(self), true, request.note, &self->stamp, err);
+    }
     if (st == STATUS_OK) { st = begin(self, &request, ACCESS_WRITE, err); }
     if (st != STATUS_OK) { return st; }
     if (self->until_ns == 0) {
@@ -412,6 +426,7 @@ static enum status take_acquire(struct stream *stream, struct slice message, str
                           node_core_cluster_version(stream->core) >= CLUSTER_VERSION_EXPIRY;
     self->wait.until_ns = has_ttls ? self->until_ns : 0;
     self->ttl_ms = request.ttl_ms;
+    self->has_note = request.note.size > 0;
     lock_value_init(&self->wait.mine, request.owner, request.text);
     return STATUS_OK;
 }

@@ -100,6 +100,8 @@ static void fetch(void *ctx) {
     struct stream_rows *self = ctx;
     ASSERT(self->page == NULL);
     struct codec_writer w = codec_rewrite(&self->payload);
+    self->scan.writers =
+        node_core_cluster_version(self->stream->core) >= CLUSTER_VERSION_PROVENANCE;
     command_scan_encode(&w, &self->scan);
     if (w.status != STATUS_OK ||
         (self->awaited_size > 0 &&

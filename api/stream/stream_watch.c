@@ -11,14 +11,19 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_meta.h"
+#include "txn/command/command_stamp.h"
 #include "txn/watch/watch_batch.h"
 
 #include <string.h>
 
 enum { INTERVAL_MS = 10000, INTERVAL_MS_MIN = 200, CHANGE_OVERHEAD = 32 };
 enum { RESCAN_PAUSE_NS = 200000000 };
-// One more change, with its key and two of the largest records, must fit in gRPC's default limit.
-enum { RECORDS_FULL_SIZE = (4 << 20) - 2 * (COMMAND_RECORD_VALUE_SIZE_MAX + SHARD_KEY_SIZE_MAX) };
+// One more change, with its key, writers and two of the largest records, must fit in gRPC's limit.
+enum {
+    RECORDS_FULL_SIZE = (4 << 20) - 2 * (COMMAND_RECORD_VALUE_SIZE_MAX + SHARD_KEY_SIZE_MAX +
+                                         COMMAND_WRITERS_SIZE_MAX)
+};
 
 struct request {
     struct slice name;
@@ -30,6 +35,7 @@ struct request {
     bool cursors;
     bool initial;
     bool is_raw;
+    bool writers;
     struct watch_cursor cursor;  // zero = none
     struct watch_config config;  // with user keys
 };
@@ -54,6 +60,11 @@ static enum status decode_cursor(struct slice cursor, struct request *out, struc
     }
     if (out->initial && out->config.progress) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "initial cannot be combined with home_state");
+    }
+    if (cursor.size > 0) { out->config.oldest = false; }
+    if (out->config.oldest && out->config.after.v != 1) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "oldest requires after = 1; clear it to resume from a timestamp");
     }
     out->cursors = out->cursors || out->initial || cursor.size > 0;
     if (cursor.size == 0) { return STATUS_OK; }
@@ -85,6 +96,8 @@ static enum status decode(struct slice message, struct request *out, struct err 
         if (field.number == 13) { out->cursors = proto_get_bool(&r, &field); }
         if (field.number == 14) { cursor = proto_get_bytes(&r, &field); }
         if (field.number == 15) { out->initial = proto_get_bool(&r, &field); }
+        if (field.number == 17) { config->oldest = proto_get_bool(&r, &field); }
+        if (field.number == 22) { out->writers = proto_get_bool(&r, &field); }
         if (field.number == PROTO_RAW) { out->is_raw = proto_get_bool(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
@@ -172,7 +185,7 @@ static enum status permit_range(struct watcher *self, struct err *err) {
         if (data_is_reserved(config->start)) {
             return err_set(err, STATUS_INVALID_ARGUMENT, DATA_RESERVED_TEXT);
         }
-        config->end = DATA_RESERVED_START;
+        config->end = COMMAND_RESERVED_PREFIX;
     }
     return stream__permit(&self->stream, config->start, config->end, ACCESS_READ, err);
 }
@@ -225,6 +238,19 @@ static void put_others(const struct watcher *self, struct proto_writer *w,
     if (st != STATUS_OK) { w->status = st; }
 }
 
+static void put_writers(struct proto_writer *w, struct slice writers) {
+    struct codec_reader r;
+    codec_reader_init(&r, writers);
+    for (struct command_writer writer; command_writers_next(&r, &writer);) {
+        const size_t mark =
+            proto_open(w, 12, sizeof(writer.txn.v) + writer.user.size + writer.note.size);
+        proto_put_bytes(w, 1, slice_make(writer.txn.v, sizeof(writer.txn.v)));
+        proto_put_bytes(w, 2, writer.user);
+        proto_put_bytes(w, 3, writer.note);
+        proto_close(w, mark);
+    }
+}
+
 static void put_change(const struct watcher *self, struct proto_writer *w,
                        struct command_change *change) {
     if (self->request.is_raw) {
@@ -258,6 +284,7 @@ static void put_change(const struct watcher *self, struct proto_writer *w,
     if (self->request.config.progress && shard_is_home(self->stream.keyspace)) {
         proto_put_bytes(w, 11, change->now.meta);
     }
+    if (self->request.writers) { put_writers(w, change->now.writers); }
     proto_close(w, mark);
 }
 

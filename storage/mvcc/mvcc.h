@@ -54,6 +54,7 @@ struct mvcc_version {
     struct hlc_ts expires;  // zero = never; else above ts, and the version is no delete
     struct slice meta;      // in a home: its CRDT state (txn/crdt), which is opaque here
     bool retained;          // a delete that GC keeps like a value, for its metadata
+    struct slice writers;   // opaque here (txn/command/command_stamp.h); empty = unknown
 };
 
 // Returns the earlier of two expiries, where zero is "never".
@@ -128,6 +129,7 @@ struct mvcc_above {
     void *ctx;
     // Unless NULL, lowered to each expiry of what a read at ts shows of the keys that are passed.
     struct hlc_ts *soonest;
+    struct hlc_ts at_most;  // with `alone`: skips later versions; zero = none
 };
 // STATUS_OK also when visit stopped it; STATUS_CORRUPT, STATUS_IO.
 NODISCARD enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above);

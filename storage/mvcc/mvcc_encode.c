@@ -7,10 +7,12 @@
 // Runs without a zero byte are found by memchr and copied whole: most keys have only the zeros of
 // their keyspace id.
 //
-// Value: one byte, then up to two varints, then the user's bytes.
-//   bits 0-3  kind
+// Value: one byte, up to two varints, up to two slices, then the user's bytes.
+//   bits 0-2  kind
 //   bit 7     a varint follows: timestamp - prepare timestamp. Left out when they are equal.
 //   bit 6     a varint follows that: expiry - timestamp, above zero. Left out for "never".
+//   bit 5     the metadata follows. With bit 4, the version is a retained delete.
+//   bit 3     the writers follow.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/codec/codec.h"
@@ -24,7 +26,8 @@ enum {
     ESCAPE = 0x00,
     ESCAPED_ZERO = 0xff,
     TERMINATOR = 0x01,
-    VALUE_KIND_MASK = 0x0f,
+    VALUE_KIND_MASK = 0x07,
+    VALUE_HAS_WRITERS = 0x08,
     VALUE_RETAINED = 0x10,
     VALUE_HAS_META = 0x20,  // a slice before the value
     VALUE_EXPIRES = 0x40,
@@ -33,6 +36,7 @@ enum {
 };
 
 static_assert(ENGINE_VERSION_SUFFIX_SIZE == sizeof(uint64_t), "a timestamp ends the key");
+static_assert(MVCC_KIND_COUNT <= VALUE_KIND_MASK + 1, "the next bit is a flag");
 
 // Bytes before the first zero, or all.
 static size_t run_size(const uint8_t *at, size_t left) {
@@ -130,16 +134,28 @@ static size_t value_head(const struct mvcc_version *version, uint8_t *out) {
     return size;
 }
 
-// Turns the head into one with metadata.
-static void add_with_meta(struct engine_batch *batch, struct slice key, struct slice head,
-                          const struct mvcc_version *version) {
-    uint8_t *longer = mem_alloc(head.size + VARINT_SIZE_MAX + version->meta.size);
+static size_t store_slice(uint8_t *out, struct slice bytes) {
+    const size_t start = codec_store_varint(out, bytes.size);
+    memcpy(out + start, bytes.data, bytes.size);
+    return start + bytes.size;
+}
+
+// Extends the head with the metadata and the writers.
+static void add_extended(struct engine_batch *batch, struct slice key, struct slice head,
+                         const struct mvcc_version *version) {
+    uint8_t *longer = mem_alloc(head.size + VARINT_SIZE_MAX + version->meta.size + VARINT_SIZE_MAX +
+                                version->writers.size);
     memcpy(longer, head.data, head.size);
-    longer[0] |= VALUE_HAS_META | (version->retained ? VALUE_RETAINED : 0);
-    const size_t start = head.size + codec_store_varint(longer + head.size, version->meta.size);
-    memcpy(longer + start, version->meta.data, version->meta.size);
-    engine_put_parts(batch, ENGINE_VERSION, key, slice_make(longer, start + version->meta.size),
-                     version->value);
+    size_t size = head.size;
+    if (version->meta.size > 0) {
+        longer[0] |= VALUE_HAS_META | (version->retained ? VALUE_RETAINED : 0);
+        size += store_slice(longer + size, version->meta);
+    }
+    if (version->writers.size > 0) {
+        longer[0] |= VALUE_HAS_WRITERS;
+        size += store_slice(longer + size, version->writers);
+    }
+    engine_put_parts(batch, ENGINE_VERSION, key, slice_make(longer, size), version->value);
     mem_free(longer);
 }
 
@@ -148,8 +164,8 @@ static void add(struct engine_batch *batch, struct slice key, const struct mvcc_
     uint8_t head[1 + 2 * VARINT_SIZE_MAX];
     const size_t size = mvcc_key_encode(key, version->ts, encoded);
     const size_t head_size = value_head(version, head);
-    if (version->meta.size > 0) {
-        add_with_meta(batch, slice_make(encoded, size), slice_make(head, head_size), version);
+    if (version->meta.size > 0 || version->writers.size > 0) {
+        add_extended(batch, slice_make(encoded, size), slice_make(head, head_size), version);
         return;
     }
     engine_put_parts(batch, ENGINE_VERSION, slice_make(encoded, size), slice_make(head, head_size),
@@ -196,6 +212,11 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
             codec_fail(&r);
         }
     }
+    struct slice writers = SLICE_EMPTY;
+    if ((first & VALUE_HAS_WRITERS) != 0) {
+        writers = codec_get_slice(&r, SHARD_VALUE_SIZE_MAX);
+        if (writers.size == 0) { codec_fail(&r); }
+    }
     const size_t size = codec_remaining(&r);
     const struct slice value = slice_make(stored.data + stored.size - size, size);
     if (r.status != STATUS_OK || delta > ts.v || kind < MVCC_PUT || kind >= MVCC_KIND_COUNT ||
@@ -210,6 +231,7 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
         .expires = {expires ? ts.v + life : 0},
         .meta = meta,
         .retained = retained,
+        .writers = writers,
     };
     return STATUS_OK;
 }

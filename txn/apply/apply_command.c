@@ -19,6 +19,7 @@
 #include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_reshape.h"
 #include "txn/command/command_act.h"
+#include "txn/command/command_stamp.h"
 
 enum { SPACE_KEY = 1 };
 
@@ -44,11 +45,13 @@ static const struct apply_walk *keys_of(struct apply *self, const struct command
 static void delete_keys(struct apply *self, const struct apply_walk *keys, struct hlc_ts ts,
                         struct hlc_ts prepared) {
     ASSERT(keys->count <= COMMAND_OPS_MAX);
+    struct mvcc_version version = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
+    if (!MUTANT(RANGE_DELETE_UNSTAMPED)) { version.writers = self->writer; }
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&keys->rows));
     for (uint32_t i = 0; i < keys->count; i++) {
         const struct slice key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
-        mvcc_delete(self->batch, key, ts, prepared);
+        mvcc_put_version(self->batch, key, &version);
         note_written(self, key, ts, HLC_ZERO);
     }
 }
@@ -276,7 +279,8 @@ static struct mvcc_version version_of(const struct command_mutation *mutation, s
 
 static void mutate(struct apply *self, const struct command_mutation *mutation, struct hlc_ts ts,
                    struct hlc_ts prepared) {
-    const struct mvcc_version version = version_of(mutation, ts, prepared);
+    struct mvcc_version version = version_of(mutation, ts, prepared);
+    version.writers = self->writer;
     switch (mutation->kind) {
     case COMMAND_PUT:
         // How entries are grouped into turns differs from node to node.
@@ -319,10 +323,12 @@ static void put_record(struct apply *self, const struct command_mutation *put, s
     uint8_t meta[COMMAND_META_SIZE_MAX];
     struct mvcc_version version = {put->value, ts, prepared, MVCC_PUT,
                                    .meta = command_meta_store(&after, meta)};
+    version.writers = self->writer;
     mvcc_put_version(self->batch, put->key, &version);
     note_written(self, put->key, ts, HLC_ZERO);
     if (MUTANT(RECORD_IGNORES_BATCH) && apply_merged_has(&self->merged, put->key)) { return; }
-    version.value = SLICE_EMPTY;  // later puts in this batch need only the metadata
+    // Later puts in this batch need only the metadata.
+    version.value = version.writers = SLICE_EMPTY;
     apply_merged_put(&self->merged, put->key, &version, false);
 }
 
@@ -390,7 +396,7 @@ static void charge_overtaken(const struct apply *self, const struct apply_shard 
     if (lock_table_count(shard->locks) > 0 && rewrites_newer(mutation) &&
         apply_merged_at(&self->merged, mutation->key, ts, &version)) {
         lock_table_overtake(shard->locks, mutation->key, ts,
-                            version.value.size + version.meta.size);
+                            version.value.size + version.meta.size + version.writers.size);
     }
 }
 
@@ -398,6 +404,8 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
                    struct hlc_ts ts, struct hlc_ts prepared) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     const struct apply__source source = {reader.txn, command_trace_of(commit)};
+    uint8_t writer[COMMAND_WRITER_SIZE_MAX];
+    self->writer = command_writers_of(commit, &reader.txn, writer);
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
@@ -414,6 +422,7 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
         }
         charge_overtaken(self, shard, &mutation, ts);
     }
+    self->writer = SLICE_EMPTY;
 }
 
 static void give_outcome(struct apply *self, const struct command_outcome *outcome,

@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/command/command_stamp.h"
 #include "txn/crdt/crdt.h"
 
 static struct crdt_write write_of(const struct command_mutation *mutation, struct hlc_ts ts) {
@@ -138,7 +139,12 @@ void apply__home_write(struct apply *self, const struct command_mutation *mutati
     }
     const struct crdt_write write = write_of(mutation, ts);
     struct mvcc_version version = version_before(self, key, &write);
-    if (hlc_equal(version.ts, ts)) { own.prepared = hlc_smaller(prepared, version.prepared); }
+    uint8_t writers[COMMAND_WRITERS_SIZE_MAX];
+    own.writers = self->writer;
+    if (hlc_equal(version.ts, ts)) {
+        own.prepared = hlc_smaller(prepared, version.prepared);
+        own.writers = command_writers_add(version.writers, self->writer, writers);
+    }
     fold(self, key, &write, &version, own);
     if (write.kind != COMMAND_MERGE || !command_merge_shares(&write.merge) ||
         write.merge.type == COMMAND_MERGE_REGISTER || MUTANT(HOME_LATE_MERGE_LOST)) {

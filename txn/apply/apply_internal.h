@@ -78,6 +78,7 @@ struct apply {
     struct apply_observer observer;
     bool splitting;              // the observer has been told of the range change in progress
     struct shard_id applying;    // of the present entry
+    struct slice writer;         // of the commit in apply__mutate; empty = it has no stamp
     struct hlc_ts effects_at;    // the timestamp at which it changes effects
     struct trace *trace;         // may be NULL
     const struct env *env;       // NULL = no remnants are kept

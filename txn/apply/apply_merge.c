@@ -18,6 +18,7 @@
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_stamp.h"
 
 #include <assert.h>
 
@@ -221,16 +222,19 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     ASSERT(st == STATUS_OK);
     const enum mvcc_kind kind = apply_merge_kind(folding.merge.type);
     const bool found = apply__value_at(self, folding.key, ts, ts, &version);
-    struct mvcc_version own = {.ts = ts, .prepared = prepared};
+    struct mvcc_version own = {.ts = ts, .prepared = prepared, .writers = self->writer};
+    uint8_t writers[COMMAND_WRITERS_SIZE_MAX];
     if (found && hlc_equal(version.ts, ts)) {
         own.prepared = hlc_smaller(prepared, version.prepared);
+        own.writers = command_writers_add(version.writers, self->writer, writers);
     }
     const bool continues = found && version.kind == kind && !command_merge_replaces(&folding.merge);
     own.expires = continues && !MUTANT(INCREMENT_EXTENDS_TTL)
                       ? version.expires
                       : command_expiry_time(folding.merge.expiry, ts);
     if (own.expires.v != 0 && !hlc_before(ts, own.expires)) {
-        const struct mvcc_version expired = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
+        const struct mvcc_version expired = {
+            .ts = ts, .prepared = prepared, .kind = MVCC_DELETE, .writers = own.writers};
         apply_merged_put(&self->merged, folding.key, &expired, true);
         return;
     }

@@ -46,6 +46,7 @@ static void *copy_of(struct slice bytes) {
 static void value_free(struct merged_version *self) {
     mem_free((void *)(uintptr_t)self->version.value.data);
     if (self->version.meta.size > 0) { mem_free((void *)(uintptr_t)self->version.meta.data); }
+    if (self->version.writers.size > 0) { mem_free((void *)(uintptr_t)self->version.writers.data); }
 }
 
 void apply_merged_clear(struct apply_merged *self) {
@@ -94,12 +95,15 @@ void apply_merged_put(struct apply_merged *self, struct slice key,
                       const struct mvcc_version *version, bool dirty) {
     struct apply_merged_key *entry = find_or_add(self, key);
     ARRAY_RESERVE(entry->versions, entry->count, entry->capacity, 4);
-    const size_t size = MUTANT(MERGED_SIZE_IGNORED) ? 0 : version->value.size + version->meta.size;
+    const size_t size = MUTANT(MERGED_SIZE_IGNORED)
+                            ? 0
+                            : version->value.size + version->meta.size + version->writers.size;
     self->size += size;
     self->total_size += size;
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
     if (version->meta.size > 0) { copy.version.meta.data = copy_of(version->meta); }
+    if (version->writers.size > 0) { copy.version.writers.data = copy_of(version->writers); }
     const uint32_t at = count_up_to(entry, version->ts);
     if (at > 0 && hlc_equal(version->ts, entry->versions[at - 1].version.ts)) {
         value_free(&entry->versions[at - 1]);

@@ -3,6 +3,7 @@
 #include "txn/apply/apply_walk.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_journal.h"
 
 struct visitor {
@@ -49,6 +50,7 @@ static bool visit_newer(void *ctx, const struct mvcc_version *version) {
     codec_put_u8(&self->rows, version->retained);
     codec_put_slice(&self->rows, version->value);
     codec_put_slice(&self->rows, version->meta);
+    codec_put_slice(&self->rows, MUTANT(LATE_MERGE_DROPS_WRITERS) ? SLICE_EMPTY : version->writers);
     self->walk->count++;
     return true;
 }
@@ -62,6 +64,7 @@ struct mvcc_version apply_walk_next_version(struct codec_reader *rows) {
     version.retained = codec_get_u8(rows) != 0;
     version.value = codec_get_slice(rows, codec_remaining(rows));
     version.meta = codec_get_slice(rows, codec_remaining(rows));
+    version.writers = codec_get_slice(rows, codec_remaining(rows));
     ASSERT(rows->status == STATUS_OK);
     return version;
 }

@@ -132,7 +132,8 @@ static enum status read_row(const struct changes_reader *reader, struct slice ke
                                 .value = version.value,
                                 .version = version.ts,
                                 .expires = version.expires,
-                                .meta = version.meta};
+                                .meta = version.meta,
+                                .writers = version.writers};
     if (out->found && version.kind >= MVCC_TYPED && sends_types(reader->shard, key)) {
         out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
     }
@@ -157,6 +158,7 @@ static enum status add_change(const struct changes_reader *reader, struct comman
     row = (struct command_row){0};
     if (reader->request.old_values && hlc_before(reader->floor, place.ts)) {
         st = read_row(reader, place.key, (struct hlc_ts){place.ts.v - 1}, &row, &expired);
+        row.writers = SLICE_EMPTY;
     }
     command_read_row_encode(w, &row);
     return st == STATUS_OK ? w->status : st;
@@ -222,6 +224,12 @@ static bool is_too_old(struct changes_reader *reader) {
            (after.key.size == 0 && command_fence_predates_creation(fence, after.ts));
 }
 
+// Returns the first retained timestamp after the reader's that does not lie inside a restore.
+static struct hlc_ts oldest_start(const struct changes_reader *reader) {
+    const struct hlc_ts retained = hlc_larger(reader->request.after.ts, gc_of(reader));
+    return hlc_larger(retained, command_fence_gap_end(fence_of(reader), retained));
+}
+
 // Keeps the expiry index loaded for a failover, but never scans for writes. Returns whether this
 // replica could serve the position from memory.
 static bool stand_by(struct changes_reader *reader) {
@@ -270,6 +278,9 @@ void changes__serve(struct changes_reader *reader, enum command_changes_state st
         MARK("changes.too_old");
         changes__release_indexes(reader);
         page.state = COMMAND_CHANGES_TOO_OLD;
+        if (env_has_version(reader->shard->changes->config.env, CLUSTER_VERSION_HISTORY)) {
+            page.next.ts = oldest_start(reader);
+        }
     } else if (!fetch(reader, &page, due)) {
         return;
     }

@@ -247,6 +247,7 @@ struct command_scan {
     bool keys_only;
     bool types;       // rows carry their type; from cluster version 5 on
     bool tombstones;  // in a home: retained deletes are rows too, with an empty value
+    bool writers;     // rows carry their writers; needs CLUSTER_VERSION_PROVENANCE
 };
 NODISCARD enum status command_scan_check(const struct command_scan *self, struct err *err);
 void command_scan_encode(struct codec_writer *w, const struct command_scan *self);
@@ -264,7 +265,7 @@ NODISCARD enum status command_snapshot_peek(struct slice encoded, struct command
 //         slice value; then u8 0, u8 more, and when more: slice resume key (inclusive start of the
 //         next page, or exclusive end when reverse).
 // A row that expires has bit 7 set in its first byte, and u64 expiry behind its version. A row
-// with metadata has bit 6 set, and that slice after its value.
+// with metadata has bit 6 set, and that slice after its value. With bit 5, its writers follow.
 // A page also ends at the border of the shard: then more is true and the next page is asked of the
 // neighbour.
 struct command_row {
@@ -275,6 +276,7 @@ struct command_row {
     uint8_t type;           // scans with `types`: a command_merge_type, or 0 for a plain value
     struct hlc_ts expires;  // of a row that is found: above its version; zero = never
     struct slice meta;      // as in mvcc_version; in a home, also if the row is not found
+    struct slice writers;   // as in mvcc_version, for a change and a scan with `writers`
 };
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row);
 NODISCARD enum status command_read_row_decode(struct codec_reader *r, struct command_row *out);

@@ -7,7 +7,7 @@
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
 // The commit of a restore begins with u8 format | u32 restore | u64 run.
-// A trace may stand in front of it (command_trace.c), which readers of operations pass over.
+// A trace (command_trace.c) and a stamp (command_stamp.c) may precede it. Readers skip both.
 //
 // Disjointness of the mutations is checked by sorting pointers: 10^4 operations are some 10^5
 // comparisons. A hash would find equal keys as fast, but not a key inside a range.
@@ -19,6 +19,7 @@
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_stamp.h"
 #include "txn/command/command_topic_use.h"
 #include "txn/command/command_trace.h"
 
@@ -367,14 +368,14 @@ void command_commit_encode(struct codec_writer *w, const struct command_commit *
 }
 
 bool command_commit_has_reads(struct slice encoded) {
-    const struct slice commit = command_trace_skip(encoded);
+    const struct slice commit = command_commit_bare(encoded);
     return commit.size > 0 && commit.data[0] == COMMIT_FORMAT_READS;
 }
 
 enum status command_commit_open(struct command_commit_reader *self, struct slice encoded) {
     *self = (struct command_commit_reader){0};
     struct codec_reader *r = &self->reader;
-    codec_reader_init(r, command_trace_skip(encoded));
+    codec_reader_init(r, command_commit_bare(encoded));
     uint8_t format = codec_get_u8(r);
     if (format == RESTORE_FORMAT) {
         self->restore.id = codec_get_u32(r);
@@ -383,7 +384,7 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
         format = codec_get_u8(r);
     }
     const bool reads_too = format == COMMIT_FORMAT_READS;
-    if (encoded.size > SHARD_COMMIT_SIZE_MAX || (format != COMMIT_FORMAT && !reads_too)) {
+    if (command_commit_is_too_large(encoded) || (format != COMMIT_FORMAT && !reads_too)) {
         codec_fail(r);
         return r->status;
     }
@@ -413,7 +414,7 @@ enum status command_commit_open(struct command_commit_reader *self, struct slice
 }
 
 struct command_restore command_commit_restore(struct slice encoded) {
-    const struct slice bytes = command_trace_skip(encoded);
+    const struct slice bytes = command_commit_bare(encoded);
     if (bytes.size == 0 || bytes.data[0] != RESTORE_FORMAT) { return (struct command_restore){0}; }
     struct command_commit_reader reader;
     return command_commit_open(&reader, encoded) == STATUS_OK ? reader.restore
@@ -565,7 +566,7 @@ struct slice command__without_default(struct slice encoded) {
 }
 
 uint64_t command_commit_plain_hash(struct slice commit) {
-    const struct slice bytes = command_trace_skip(commit);
+    const struct slice bytes = command_commit_bare(commit);
     struct command_commit_reader reader = command_commit_mutations(bytes);
     struct command_mutation put;
     struct buf plain;

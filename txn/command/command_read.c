@@ -5,9 +5,11 @@
 #include "dataplane/base/units.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_stamp.h"
 
-enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_TOMBSTONES = 8, SCAN_FLAGS = 15 };
-enum { ROW_HAS_META = 0x40, ROW_TYPE_MASK = 0x3f };
+enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_TOMBSTONES = 8 };
+enum { SCAN_WRITERS = 16, SCAN_FLAGS = 31 };
+enum { ROW_HAS_META = 0x40, ROW_HAS_WRITERS = 0x20, ROW_TYPE_MASK = 0x1f };
 
 // First byte of every read and scan. Earlier formats began with 0 or 1 and had no snapshot.
 enum { READ_FORMAT = 2 };
@@ -181,7 +183,8 @@ void command_scan_encode(struct codec_writer *w, const struct command_scan *self
     command__snapshot_encode(w, &self->snapshot);
     codec_put_u8(
         w, (uint8_t)((self->reverse ? SCAN_REVERSE : 0) | (self->keys_only ? SCAN_KEYS_ONLY : 0) |
-                     (self->types ? SCAN_TYPES : 0) | (self->tombstones ? SCAN_TOMBSTONES : 0)));
+                     (self->types ? SCAN_TYPES : 0) | (self->tombstones ? SCAN_TOMBSTONES : 0) |
+                     (self->writers ? SCAN_WRITERS : 0)));
     codec_put_varint(w, self->row_limit);
     codec_put_slice(w, self->start);
     codec_put_slice(w, self->end);
@@ -197,6 +200,7 @@ enum status command_scan_decode(struct slice encoded, struct command_scan *out) 
     scan.keys_only = (flags & SCAN_KEYS_ONLY) != 0;
     scan.types = (flags & SCAN_TYPES) != 0;
     scan.tombstones = (flags & SCAN_TOMBSTONES) != 0;
+    scan.writers = (flags & SCAN_WRITERS) != 0;
     const uint64_t row_limit = codec_get_varint(&r);
     if (row_limit > COMMAND_SCAN_ROWS_MAX) { codec_fail(&r); }
     scan.row_limit = (uint32_t)row_limit;
@@ -218,8 +222,8 @@ struct hlc_ts command__get_expires(struct codec_reader *r, uint8_t first, struct
     return expires;
 }
 
-static uint8_t meta_flag(const struct command_row *row) {
-    return row->meta.size > 0 ? ROW_HAS_META : 0;
+static uint8_t slice_flags(const struct command_row *row) {
+    return (row->meta.size > 0 ? ROW_HAS_META : 0) | (row->writers.size > 0 ? ROW_HAS_WRITERS : 0);
 }
 
 static struct slice get_meta(struct codec_reader *r) {
@@ -231,23 +235,25 @@ static struct slice get_meta(struct codec_reader *r) {
 void command_read_row_encode(struct codec_writer *w, const struct command_row *row) {
     const bool expires = row->found && row->expires.v != 0;
     codec_put_u8(w, (uint8_t)((row->found ? 1 + row->type : 0) |
-                              (expires ? COMMAND_ROW_EXPIRES : 0) | meta_flag(row)));
+                              (expires ? COMMAND_ROW_EXPIRES : 0) | slice_flags(row)));
     codec_put_u64(w, row->version.v);
     if (expires) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->found ? row->value : SLICE_EMPTY);
     if (row->meta.size > 0) { codec_put_slice(w, row->meta); }
+    if (row->writers.size > 0) { codec_put_slice(w, row->writers); }
 }
 
 enum status command_read_row_decode(struct codec_reader *r, struct command_row *out) {
     struct command_row row = {0};
     const uint8_t first = codec_get_u8(r);
-    row.found = (first & ~ROW_HAS_META) != 0;
+    row.found = (first & ~(ROW_HAS_META | ROW_HAS_WRITERS)) != 0;
     if (row.found) { row.type = (uint8_t)((first & ROW_TYPE_MASK) - 1); }
     if (row.type >= COMMAND_MERGE_TYPE_COUNT) { codec_fail(r); }
     row.version.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
+    if ((first & ROW_HAS_WRITERS) != 0) { row.writers = command_writers_get(r); }
     if (!row.found && row.value.size > 0) { codec_fail(r); }
     if (r->status == STATUS_OK) { *out = row; }
     return r->status;
@@ -256,12 +262,13 @@ enum status command_read_row_decode(struct codec_reader *r, struct command_row *
 void command_scan_row_encode(struct codec_writer *w, const struct command_row *row) {
     ASSERT(row->found);
     codec_put_u8(w, (uint8_t)((1 + row->type) | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0) |
-                              meta_flag(row)));
+                              slice_flags(row)));
     codec_put_slice(w, row->key);
     codec_put_u64(w, row->version.v);
     if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_slice(w, row->value);
     if (row->meta.size > 0) { codec_put_slice(w, row->meta); }
+    if (row->writers.size > 0) { codec_put_slice(w, row->writers); }
 }
 
 void command_scan_end_encode(struct codec_writer *w, bool more, struct slice resume) {
@@ -302,6 +309,7 @@ enum status command_scan_row_decode(struct codec_reader *r, struct command_row *
     row.expires = command__get_expires(r, first, row.version);
     row.value = codec_get_slice(r, COMMAND_RECORD_VALUE_SIZE_MAX);
     if ((first & ROW_HAS_META) != 0) { row.meta = get_meta(r); }
+    if ((first & ROW_HAS_WRITERS) != 0) { row.writers = command_writers_get(r); }
     if (r->status == STATUS_OK) { *out_row = row; }
     return r->status;
 }

@@ -7,13 +7,14 @@
 #include "txn/command/command_trace.h"
 
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mutant.h"
 #include "txn/command/command_internal.h"
+#include "txn/command/command_stamp.h"
 
 #include <string.h>
 #include <strings.h>
 
 enum {
-    TRACED_FORMAT = 0x26,  // apart from those of command_txn.c and command_act.c
     TRACED_SIZE = 1 + COMMAND_TRACE_ID_SIZE + COMMAND_TRACE_PARENT_SIZE + 1,
     VERSION_INVALID = 0xff,
 };
@@ -85,14 +86,14 @@ static bool emits(const struct command_commit *commit) {
 void command_trace_encode(struct codec_writer *w, const struct command_trace *self,
                           const struct command_commit *commit) {
     if (!self->present || !emits(commit)) { return; }
-    codec_put_u8(w, TRACED_FORMAT);
+    codec_put_u8(w, COMMAND_TRACE_FORMAT);
     codec_put_raw(w, slice_make(self->id, sizeof(self->id)));
     codec_put_raw(w, slice_make(self->parent, sizeof(self->parent)));
     codec_put_u8(w, self->flags);
 }
 
 static bool is_traced(struct slice commit) {
-    return commit.size > TRACED_SIZE && commit.data[0] == TRACED_FORMAT;
+    return commit.size > TRACED_SIZE && commit.data[0] == COMMAND_TRACE_FORMAT;
 }
 
 struct command_trace command_trace_of(struct slice commit) {
@@ -111,7 +112,8 @@ struct slice command_trace_skip(struct slice commit) {
 }
 
 uint64_t command_commit_sent_hash(struct slice commit) {
-    return hash64(command__without_default(command_trace_skip(commit)), 0);
+    if (MUTANT(STAMP_HASHED)) { return hash64(commit, 0); }
+    return hash64(command__without_default(command_commit_bare(commit)), 0);
 }
 
 // --- With an effect ---

@@ -13,6 +13,7 @@
 #define COMMAND_TRACE_HEADER "traceparent"
 
 enum {
+    COMMAND_TRACE_FORMAT = 0x26,  // apart from those of command_txn.c and command_act.c
     COMMAND_TRACE_ID_SIZE = 16,
     COMMAND_TRACE_PARENT_SIZE = 8,
     COMMAND_TRACE_TEXT_SIZE = 55,  // without a NUL
@@ -34,7 +35,7 @@ void command_trace_encode(struct codec_writer *w, const struct command_trace *se
 struct command_trace command_trace_of(struct slice commit);
 // Returns the commit without it.
 struct slice command_trace_skip(struct slice commit);
-// Hashes the bytes of a commit, without its trace.
+// Hashes the bytes of a commit, without its trace and stamp.
 uint64_t command_commit_sent_hash(struct slice commit);
 // The same without any default TTL: the hash that cluster version 1 stored for this request. It
 // copies a commit that has such TTLs; without memory for that, they count. The commit is verified.

@@ -14,6 +14,7 @@ lightcone_cc_library(
     deps = [
         ":schema",
         "//dataplane/base",
+        "//txn/command",
     ],
 )
 

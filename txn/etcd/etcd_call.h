@@ -9,6 +9,7 @@
 #pragma once
 
 #include "dataplane/base/bytes.h"
+#include "txn/command/command_stamp.h"
 #include "txn/etcd/etcd.pb-c.h"
 
 struct etcd;
@@ -33,6 +34,7 @@ struct etcd_caller {
     // Takes full keys; an empty `end` means `start` alone. NULL permits everything.
     bool (*permits)(void *ctx, enum etcd_access access, struct slice start, struct slice end);
     void *ctx;
+    struct command_stamp stamp;  // for its commits
 };
 
 // A unary call. The service sets the revision of a response's header, and the transport the rest.

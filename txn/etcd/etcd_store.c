@@ -24,6 +24,7 @@ void etcd_op_init(struct etcd_op *self, struct etcd *etcd, const struct etcd_cal
     *self = (struct etcd_op){.etcd = etcd,
                              .keyspace = caller->keyspace,
                              .owner = caller->owner,
+                             .stamp = caller->stamp,
                              .ctx = ctx,
                              .privileged = caller->privileged,
                              .needs_leader = caller->needs_leader};
@@ -435,6 +436,7 @@ void etcd_op_commit(struct etcd_op *self, const struct command_commit *commit, e
                              .skips_publication = self->is_unordered,
                              .floor = self->is_unordered ? (struct hlc_ts){1} : self->floor};
     struct codec_writer w = codec_rewrite(&self->request);
+    command_stamp_encode(&w, &self->stamp);
     command_commit_encode(&w, &named);
     start(self, &w, done);
 }

@@ -33,6 +33,7 @@ struct etcd_op {
     struct etcd *etcd;
     uint32_t keyspace;
     uint64_t owner;
+    struct command_stamp stamp;
     // The caller may change these between operations.
     void *ctx;
     uint64_t deadline_ns;
@@ -66,7 +67,7 @@ struct etcd_op {
     uint64_t work;  // rows read on the loop since it last yielded
 };
 
-// Uses the caller's keyspace, owner and flags, but checks no permission. Set deadline_ns next.
+// Uses the caller's keyspace, owner, stamp and flags, but checks no permission. Set deadline_ns next.
 void etcd_op_init(struct etcd_op *self, struct etcd *etcd, const struct etcd_caller *caller,
                   void *ctx);
 // Frees the result, and abandons a running operation without calling `done`. A commit may still

@@ -22,7 +22,9 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/timers.h"
+#include "txn/command/command_stamp.h"
 #include "txn/gateway/gateway_forget.h"
 #include "txn/gateway/gateway_full.h"
 #include "txn/gateway/gateway_internal.h"
@@ -149,10 +151,20 @@ static bool is_taken_as_strict(struct gateway *self, struct router_call *call) {
 // A commit goes on without its trace where older replicas would not decode it, and where the trace
 // would make it too large.
 static void fit_trace(const struct gateway *self, struct router_call *call) {
-    if (call->kind == COMMAND_COMMIT && (call->payload.size > SHARD_COMMIT_SIZE_MAX ||
+    if (call->kind == COMMAND_COMMIT && (command_commit_is_too_large(call->payload) ||
                                          !env_has_version(self->config.env, CLUSTER_VERSION_5))) {
         call->payload = command_trace_skip(call->payload);
     }
+}
+
+// Leaders do not check stamps, because they may learn of the upgrade later than the gateway.
+static const char *why_too_new(const struct gateway *self, const struct router_call *call) {
+    const uint32_t version = env_version(self->config.env);
+    if (version < CLUSTER_VERSION_PROVENANCE && call->kind == COMMAND_COMMIT &&
+        command_stamp_of(call->payload).size > 0 && !MUTANT(STAMP_UNGATED)) {
+        return "notes and provenance require cluster version 12: run `lightcone cluster upgrade`";
+    }
+    return command_too_new(call->kind, call->payload, version);
 }
 
 static void dispatch(struct gateway *self, struct router_call *call) {
@@ -196,7 +208,7 @@ void gateway__start(struct gateway *self, struct router_call *call) {
     const bool before = self->may_start;
     self->may_start = true;
     fit_trace(self, call);
-    const char *too_new = command_too_new(call->kind, call->payload, env_version(self->config.env));
+    const char *too_new = why_too_new(self, call);
     if (self->closing) {
         gateway__end_call(call, STATUS_CANCELLED, "the node is stopping");
     } else if (!env_has_version(self->config.env, command_traits(call->kind).version)) {

@@ -38,6 +38,7 @@ struct gateway_split {
     struct hlc_ts snapshot;
     struct command_trace trace;      // goes with each part that emits
     struct command_restore restore;  // goes with each part
+    struct slice stamp;              // the same
     uint32_t part_count;
     struct gateway_part parts[COMMAND_PARTICIPANTS_MAX];
     // Grouped by part.

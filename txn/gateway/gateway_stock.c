@@ -8,6 +8,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/base/timers.h"
+#include "txn/command/command_stamp.h"
 #include "txn/crdt/crdt.h"
 #include "txn/gateway/gateway_internal.h"
 
@@ -336,7 +337,7 @@ void gateway__sale_start(struct gateway *self, struct router_call *call) {
     struct gateway_sale *sale = mem_alloc(sizeof(*sale));
     *sale = (struct gateway_sale){
         .gateway = self, .call = call, .timer = {.fire = on_timer, .ctx = sale}};
-    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX);
+    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX + command_stamp_of(call->payload).size);
     DL_APPEND(self->sales, sale);
     call->id = GATEWAY_ID_SALE;
     start_commit(sale);

@@ -19,6 +19,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
+#include "txn/command/command_stamp.h"
 #include "txn/gateway/gateway_full.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/router/router_route.h"
@@ -226,7 +227,7 @@ static enum status encode_prepare(struct gateway_txn *txn, const struct gateway_
     struct gateway *self = txn->gateway;
     struct codec_writer w = codec_rewrite(&self->scratch);
     gateway_split_encode(split, i, &w);
-    if (w.status != STATUS_OK || self->scratch.size > SHARD_COMMIT_SIZE_MAX) {
+    if (w.status != STATUS_OK || command_commit_is_too_large(buf_slice(&self->scratch))) {
         return STATUS_INVALID_ARGUMENT;
     }
     const struct command_prepare prepare = {

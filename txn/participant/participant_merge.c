@@ -87,7 +87,8 @@ static bool may_exceed_home(struct slice key, const struct command_merge *merge,
 static bool overtakes_too_much(const struct rivals *rivals, const struct command_merge *merge,
                                const struct mvcc_version *newest) {
     if (merge->type == COMMAND_MERGE_REGISTER || MUTANT(LATE_MERGE_UNBOUNDED)) { return false; }
-    uint64_t size = newest->value.size + newest->meta.size + LOCK_VERSION_OVERHEAD;
+    uint64_t size =
+        newest->value.size + newest->meta.size + newest->writers.size + LOCK_VERSION_OVERHEAD;
     if (!command_merge_is_counter(merge)) {
         size += min_u64((uint64_t)rivals->escrow.up, SHARD_VALUE_SIZE_MAX);
         if (!MUTANT(REWRITE_LIMIT_PER_SET)) { size *= max_u64(rivals->set_count, 1); }

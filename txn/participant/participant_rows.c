@@ -149,7 +149,9 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
     struct page *self = ctx;
     const struct slice value = self->scan->keys_only ? SLICE_EMPTY : version->value;
     const struct slice meta = self->omits_meta ? SLICE_EMPTY : version->meta;
-    const size_t size = self->w.buf->size + key.size + value.size + meta.size + ROW_OVERHEAD;
+    const struct slice writers = self->scan->writers ? version->writers : SLICE_EMPTY;
+    const size_t size =
+        self->w.buf->size + key.size + value.size + meta.size + writers.size + ROW_OVERHEAD;
     if (self->rows == self->scan->row_limit || (self->rows > 0 && size > COMMAND_SCAN_BYTES_MAX)) {
         // Forward the next page begins with this row; backwards it ends before the last one given.
         self->full = true;
@@ -162,7 +164,8 @@ static bool page_visit(void *ctx, struct slice key, const struct mvcc_version *v
                               .value = value,
                               .version = version->ts,
                               .expires = version->expires,
-                              .meta = meta};
+                              .meta = meta,
+                              .writers = writers};
     if (self->scan->types) { row.type = type_of(version); }
     if (!self->counts) { command_scan_row_encode(&self->w, &row); }
     self->rows++;
