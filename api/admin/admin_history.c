@@ -7,6 +7,7 @@
 #include "api/data/records.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"
+#include "txn/command/command_stamp.h"
 #include "txn/command/command_versions.h"
 
 #include <string.h>
@@ -88,6 +89,30 @@ static void name_writers(struct admin_call *call, uint32_t writers,
     }
 }
 
+// The copy ends with a NUL.
+static void *copy_of(struct admin_call *call, struct slice bytes) {
+    char *copy = admin__alloc(call, bytes.size + 1);
+    if (bytes.size > 0) { memcpy(copy, bytes.data, bytes.size); }
+    copy[bytes.size] = '\0';
+    return copy;
+}
+
+static void add_stamps(struct admin_call *call, struct slice stamps,
+                       Lightcone__V1__KeyVersion *out) {
+    struct codec_reader r;
+    codec_reader_init(&r, stamps);
+    out->writers = admin__alloc(call, stamps.size / sizeof(struct txn_id) * sizeof(*out->writers));
+    for (struct command_writer from; command_writers_next(&r, &from);) {
+        Lightcone__V1__Writer *writer = admin__alloc(call, sizeof(*writer));
+        lightcone__v1__writer__init(writer);
+        writer->txn_id.len = sizeof(from.txn);
+        writer->txn_id.data = copy_of(call, slice_make(&from.txn, sizeof(from.txn)));
+        writer->user = copy_of(call, from.user);
+        writer->note = copy_of(call, from.note);
+        out->writers[out->n_writers++] = writer;
+    }
+}
+
 static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
                                              const struct command_version_row *row) {
     Lightcone__V1__KeyVersion *out = ADMIN_NEW(call, key_version);
@@ -96,8 +121,8 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
     out->prepared = row->prepared.v;
     out->expires_at = row->expires.v;
     out->size = row->size;
-    out->value = (ProtobufCBinaryData){row->value.size, admin__alloc(call, row->value.size)};
-    if (row->value.size > 0) { memcpy(out->value.data, row->value.data, row->value.size); }
+    out->value = (ProtobufCBinaryData){row->value.size, copy_of(call, row->value)};
+    if (row->stamps.size > 0) { add_stamps(call, row->stamps, out); }
     if (row->writers != 0) { name_writers(call, row->writers, out); }
     return out;
 }
@@ -147,9 +172,19 @@ void admin__key_history(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "key", DATA_RESERVED_TEXT);
         return;
     }
+    const bool has_pages =
+        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_HISTORY;
+    if (!has_pages && (request->full || (request->before != 0 && request->before != UINT64_MAX))) {
+        admin__fail(call, STATUS_NOT_SUPPORTED, NULL,
+                    "older pages and whole values of the history require cluster version 12: "
+                    "upgrade all nodes and run `lightcone cluster upgrade`");
+        return;
+    }
     call->keyspace_id = keyspace->id;
     const struct command_versions versions = {
         .key = key,
+        .before = {has_pages ? request->before : 0},
+        .full = request->full != 0,
         .limit = request->limit == 0 ? HISTORY_DEFAULT : request->limit,
         .value_size_max =
             request->value_size_max == 0 ? HISTORY_VALUE_DEFAULT : request->value_size_max};

@@ -3,12 +3,18 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/change_json.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/json_fields.h"
+#include "api/cli/session/read_options.h"
+#include "api/client/history.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
+#include "txn/command/command_versions.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static const char *kind_name(Lightcone__V1__VersionKind kind) {
     static const char *const names[] = {"?",        "put", "delete",  "counter", "grow_counter",
@@ -47,10 +53,22 @@ static void add_value(const Lightcone__V1__KeyVersion *version, struct buf *out)
     if (version->size > version->value.len) { text_add_string(out, "..."); }
 }
 
+static struct lc_writers writers_of(const Lightcone__V1__KeyVersion *version) {
+    return lc_history_writers(version,
+                              arena_alloc(version->n_writers + 1, sizeof(struct lc_writer)));
+}
+
 // --- Text
 
-static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version, bool ends,
-                      bool is_home) {
+struct layout {
+    bool ends;
+    bool is_home;
+    bool has_writers;
+    bool is_full;  // values come last, so that no row is padded to the longest
+};
+
+static void print_row(struct table *table, const Lightcone__V1__KeyVersion *version,
+                      struct layout layout) {
     char text[TEXT_SIZE];
     struct buf value;
     buf_init(&value, TEXT_BUF_MAX);
@@ -66,35 +84,46 @@ static void print_row(struct table *table, const Lightcone__V1__KeyVersion *vers
     }
     table_cell(table, "%s", kind_name(version->kind));
     table_cell(table, "%" PRIu64, version->size);
-    table_cell_bytes(table, buf_slice(&value));
-    if (ends) { table_cell(table, "%s", text_format_timestamp(version->expires_at, text)); }
-    buf_reset(&value);
+    if (!layout.is_full) { table_cell_bytes(table, buf_slice(&value)); }
+    if (layout.ends) { table_cell(table, "%s", text_format_timestamp(version->expires_at, text)); }
+    struct buf cell;
+    buf_init(&cell, TEXT_BUF_MAX);
     for (size_t i = 0; i < version->n_homes; i++) {
-        text_addf(&value, "%s%s", i > 0 ? "," : "", version->homes[i]);
+        text_addf(&cell, "%s%s", i > 0 ? "," : "", version->homes[i]);
     }
-    if (is_home) { table_cell(table, "%s", value.size > 0 ? text_string(&value) : "(catch-up)"); }
+    if (layout.is_home) {
+        table_cell(table, "%s", cell.size > 0 ? text_string(&cell) : "(catch-up)");
+    }
+    buf_reset(&cell);
+    change_text_writers(&cell, writers_of(version));
+    if (layout.has_writers) { table_cell_escaped(table, buf_slice(&cell)); }
+    if (layout.is_full) { table_cell_bytes(table, buf_slice(&value)); }
+    buf_deinit(&cell);
     buf_deinit(&value);
 }
 
-static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history,
-                        bool is_home) {
-    const struct table_column columns[] = {
-        {.title = "COMMITTED"},
-        {.title = "HLC", .elastic = true},
-        {.title = "PREPARED"},
-        {.title = "KIND"},
-        {.title = "SIZE", .right = true},
-        {.title = "VALUE", .elastic = true},
-        {.title = is_home ? "HOME" : "EXPIRES"},  // keys of a home do not expire
-    };
-    struct table table;
-    bool ends = false;
+static void print_table(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
+    struct layout layout = {.is_home = cli->session->home != NULL,
+                            .is_full = args_flag(&cli->args, "full")};
     for (size_t i = 0; i < history->n_versions; i++) {
-        ends |= !cli->quiet && history->versions[i]->expires_at != 0;
+        layout.ends |= !cli->quiet && history->versions[i]->expires_at != 0;
+        layout.has_writers |= history->versions[i]->n_writers > 0;
     }
-    table_init(&table, columns, ends || is_home ? 7 : 6);
+    const bool elastic = !layout.is_full && !layout.has_writers;
+    struct table_column columns[9] = {
+        {.title = "COMMITTED"}, {.title = "HLC", .elastic = elastic}, {.title = "PREPARED"},
+        {.title = "KIND"},      {.title = "SIZE", .right = true},
+    };
+    uint32_t count = 5;
+    if (!layout.is_full) { columns[count++] = (struct table_column){"VALUE", .elastic = elastic}; }
+    if (layout.ends) { columns[count++].title = "EXPIRES"; }
+    if (layout.is_home) { columns[count++].title = "HOME"; }
+    if (layout.has_writers) { columns[count++].title = "WRITERS"; }
+    if (layout.is_full) { columns[count++].title = "VALUE"; }
+    struct table table;
+    table_init(&table, columns, count);
     for (size_t i = 0; i < history->n_versions; i++) {
-        print_row(&table, history->versions[i], ends, is_home);
+        print_row(&table, history->versions[i], layout);
     }
     cli_print_table(cli, &table);
 }
@@ -108,6 +137,7 @@ static json_t *version_json(const Lightcone__V1__KeyVersion *version) {
     if (version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE) {
         cli_json_bytes(object, "value", slice_make(version->value.data, version->value.len));
     }
+    change_json_writers(object, writers_of(version));
     return json_fields(object, version, "homes?");
 }
 
@@ -127,49 +157,104 @@ static json_t *header_json(const Lightcone__V1__ResponseHeader *header) {
     return session_header_json(&result);
 }
 
-static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history) {
-    json_t *object = json_object();
-    json_t *versions = cli_json_array(object, "versions");
-    for (size_t i = 0; i < history->n_versions; i++) {
-        (void)json_array_append_new(versions, version_json(history->versions[i]));
+static void print_indented(struct cli *cli, json_t *value, const char *indent) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    change_json_dump(&text, value, JSON_INDENT(2) | JSON_REAL_PRECISION(9));
+    const char *line = text_string(&text);
+    for (const char *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        (void)fprintf(cli->out, "%.*s\n%s", (int)(end - line), line, indent);
     }
-    cli_json_bool(object, "more", history->more != 0);
-    (void)json_object_set_new(object, "header", header_json(history->header));
-    cli_print_json(cli, object);
+    (void)fputs(line, cli->out);
+    buf_deinit(&text);
+}
+
+// All pages make up one object, which is printed as they arrive.
+static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *page,
+                       uint64_t shown, bool is_last) {
+    if (shown == 0) { (void)fputs("{\n  \"versions\": [", cli->out); }
+    for (size_t i = 0; i < page->n_versions; i++) {
+        (void)fputs(shown++ > 0 ? ",\n    " : "\n    ", cli->out);
+        print_indented(cli, version_json(page->versions[i]), "    ");
+    }
+    if (!is_last) { return; }
+    (void)fprintf(cli->out, "%s],\n  \"more\": %s,\n  \"header\": ", shown > 0 ? "\n  " : "",
+                  page->more ? "true" : "false");
+    print_indented(cli, header_json(page->header), "  ");
+    (void)fputs("\n}\n", cli->out);
 }
 
 // --- The command
 
-static enum cli_exit show(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *history,
-                          bool is_home) {
-    if (cli->format == CLI_JSON) {
-        print_json(cli, history);
-    } else if (history->n_versions > 0) {
-        print_table(cli, history, is_home);
-    } else {
-        (void)fputs("no versions: the key was never written\n", cli->out);
+struct listing {
+    Lightcone__V1__KeyHistoryRequest request;
+    uint64_t limit;
+    uint64_t shown;
+    bool more;
+};
+
+static enum cli_exit show_page(struct cli *cli, struct listing *self) {
+    ARENA_SCOPE;
+    struct err err = {0};
+    self->request.limit = (uint32_t)min_u64(self->limit - self->shown, COMMAND_VERSIONS_MAX);
+    const Lightcone__V1__KeyHistoryResponse *page =
+        CALL(cli->session, KeyHistory, &self->request, &err);
+    if (page == NULL || lc_history_check(&self->request, page, &err) != STATUS_OK) {
+        const bool waited =
+            err.status == STATUS_DEADLINE_EXCEEDED || err.status == STATUS_UNAVAILABLE;
+        return cli_fail_err(
+            cli, &err,
+            waited ? "a prepared transaction may be blocking the read: lightcone txn list" : NULL);
     }
-    if (history->more != 0) { cli_warn(cli, "older versions are not shown; --limit shows more"); }
-    return CLI_OK;
+    self->more = page->more != 0;
+    if (cli->format == CLI_JSON) {
+        print_json(cli, page, self->shown,
+                   !self->more || self->shown + page->n_versions >= self->limit);
+    } else if (page->n_versions > 0) {
+        print_table(cli, page);
+    } else if (self->shown == 0) {
+        (void)fprintf(cli->out, "no versions: %s\n",
+                      args_has(&cli->args, "before") ? "no older one is retained"
+                                                     : "the key was never written");
+    }
+    self->shown += page->n_versions;
+    if (self->more) { self->request.before = page->versions[page->n_versions - 1]->timestamp; }
+    return cli_written(cli);
 }
 
 static enum cli_exit ask(struct cli *cli, struct slice key) {
-    enum cli_exit exit = session_connect(cli, NULL);
+    const bool all = args_flag(&cli->args, "all");
+    if (all && args_has(&cli->args, "limit")) {
+        return cli_usage(cli, "--all cannot be combined with --limit");
+    }
+    struct listing self = {LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT,
+                           .limit = all ? UINT64_MAX : args_number(&cli->args, "limit"),
+                           .more = true};
+    uint64_t before = 0;
+    enum cli_exit exit = read_options_timestamp(cli, "before", &before);
+    if (exit == CLI_OK) { exit = session_connect(cli, NULL); }
     if (exit != CLI_OK) { return exit; }
-    Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
     struct err err = {0};
     const char *name = args_operand(&cli->args, 0);
-    (void)!home_resolve(cli->session, name, &err);  // if this fails, the call reports why
-    request.keyspace = (char *)(uintptr_t)home_full_name(cli->session, name);
-    request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
-    request.limit = (uint32_t)args_number(&cli->args, "limit");
-    const Lightcone__V1__KeyHistoryResponse *history =
-        CALL(cli->session, KeyHistory, &request, &err);
-    if (history != NULL) { return show(cli, history, cli->session->home != NULL); }
-    const bool waited = err.status == STATUS_DEADLINE_EXCEEDED || err.status == STATUS_UNAVAILABLE;
-    return cli_fail_err(
-        cli, &err,
-        waited ? "a prepared transaction may be blocking the read: lightcone txn list" : NULL);
+    // The id keeps all pages in one keyspace. If there is none, the call reports why.
+    if (home_resolve(cli->session, name, &err) == STATUS_OK) {
+        self.request.keyspace_id = cli->session->keyspace;
+    } else {
+        self.request.keyspace = (char *)(uintptr_t)name;
+    }
+    self.request.key = (ProtobufCBinaryData){key.size, (uint8_t *)(uintptr_t)key.data};
+    self.request.before = args_has(&cli->args, "before") ? max_u64(before, 1) : UINT64_MAX;
+    self.request.full = args_flag(&cli->args, "full");
+    while (exit == CLI_OK && self.more && self.shown < self.limit) {
+        exit = show_page(cli, &self);
+    }
+    if (exit == CLI_OK && self.more) {
+        char time[TEXT_SIZE];
+        cli_warn(cli,
+                 "older versions are not shown; --limit shows more, or use --all or --before %s",
+                 text_format_timestamp(self.request.before, time));
+    }
+    return exit;
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -190,6 +275,12 @@ static const struct args_option options[] = {
      .fallback = "20",
      .number_min = 1,
      .number_max = 1000},
+    {.name = "all", .kind = ARGS_FLAG, .help = "show all retained versions"},
+    {.name = "before",
+     .kind = ARGS_TEXT,
+     .placeholder = "TIMESTAMP",
+     .help = "show only versions older than this timestamp"},
+    {.name = "full", .kind = ARGS_FLAG, .help = "show whole values, not their first 256 bytes"},
     SESSION_OPTION_LITERAL,
 };
 
@@ -202,12 +293,12 @@ const struct cli_command commands_history = {
         "Performs a strong read at the leader, which waits for transactions prepared on the key. "
         "PREPARED shows how long before its commit timestamp the transaction prepared on this "
         "shard, or \"same\" for a single-shard transaction. EXPIRES appears if any version has an "
-        "expiry time.",
+        "expiry time, and WRITERS if any has a recorded writer. A long history is printed as several tables, or as one JSON object.",
     .examples = "  lightcone history users 42\n"
-                "  lightcone history users 42 --limit 100 --format json\n",
+                "  lightcone history users 42 --all --full --format json\n",
     .takes_data = true,
     .operand_min = 2,
     .operand_max = 2,
-    .options = {options, 2},
+    .options = {options, sizeof(options) / sizeof(options[0])},
     .run = run,
 };

@@ -49,6 +49,9 @@ static enum cli_exit run(struct cli *cli) {
     if (!has_key && (args_has(&cli->args, "if-exists") || args_has(&cli->args, "txn-id"))) {
         return cli_usage(cli, "--if-exists and --txn-id require a single KEY");
     }
+    if (!has_key && args_has(&cli->args, "note")) {
+        return cli_usage(cli, "--note requires a single KEY; for a range, use `txn run`");
+    }
     return has_key ? delete_key(cli) : delete_range(cli);
 }
 
@@ -57,6 +60,7 @@ static const struct args_option options[] = {
     RANGE_OPTIONS,
     {.name = "all", .kind = ARGS_FLAG, .help = "delete every key in the keyspace"},
     WRITE_OPTION_TXN_ID,
+    WRITE_OPTION_NOTE,
 };
 
 const struct cli_command commands_kv_delete = {

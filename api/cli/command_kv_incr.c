@@ -74,6 +74,7 @@ static const struct args_option options[] = {
      .help = "use a grow-only counter, which cannot be decremented"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
+    WRITE_OPTION_NOTE,
 };
 
 const struct cli_command commands_kv_incr = {

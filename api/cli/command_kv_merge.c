@@ -27,13 +27,15 @@ static enum cli_exit run_register(struct cli *cli) {
     return run(cli, (struct lc_merge){.type = LC_REGISTER});
 }
 
-static const struct args_option options[] = {SESSION_OPTION_LITERAL, WRITE_OPTION_TXN_ID};
+static const struct args_option options[] = {SESSION_OPTION_LITERAL, WRITE_OPTION_TXN_ID,
+                                             WRITE_OPTION_NOTE};
 static const struct args_option add_options[] = {
     {.name = "grow-only",
      .kind = ARGS_FLAG,
      .help = "use a grow-only set, whose elements cannot be removed"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
+    WRITE_OPTION_NOTE,
 };
 
 const struct cli_command commands_kv_add = {

@@ -86,6 +86,7 @@ static const struct args_option options[] = {
      .help = "expire the key at this time, such as 2030-01-01T00:00:00Z"},
     SESSION_OPTION_LITERAL,
     WRITE_OPTION_TXN_ID,
+    WRITE_OPTION_NOTE,
 };
 
 const struct cli_command commands_kv_put = {

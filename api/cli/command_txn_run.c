@@ -10,6 +10,8 @@
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
 #include "api/cli/statement.h"
+#include "api/cli/write.h"
+#include "api/client/lightcone_history.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 
@@ -107,6 +109,7 @@ static enum status run_steps(struct lc_txn *txn, void *ctx) {
     struct txn_run *self = ctx;
     enum status st = STATUS_OK;
     forget(self);
+    lc_txn_set_note(txn, args_text(&self->cli->args, "note"));
     for (size_t i = 0; i < self->count && st == STATUS_OK; i++) {
         st = run_step(self, txn, &self->steps[i]);
     }
@@ -274,6 +277,7 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "HEX",
      .help = "transaction id, as 32 hexadecimal digits (default: a new id)"},
+    WRITE_OPTION_NOTE,
     LIFETIME_VERBOSE_OPTION,
 };
 

@@ -5,6 +5,7 @@
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
+#include "api/cli/session/change_json.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
@@ -17,37 +18,24 @@ struct watching {
     struct range range;
     struct lc_watch_options options;
     uint64_t until;
-    uint64_t resolved;       // all up to here is printed
+    uint64_t resolved;  // all up to here is printed
+    bool from_oldest;
     bool lacks_expirations;  // they are wanted, but the cluster does not deliver them
 };
 
-static json_t *event_json(const char *kind, uint64_t timestamp) {
-    json_t *object = json_pack("{s:s}", "kind", kind);
-    cli_json_timestamp(object, "timestamp", timestamp);
-    return object;
-}
-
 static void print_json(struct cli *cli, json_t *object) {
-    (void)json_dumpf(object, cli->out, JSON_COMPACT);
-    (void)fputc('\n', cli->out);
-    json_decref(object);
+    struct buf line;
+    buf_init(&line, TEXT_BUF_MAX);
+    change_json_dump(&line, object, JSON_COMPACT);
+    (void)fprintf(cli->out, "%s\n", text_string(&line));
+    buf_deinit(&line);
 }
 
-static void print(struct cli *cli, const char *kind, const struct lc_change *change) {
+static void print(struct cli *cli, const char *kind, const struct lc_change *change,
+                  struct lc_writers writers) {
     const struct lc_row *row = &change->row;
     if (cli->format == CLI_JSON) {
-        json_t *object = event_json(kind, row->version);
-        key_add_json(cli, object, "key", row->key);
-        if (row->found) { cli_json_bytes(object, "value", row->value); }
-        if (row->found) { lifetime_json(object, lc_row_expires_at(row)); }
-        home_json_others(object, "others", row);
-        home_json_others(object, "old_others", &change->old);
-        if (lc_change_expired(change)) { json_object_set_new(object, "expired", json_true()); }
-        if (change->old.found) { cli_json_bytes(object, "old_value", change->old.value); }
-        if (lc_row_expires_at(&change->old) != 0) {
-            cli_json_timestamp(object, "old_expires_at", lc_row_expires_at(&change->old));
-        }
-        print_json(cli, object);
+        print_json(cli, change_json(cli, kind, change, writers));
         return;
     }
     char time[TEXT_SIZE];
@@ -55,11 +43,14 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     buf_init(&line, TEXT_BUF_MAX);
     text_addf(&line, "%s\t%s\t", text_format_timestamp(row->version, time), kind);
     const bool has_value = row->found || change->old.found;
+    const bool shows_writers = args_flag(&cli->args, "writers");
+    const char last = shows_writers ? '\t' : '\n';
     key_add_field(cli, &line, row->key, '\t');
     if (has_value) {
-        cli_add_field(cli, &line, row->value, args_flag(&cli->args, "old") ? '\t' : '\n');
+        cli_add_field(cli, &line, row->value,
+                      args_flag(&cli->args, "old") || shows_writers ? '\t' : '\n');
     }
-    if (change->old.found) { cli_add_field(cli, &line, change->old.value, '\n'); }
+    if (change->old.found) { cli_add_field(cli, &line, change->old.value, last); }
     line.data[line.size - 1] = '\n';
     if (lc_change_expired(change)) {
         line.data[line.size - 1] = '\t';
@@ -67,13 +58,18 @@ static void print(struct cli *cli, const char *kind, const struct lc_change *cha
     } else {
         lifetime_add_field(cli, &line, row);
     }
+    if (shows_writers) {
+        line.data[line.size - 1] = '\t';
+        change_text_writers(&line, writers);
+        text_add_string(&line, "\n");
+    }
     (void)fwrite(line.data, 1, line.size, cli->out);
     buf_deinit(&line);
     home_warn_of_others(cli, row->key, row);
 }
 
 static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
-    print(ctx, "row", &(struct lc_change){.row = *row});
+    print(ctx, "row", &(struct lc_change){.row = *row}, (struct lc_writers){0});
     if (interrupt_came()) {
         return cli_fail_text(ctx, STATUS_CANCELLED, "the scan is incomplete", NULL);
     }
@@ -83,6 +79,15 @@ static enum cli_exit print_row(void *ctx, const struct lc_row *row) {
 static enum cli_exit begin(struct watching *self, uint64_t origin) {
     char time[TEXT_SIZE];
     struct range_walk walk = {.read = {LC_AT, .at = origin}, .row = print_row, .ctx = self->cli};
+    if (self->from_oldest && origin > 1) {
+        cli_warn(self->cli, "the retained history starts after %s",
+                 text_format_timestamp(origin, time));
+        if (origin > self->until) {
+            return cli_fail_text(self->cli, STATUS_SNAPSHOT_TOO_OLD,
+                                 "--until is older than the retention period of the keyspace",
+                                 NULL);
+        }
+    }
     if (origin > self->until) {
         return cli_usage(self->cli,
                          "--until is before the start of the watch: use --after to start earlier");
@@ -93,16 +98,18 @@ static enum cli_exit begin(struct watching *self, uint64_t origin) {
                : CLI_OK;
 }
 
-static enum cli_exit take(struct watching *self, const struct lc_changes *changes) {
+static enum cli_exit take(struct watching *self, const struct lc_watch *watch,
+                          const struct lc_changes *changes) {
     struct cli *cli = self->cli;
     const enum cli_exit exit = self->resolved == 0 ? begin(self, changes->resolved) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
     self->resolved = changes->resolved < self->until ? changes->resolved : self->until;
     for (uint32_t i = 0; i < changes->count && changes->items[i].row.version <= self->until; i++) {
-        print(cli, changes->items[i].row.found ? "put" : "delete", &changes->items[i]);
+        print(cli, changes->items[i].row.found ? "put" : "delete", &changes->items[i],
+              lc_watch_writers(watch, i));
     }
     if (cli->format == CLI_JSON) {
-        json_t *object = event_json("resolved", self->resolved);
+        json_t *object = change_json_event("resolved", self->resolved);
         if (self->cli->session->home != NULL) {
             cli_json_string(object, "home", self->cli->session->home);
         }
@@ -127,6 +134,8 @@ static enum cli_exit follow(struct watching *self) {
     const bool expirations = !args_flag(&self->cli->args, "no-expirations");
     uint32_t flags = expirations ? LC_WATCH_EXPIRATIONS : 0;
     if (args_flag(&self->cli->args, "atomic-restores")) { flags |= LC_WATCH_ATOMIC_RESTORES; }
+    if (args_flag(&self->cli->args, "writers")) { flags |= LC_WATCH_WRITERS; }
+    if (self->from_oldest) { flags |= LC_WATCH_OLDEST; }
     struct lc_watch *watch = lc_watch_open_with(self->cli->session->client, &self->options, flags);
     enum cli_exit exit = CLI_OK;
     interrupt_catch();
@@ -140,7 +149,7 @@ static enum cli_exit follow(struct watching *self) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
             if (expirations) { check_expirations(self, watch); }
-            exit = take(self, &changes);
+            exit = take(self, watch, &changes);
         }
     }
     interrupt_release();
@@ -168,6 +177,7 @@ static enum cli_exit run(struct cli *cli) {
         exit = range_init_for_key(cli, args_operand(&cli->args, 1), &self.range);
     }
     if (exit != CLI_OK) { return exit; }
+    self.from_oldest = after == 0 && args_has(&cli->args, "after");
     if (!ends) { self.until = UINT64_MAX; }
     exit = session_connect(cli, &(struct session_options){.keyspace = cli->args.operands[0]});
     if (exit == CLI_OK) {
@@ -175,7 +185,7 @@ static enum cli_exit run(struct cli *cli) {
             .keyspace = cli->session->keyspace,
             .start = buf_slice(&self.range.start),
             .end = buf_slice(&self.range.end),
-            .after = after == 0 && args_has(&cli->args, "after") ? 1 : after,
+            .after = after,
             .old_values = args_flag(&cli->args, "old"),
             .resolved_interval_ms = ends ? UNTIL_INTERVAL_MS : 0,
         };
@@ -190,13 +200,16 @@ static const struct args_option options[] = {
     {.name = "after",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help = "start after this timestamp instead of now; 0 starts at the first change"},
+     .help = "start after this timestamp instead of now; 0 starts at the oldest retained change"},
     {.name = "until",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
      .help = "exit after printing all changes up to this timestamp"},
     {.name = "scan", .kind = ARGS_FLAG, .help = "print the existing rows before streaming changes"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also print the value before each change"},
+    {.name = "writers",
+     .kind = ARGS_FLAG,
+     .help = "end each change with its user, transaction id and note; scanned rows have none"},
     {.name = "no-expirations", .kind = ARGS_FLAG, .help = "do not report keys that expire"},
     {.name = "atomic-restores",
      .kind = ARGS_FLAG,

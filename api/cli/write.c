@@ -6,6 +6,7 @@
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
+#include "api/client/lightcone_history.h"
 #include "txn/command/command_merge.h"
 
 #include <inttypes.h>
@@ -179,14 +180,16 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
         .condition_count = write->conditional ? 1 : 0,
     };
     struct lc_reply reply = {0};
-    enum status st = lc_commit_wait(cli->session->client, &body, cli->timeout_ms, &reply);
+    const char *note = args_text(&cli->args, "note");
+    enum status st =
+        lc_commit_noted_wait(cli->session->client, &body, note, cli->timeout_ms, &reply);
     // An older cluster takes only a merge, and an id that was first used there stands for one.
     if (st == STATUS_INVALID_ARGUMENT && reply.result.outcome == LC_ABORTED &&
         mutation.kind == LC_INCREMENT && write->ttl.kind != LIFETIME_FOR &&
         cli->session->home == NULL) {
         mutation.kind = LC_MERGE;
         lc_reply_free(&reply);
-        st = lc_commit_wait(cli->session->client, &body, cli->timeout_ms, &reply);
+        st = lc_commit_noted_wait(cli->session->client, &body, note, cli->timeout_ms, &reply);
     }
     if (st == STATUS_OK) {
         report(cli, cli->session, write, &reply.result);

@@ -22,14 +22,19 @@ struct write {
     struct lifetime ttl;  // a counter's
 };
 
-// Connects, commits, reports. Reads KEYSPACE and KEY, --literal and --txn-id from the line.
+// Connects, commits, reports. Reads KEYSPACE and KEY, --literal, --txn-id and --note.
 enum cli_exit write_run(struct cli *cli, struct write write);
 
-// An option that all of them have.
+// Options that all of them have.
 #define WRITE_OPTION_TXN_ID                                                                       \
     {                                                                                             \
         .name = "txn-id", .kind = ARGS_TEXT, .placeholder = "HEX",                                \
         .help =                                                                                   \
             "transaction id, as 32 hexadecimal digits; retries with the same id apply only once " \
             "(default: a new id)"                                                                 \
+    }
+#define WRITE_OPTION_NOTE                                                                 \
+    {                                                                                     \
+        .name = "note", .kind = ARGS_TEXT, .placeholder = "TEXT",                         \
+        .help = "store this note, of up to 128 bytes, with the write; `history` shows it" \
     }

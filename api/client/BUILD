@@ -50,6 +50,7 @@ lightcone_cc_library(
         "follow.h",
         "greeting.c",
         "greeting.h",
+        "history.c",
         "homes.c",
         "homes.h",
         "hot_key.c",
@@ -93,8 +94,10 @@ lightcone_cc_library(
     ],
     hdrs = [
         "admin.h",
+        "history.h",
         "home_state.h",
         "lightcone.h",
+        "lightcone_history.h",
         "lightcone_homes.h",
         "lightcone_lock.h",
         "lightcone_partial.h",

@@ -5,6 +5,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
+#include "api/client/lightcone_history.h"
 #include "api/client/shared.h"
 #include "api/client/standby.h"
 #include "api/rpc/core_init.h"
@@ -431,12 +432,17 @@ enum status lc_read(struct lc_client *self, const struct lc_read *read,
 
 enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
                       const struct lc_call *call) {
+    return lc_commit_noted(self, commit, NULL, call);
+}
+
+enum status lc_commit_noted(struct lc_client *self, const struct lc_commit *commit,
+                            const char *note, const struct lc_call *call) {
     if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
         return STATUS_INVALID_ARGUMENT;
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    return lc_launch(request, lc__encode_commit(request, commit));
+    return lc_launch(request, lc__encode_commit(request, commit, note));
 }
 
 enum status lc__ask(struct lc_client *self, const struct lc_question *question,

@@ -320,7 +320,8 @@ void lc__note_result(struct lc_client *self, const struct lc_result *result);
 void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbers,
                       const struct lc_snapshot *snapshot, uint64_t hlc);
 NODISCARD enum status lc__encode_read(struct lc_request *request, const struct lc_read *read);
-NODISCARD enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit);
+NODISCARD enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit,
+                                        const char *note);
 NODISCARD enum status lc__encode_txn_status(struct lc_request *request, uint32_t keyspace,
                                             const uint8_t *txn, struct slice key);
 // Behind lc__encode_txn_status: what has no outcome is aborted.

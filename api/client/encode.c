@@ -286,7 +286,8 @@ static void lc_put_commit(struct proto_writer *w, const struct lc_commit *commit
     proto_put_fixed64(w, 8, commit->snapshot);
 }
 
-enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit) {
+enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit,
+                              const char *note) {
     struct proto_writer w;
     request->is_empty =
         commit->condition_count == 0 && commit->mutation_count == 0 && commit->read_count == 0;
@@ -306,6 +307,7 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     proto_put_fixed64(&w, 10, request->run);
     proto_put_uint(&w, 12, commit->mutation_count > 1);  // in_order
     lc__put_raw(&w, request->client, commit->keyspace);
+    if (note != NULL) { proto_put_bytes(&w, PROTO_NOTE, slice_from_string(note)); }
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;
     return st == STATUS_OK ? lc_route(request, commit->keyspace, lc_commit_key(commit)) : st;
 }

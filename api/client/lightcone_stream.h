@@ -94,6 +94,8 @@ enum {
     LC_WATCH_EXPIRATIONS = 1,      // delivers each expiry as a deletion, from cluster version 11 on
     LC_WATCH_ATOMIC_RESTORES = 2,  // delivers an in-place restore as one batch, of up to 1 GiB
     LC_WATCH_ALLOW_DELETED = 4,    // outlasts the keyspace's deletion; for admins, from version 12
+    LC_WATCH_WRITERS = 8,          // for lc_watch_writers
+    LC_WATCH_OLDEST = 16,          // if `after` is 0, starts at the oldest retained change
 };
 // Like lc_watch_open, with any of these flags.
 struct lc_watch *lc_watch_open_with(struct lc_client *client,

@@ -2,6 +2,7 @@
 // Transactions step by step: what the caller asks for, as messages of the stream and back.
 #include "api/client/failover.h"
 #include "api/client/homes.h"
+#include "api/client/lightcone_history.h"
 #include "api/client/txn_internal.h"
 #include "api/client/warning.h"
 #include "dataplane/base/assert.h"
@@ -55,6 +56,7 @@ void lc_txn_close(struct lc_txn *self) {
     buf_deinit(&self->home);
     buf_deinit(&self->message);
     bytes_unref(self->retry);
+    bytes_unref(self->note);
     mem_free(self->rows.items);
     lc_reply_free(&self->end);
     mem_free(self);
@@ -66,6 +68,11 @@ const uint8_t *lc_txn_id(const struct lc_txn *self) {
 
 uint64_t lc_txn_started(const struct lc_txn *self) {
     return self->begin;
+}
+
+void lc_txn_set_note(struct lc_txn *self, const char *note) {
+    bytes_unref(self->note);
+    self->note = note != NULL ? bytes_copy(slice_from_string(note)) : NULL;
 }
 
 // --- Answers ---
@@ -301,6 +308,7 @@ static bool lc_txn_try_commit(struct lc_txn *self, const struct lc_condition *co
     }
     lc_txn_keep_use(self);
     if (w.status == STATUS_OK) { w.status = buf_append(w.buf, buf_slice(&self->used)); }
+    proto_put_bytes(&w, PROTO_NOTE, bytes_slice(self->note));
     // A transaction without a home changes nothing, whatever becomes of it.
     self->may_have_committed = self->has_home && w.status == STATUS_OK;
     if (!lc__txn_send(self, &w, mark) || !lc__txn_receive(self, LC_TXN_COMMITTED, &body)) {

@@ -46,6 +46,7 @@ struct lc_txn {
     uint64_t begin;
     uint64_t snapshot;        // as asked for
     struct bytes *retry;      // the latest token of this try or an earlier one; may be NULL
+    struct bytes *note;       // may be NULL
     struct lc_node *turn_at;  // whose commit queue expects this retry, or NULL
     uint8_t written[LC_WRITTEN_BITS / 8];  // a Bloom filter of keys
     uint64_t deadline_ns;

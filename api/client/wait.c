@@ -2,6 +2,7 @@
 // The waiting forms: start a request, sleep until its callback has copied the result.
 #include "api/client/client_internal.h"
 #include "api/client/homes.h"
+#include "api/client/lightcone_history.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -121,12 +122,17 @@ enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uin
 
 enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commit,
                            uint32_t timeout_ms, struct lc_reply *out) {
+    return lc_commit_noted_wait(self, commit, NULL, timeout_ms, out);
+}
+
+enum status lc_commit_noted_wait(struct lc_client *self, const struct lc_commit *commit,
+                                 const char *note, uint32_t timeout_ms, struct lc_reply *out) {
     if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
         return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
     }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
-    return lc_waiter_end(&waiter, lc_commit(self, commit, &call));
+    return lc_waiter_end(&waiter, lc_commit_noted(self, commit, note, &call));
 }
 
 enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,

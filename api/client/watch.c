@@ -3,28 +3,34 @@
 #include "api/client/follow.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
-#include "api/client/lightcone_stream.h"
+#include "api/client/lightcone_history.h"
 #include "api/client/warning.h"
 #include "dataplane/base/mem.h"
+
+#include <string.h>
 
 struct lc_watch {
     struct lc_follow follow;
     struct buf options;  // encoded, without `after`
     uint64_t resolved;
-    uint32_t call;     // that `held` came by
-    struct buf held;   // changes as on the wire
-    struct buf given;  // those that the caller has
-    struct buf items;  // of lc_change
+    uint32_t call;           // that `held` came by
+    struct buf held;         // changes as on the wire
+    struct buf given;        // those that the caller has
+    struct buf items;        // of lc_change
+    struct buf writers;      // of lc_writer, for all items
+    struct buf writer_ends;  // of uint32_t: where those of each item end
     enum status broken;
+    bool wants_writers;
     bool has_expirations;
     bool is_home;
 };
 
-static enum status resume_from(struct lc_watch *self, uint64_t after) {
+static enum status resume_from(struct lc_watch *self, uint64_t after, bool oldest) {
     struct proto_writer w;
     buf_reset(&self->follow.request);
     proto_writer_init(&w, &self->follow.request);
-    proto_put_fixed64(&w, 5, after);
+    proto_put_fixed64(&w, 5, oldest ? 1 : after);
+    proto_put_uint(&w, 17, oldest);
     return w.status != STATUS_OK ? w.status : buf_append(w.buf, buf_slice(&self->options));
 }
 
@@ -35,7 +41,8 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     lc__follow_init(&self->follow, client, "/lightcone.v1.Data/Watch", false);
     buf_init(&self->options, LC_MESSAGE_SIZE_MAX);
     buf_init(&self->held, BYTES_SIZE_MAX);
-    self->given = self->items = self->held;
+    self->given = self->items = self->writers = self->writer_ends = self->held;
+    self->wants_writers = (flags & LC_WATCH_WRITERS) != 0;
     proto_writer_init(&w, &self->options);
     proto_put_uint(&w, 2, options->keyspace);
     proto_put_bytes(&w, 3, options->start);
@@ -48,7 +55,9 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 11, (flags & LC_WATCH_ALLOW_DELETED) != 0);
     proto_put_uint(&w, 12, (flags & LC_WATCH_HOME_STATE) != 0);
     lc__put_raw(&w, client, options->keyspace);
-    self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after);
+    proto_put_uint(&w, 22, self->wants_writers);
+    const bool oldest = (flags & LC_WATCH_OLDEST) != 0 && options->after == 0;
+    self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after, oldest);
     lc__check_timestamp("after", options->after);
     self->is_home = shard_is_home(options->keyspace);
     if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {
@@ -86,7 +95,40 @@ void lc_watch_close(struct lc_watch *self) {
     buf_deinit(&self->held);
     buf_deinit(&self->given);
     buf_deinit(&self->items);
+    buf_deinit(&self->writers);
+    buf_deinit(&self->writer_ends);
     mem_free(self);
+}
+
+struct lc_writers lc_watch_writers(const struct lc_watch *self, uint32_t index) {
+    const struct lc_writer *all = (const void *)self->writers.data;
+    const uint32_t *ends = (const void *)self->writer_ends.data;
+    if (all == NULL || index >= self->writer_ends.size / sizeof(*ends)) {
+        return (struct lc_writers){0};
+    }
+    const uint32_t first = index > 0 ? ends[index - 1] : 0;
+    return (struct lc_writers){all + first, ends[index] - first};
+}
+
+static enum status add_item(struct lc_watch *self, const struct lc_change *item,
+                            struct slice change) {
+    enum status st = buf_append(&self->items, slice_make(item, sizeof(*item)));
+    if (!self->wants_writers) { return st; }
+    struct proto_reader r;
+    proto_reader_init(&r, change);
+    for (struct proto_field field; st == STATUS_OK && proto_next(&r, &field);) {
+        struct proto_fields from;
+        if (field.number != 12) { continue; }
+        if (!proto_fields_of(proto_get_bytes(&r, &field), &from) ||
+            from.bytes[1].size != LC_TXN_ID_SIZE) {
+            return STATUS_CORRUPT;
+        }
+        struct lc_writer writer = {.user = from.bytes[2], .note = from.bytes[3]};
+        memcpy(writer.txn, from.bytes[1].data, LC_TXN_ID_SIZE);
+        st = buf_append(&self->writers, slice_make(&writer, sizeof(writer)));
+    }
+    const uint32_t end = (uint32_t)(self->writers.size / sizeof(struct lc_writer));
+    return st != STATUS_OK ? st : buf_append(&self->writer_ends, slice_make(&end, sizeof(end)));
 }
 
 // Makes items of the changes up to a timestamp, and holds the others on.
@@ -119,9 +161,10 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
         }
         if (item.row.version > resolved) {
             proto_put_bytes(&w, 1, field.bytes);
-        } else if (buf_append(&self->items, slice_make(&item, sizeof(item))) != STATUS_OK) {
-            return STATUS_RESOURCE_EXHAUSTED;
+            continue;
         }
+        const enum status st = add_item(self, &item, field.bytes);
+        if (st != STATUS_OK) { return st; }
     }
     return r.status != STATUS_OK ? r.status : w.status;
 }
@@ -136,7 +179,7 @@ static enum status take(struct lc_watch *self, struct slice message) {
     if (st != STATUS_OK || resolved <= self->resolved) { return st; }
     self->has_expirations = fields.values[3] != 0;
     st = release(self, resolved);
-    if (st == STATUS_OK) { st = resume_from(self, resolved); }
+    if (st == STATUS_OK) { st = resume_from(self, resolved, false); }
     if (st == STATUS_OK) { self->resolved = resolved; }
     return st;
 }
@@ -146,6 +189,8 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
     const uint64_t until_ns = lc__follow_until(wait_ms);
     *out = (struct lc_changes){.resolved = self->resolved};
     buf_reset(&self->items);
+    buf_reset(&self->writers);
+    buf_reset(&self->writer_ends);
     while (self->broken == STATUS_OK && self->resolved == out->resolved) {
         struct slice message;
         const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);

@@ -108,6 +108,7 @@ enum cluster_version {
     CLUSTER_VERSION_WATCH_DEMAND = CLUSTER_VERSION_12,    // watches resolve a timestamp on demand
 
     CLUSTER_VERSION_PROVENANCE = CLUSTER_VERSION_12,  // versions record their writers
+    CLUSTER_VERSION_HISTORY = CLUSTER_VERSION_12,     // paged history; watches from the oldest
     CLUSTER_VERSION_LIMITS = CLUSTER_VERSION_12,      // keyspace quotas and rate limits
     CLUSTER_VERSION_REVOCATION = CLUSTER_VERSION_12,  // revoked certificates in the catalog
 };

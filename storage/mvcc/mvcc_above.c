@@ -100,7 +100,10 @@ enum status mvcc_above(struct mvcc_reader *self, const struct mvcc_above *above)
         climb.bound = slice_make(self->bound, mvcc__prefix_encode(end, self->bound));
     }
     uint8_t start[MVCC_KEY_SIZE_MAX];
-    climb.cursor = open_cursor(&climb, slice_make(start, mvcc__prefix_encode(above->start, start)));
+    ASSERT_IF(above->at_most.v != 0, above->alone);
+    const size_t size = above->at_most.v != 0 ? mvcc_key_encode(above->start, above->at_most, start)
+                                              : mvcc__prefix_encode(above->start, start);
+    climb.cursor = open_cursor(&climb, slice_make(start, size));
     bool ended = false;
     enum status st = STATUS_OK;
     while (st == STATUS_OK && !ended && engine_cursor_valid(climb.cursor)) {

@@ -6,8 +6,9 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_internal.h"
+#include "txn/command/command_stamp.h"
 
-enum { ROW_HAS_WRITERS = 0x40 };
+enum { ROW_HAS_STAMPS = 0x20, ROW_HAS_WRITERS = 0x40 };
 
 enum status command_versions_check(const struct command_versions *self, struct err *err) {
     enum status st = command_snapshot_check(&self->snapshot, err);
@@ -33,6 +34,9 @@ void command_versions_encode(struct codec_writer *w, const struct command_versio
     codec_put_varint(w, self->limit);
     codec_put_varint(w, self->value_size_max);
     codec_put_slice(w, self->key);
+    if (self->before.v == 0 && !self->full) { return; }
+    codec_put_u64(w, self->before.v);
+    codec_put_u8(w, self->full);
 }
 
 enum status command_versions_decode(struct slice encoded, struct command_versions *out) {
@@ -46,6 +50,11 @@ enum status command_versions_decode(struct slice encoded, struct command_version
     versions.limit = (uint32_t)limit;
     versions.value_size_max = (uint32_t)size;
     versions.key = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+    if (codec_remaining(&r) > 0) {
+        versions.before.v = codec_get_u64(&r);
+        versions.full = command__get_bool(&r);
+        if (versions.before.v == 0 && !versions.full) { codec_fail(&r); }
+    }
     const enum status st = codec_finish(&r);
     if (st != STATUS_OK) { return st; }
     if (command_versions_check(&versions, NULL) != STATUS_OK) { return STATUS_CORRUPT; }
@@ -56,6 +65,7 @@ enum status command_versions_decode(struct slice encoded, struct command_version
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row) {
     ASSERT(row->value.size <= row->size && row->prepared.v <= row->ts.v);
     codec_put_u8(w, (uint8_t)(1 | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0) |
+                              (row->stamps.size > 0 ? ROW_HAS_STAMPS : 0) |
                               (row->writers != 0 ? ROW_HAS_WRITERS : 0)));
     codec_put_u8(w, row->kind);
     codec_put_u64(w, row->ts.v);
@@ -64,6 +74,7 @@ void command_version_row_encode(struct codec_writer *w, const struct command_ver
     codec_put_varint(w, row->size);
     codec_put_slice(w, row->value);
     if (row->writers != 0) { codec_put_varint(w, row->writers); }
+    if (row->stamps.size > 0) { codec_put_slice(w, row->stamps); }
 }
 
 void command_version_end_encode(struct codec_writer *w, bool more) {
@@ -83,17 +94,18 @@ enum status command_version_row_decode(struct codec_reader *r, struct command_ve
         return STATUS_OK;
     }
     struct command_version_row row = {.kind = codec_get_u8(r)};
-    if ((first & ~(COMMAND_ROW_EXPIRES | ROW_HAS_WRITERS)) != 1) { codec_fail(r); }
+    if ((first & ~(COMMAND_ROW_EXPIRES | ROW_HAS_WRITERS | ROW_HAS_STAMPS)) != 1) { codec_fail(r); }
     row.ts.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.ts);
     row.prepared.v = codec_get_u64(r);
     row.size = codec_get_varint(r);
-    row.value = codec_get_slice(r, COMMAND_VERSIONS_VALUE_SIZE_MAX);
+    row.value = codec_get_slice(r, COMMAND_READ_SIZE_MAX);
     if ((first & ROW_HAS_WRITERS) != 0) {
         const uint64_t writers = codec_get_varint(r);
         if (writers == 0 || writers >> SHARD_HOME_NUMBERS != 0) { codec_fail(r); }
         row.writers = (uint32_t)writers;
     }
+    if ((first & ROW_HAS_STAMPS) != 0) { row.stamps = command_writers_get(r); }
     if (row.value.size > row.size || row.prepared.v > row.ts.v) { codec_fail(r); }
     if (r->status != STATUS_OK) { return r->status; }
     *out = row;

@@ -10,7 +10,9 @@
 
 enum {
     COMMAND_VERSIONS_MAX = 1000,
-    COMMAND_VERSIONS_VALUE_SIZE_MAX = 4096,  // shown of each value
+    COMMAND_VERSIONS_VALUE_SIZE_MAX = 4096,  // shown of each value, unless `full`
+    COMMAND_VERSIONS_PAGE_SIZE = 1 << 20,    // of the rows, unless there is only one
+    COMMAND_VERSIONS_READ_SIZE = 32 << 20,   // of the stored values behind one page
 };
 
 // At the leader, as a strong read: what is prepared on the key at or below the snapshot is waited
@@ -20,6 +22,9 @@ struct command_versions {
     struct slice key;
     uint32_t limit;           // 1 to COMMAND_VERSIONS_MAX
     uint32_t value_size_max;  // bytes shown of each, to COMMAND_VERSIONS_VALUE_SIZE_MAX
+    // These need CLUSTER_VERSION_HISTORY.
+    struct hlc_ts before;  // only older versions; zero = no bound
+    bool full;             // whole values
 };
 NODISCARD enum status command_versions_check(const struct command_versions *self, struct err *err);
 void command_versions_encode(struct codec_writer *w, const struct command_versions *self);
@@ -27,7 +32,8 @@ NODISCARD enum status command_versions_decode(struct slice encoded, struct comma
 
 // Rows: per version u8 1, u8 kind, u64 timestamp, u64 prepared, varint size, slice of what is
 // shown; then u8 0 and u8 more. A version that expires has bit 7 set in its first byte, and u64
-// expiry behind its timestamp. With bit 6, a varint of `writers` ends the row.
+// expiry behind its timestamp. With bit 6, a varint of `writers` follows. With bit 5, a slice of
+// `stamps` ends the row.
 struct command_version_row {
     uint8_t kind;  // enum mvcc_kind, which lies above this layer's knowledge
     struct hlc_ts ts;
@@ -36,6 +42,7 @@ struct command_version_row {
     struct slice value;      // the first bytes of it
     struct hlc_ts expires;   // zero = never
     uint32_t writers;        // in a home: as from crdt_writers
+    struct slice stamps;     // who wrote it, for command_writers_next
 };
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row);
 void command_version_end_encode(struct codec_writer *w, bool more);

@@ -65,7 +65,7 @@ struct command_changes {
     uint64_t feed;
     uint64_t number;
     enum command_changes_state state;
-    struct command_place next;
+    struct command_place next;  // TOO_OLD, from CLUSTER_VERSION_HISTORY: where a watch could start
     struct slice rows;
     struct hlc_ts latest;       // of the rows; decoding finds it
     struct hlc_ts next_expiry;  // with expirations: when to have the shard close more; zero = never

@@ -3,6 +3,7 @@
 // what is prepared on the key is waited for, so that no version can appear below one that was
 // shown.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_versions.h"
 #include "txn/crdt/crdt_view.h"
@@ -15,8 +16,26 @@ struct walk {
     uint32_t keyspace;
     uint32_t left;
     uint32_t value_size_max;
+    struct hlc_ts before;
+    size_t read_size;
+    bool is_paged;  // older clients cannot ask for a next page, so they get `limit` short rows
     bool more;
 };
+
+static bool fits(struct walk *self, const struct mvcc_version *version, size_t shown) {
+    const size_t size = self->w.buf->size;
+    self->is_paged |= version->writers.size > 0;
+    self->read_size += version->value.size;
+    return size == 0 || !self->is_paged ||
+           (size + shown + version->writers.size <= COMMAND_VERSIONS_PAGE_SIZE &&
+            self->read_size <= COMMAND_VERSIONS_READ_SIZE);
+}
+
+// The walk must pass the newest version at or below gc, since that one hides all older ones.
+static struct hlc_ts newest_to_visit(const struct walk *self) {
+    if (self->before.v == 0) { return HLC_ZERO; }
+    return MUTANT(HISTORY_SHOWS_GARBAGE) ? self->before : hlc_larger(self->before, self->gc);
+}
 
 static bool add_version(void *ctx, const struct mvcc_version *version) {
     struct walk *self = ctx;
@@ -25,11 +44,12 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     struct mvcc_version at_gc = *version;
     mvcc_expire(&at_gc, self->gc);
     if (last && at_gc.kind == MVCC_DELETE) { return false; }
-    self->more = self->left == 0;
-    if (self->more) { return false; }
-    self->left--;
+    if (self->before.v != 0 && !hlc_before(version->ts, self->before)) { return !last; }
     const size_t shown =
         version->value.size < self->value_size_max ? version->value.size : self->value_size_max;
+    self->more = self->left == 0 || !fits(self, version, shown);
+    if (self->more) { return false; }
+    self->left--;
     const uint32_t writers = shard_is_home(self->keyspace)
                                  ? crdt_writers(version->meta, shard_home_number(self->keyspace))
                                  : 0;
@@ -38,6 +58,7 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
                                             .prepared = version->prepared,
                                             .expires = version->expires,
                                             .writers = writers,
+                                            .stamps = version->writers,
                                             .size = version->value.size,
                                             .value = slice_make(version->value.data, shown)};
     command_version_row_encode(&self->w, &row);
@@ -56,10 +77,15 @@ enum status participant__version_rows(struct participant_walk *self, const char 
                         .gc = self->gc,
                         .keyspace = shard_keyspace_of(versions.key),
                         .left = versions.limit,
-                        .value_size_max = versions.value_size_max};
+                        .value_size_max = versions.full ? UINT32_MAX : versions.value_size_max,
+                        .before = versions.before,
+                        .is_paged = versions.full || versions.before.v != 0};
     codec_writer_init(&walk.w, &self->rows);
-    const struct mvcc_above above = {
-        .start = versions.key, .alone = true, .visit = add_version, .ctx = &walk};
+    const struct mvcc_above above = {.start = versions.key,
+                                     .alone = true,
+                                     .visit = add_version,
+                                     .ctx = &walk,
+                                     .at_most = newest_to_visit(&walk)};
     *out_detail = "cannot read the store";
     const enum status st = mvcc_above(self->reader, &above);
     if (st != STATUS_OK) { return st; }

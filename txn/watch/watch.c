@@ -49,14 +49,18 @@ static void restart_feeds(struct watch *self, struct hlc_ts after) {
     self->feeds = fresh;
 }
 
-// A leader whose clock is behind could still commit at or below the origin.
-static void open_when_closed(struct watch *self) {
+static bool is_origin_closed(const struct watch *self) {
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
-        if (hlc_equal(feed->after, self->origin) && !feed->scanning && feed->floor.v == 0 &&
-            !MUTANT(ORIGIN_NOT_CLOSED)) {
-            return;
+        if (hlc_equal(feed->after, self->origin) && !feed->scanning && feed->floor.v == 0) {
+            return false;
         }
     }
+    return true;
+}
+
+// A leader whose clock is behind could still commit at or below the origin.
+static void open_when_closed(struct watch *self) {
+    if (!is_origin_closed(self) && !MUTANT(ORIGIN_NOT_CLOSED)) { return; }
     if (hlc_before(self->readable, self->origin) && !MUTANT(ORIGIN_IN_RESTORE)) {
         self->origin = self->readable;
         restart_feeds(self, self->origin);
@@ -73,9 +77,25 @@ static bool lacks_history(const struct watch *self) {
     return false;
 }
 
+// A replica of an older version names no start, so the watch opens and is too old.
+static void seek_oldest(struct watch *self) {
+    if (hlc_before(self->origin, self->retained)) {
+        self->origin = self->retained;
+        self->need = hlc_larger(self->need, (struct hlc_ts){self->origin.v + 1});
+        restart_feeds(self, self->origin);
+        if (MUTANT(OLDEST_OF_ONE_SHARD)) { self->phase = WATCH_OPEN; }
+    } else if (lacks_history(self) || is_origin_closed(self)) {
+        self->phase = WATCH_OPEN;
+        self->config.wake(self->config.ctx);
+    }
+}
+
 // If a restore has fenced only some shards, the others may have collected the history at its start.
 // Like a read, the watch then waits for the restore.
 static void find_origin(struct watch *self, uint64_t now_ns) {
+    if (self->phase == WATCH_SEEKING || (self->config.oldest && MUTANT(OLDEST_SKIPS_LATER))) {
+        seek_oldest(self);
+    }
     if (self->phase == WATCH_CLOSING && lacks_history(self)) {
         restart_feeds(self, HLC_MAX);
         self->phase = WATCH_NOTING;
@@ -218,6 +238,7 @@ struct watch *watch_open(struct watches *table, const struct watch_config *confi
     struct watch *self = mem_alloc(sizeof(*self));
     *self = (struct watch){table, *config, .phase = from_now ? WATCH_NOTING : WATCH_OPEN,
                            .origin = config->after, .timer = {.fire = on_timer, .ctx = self}};
+    if (config->oldest && !from_now) { self->phase = WATCH_SEEKING; }
     if (config->on_demand) { self->tick_ns = env_now(table->env) + RETRY_NS; }
     watch__strict_init(self, config->start);
     heap_init(&self->order);

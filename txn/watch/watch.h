@@ -51,11 +51,12 @@ struct watch_config {
     // Fetches from leaders, which answer without delay. The changes of one timestamp come in
     // key order.
     bool on_demand;
+    bool oldest;  // raises a nonzero `after` as far as a shard requires, but only at the start
 };
 struct watch *watch_open(struct watches *table, const struct watch_config *config);
 void watch_close(struct watch *self);
 // Returns the timestamp behind which the changes begin. Of a watch from now it is zero until all
-// later commits lie above.
+// later commits lie above. With `oldest`, it is zero until all shards have accepted it.
 struct hlc_ts watch_origin(const struct watch *self);
 // Returns how much space the consumer should have before it calls watch_next. That is 0 for an
 // urgent change, which it has already accepted.

@@ -178,6 +178,7 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
     timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
     if (page.state == COMMAND_CHANGES_TOO_OLD) {
         feed->too_old = true;
+        watch->retained = hlc_larger(watch->retained, page.next.ts);
         watch->config.wake(watch->config.ctx);
         return STATUS_OK;
     }

@@ -67,8 +67,10 @@ struct watch {
     // Whether the consumer has asked for a change since it was offered an urgent one.
     enum { WATCH_NOT_OFFERED, WATCH_OFFERED, WATCH_ACCEPTED } offer;
     // WATCH_NOTING: the replicas begin their notes; WATCH_CLOSING: they close the origin.
-    enum { WATCH_NOTING, WATCH_CLOSING, WATCH_OPEN } phase;
+    // WATCH_SEEKING, instead of both: they check that they retain it.
+    enum { WATCH_NOTING, WATCH_CLOSING, WATCH_SEEKING, WATCH_OPEN } phase;
     struct hlc_ts origin;
+    struct hlc_ts retained;  // the highest start that a replica has required
     struct hlc_ts readable;  // WATCH_CLOSING: the origin, or the start of a restore that spans it
     struct hlc_ts need;      // all shards are to close this
     struct hlc_ts latest;    // the part of `need` that comes from pages and demands

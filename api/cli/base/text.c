@@ -155,6 +155,22 @@ void text_quote(struct buf *out, struct slice in) {
     text_add_string(out, "\"");
 }
 
+void text_add_json(struct buf *out, struct slice in) {
+    size_t start = 0;
+    for (size_t size, at = 0; at < in.size; at += size) {
+        size = 1;
+        if (in.data[at] < 0x7f) { continue; }
+        const struct slice rest = slice_make(in.data + at, in.size - at);
+        size = utf8_character(rest);
+        ASSERT(size > 0);
+        if (is_printable(code_point(rest, size))) { continue; }
+        text_add(out, slice_make(in.data + start, at - start));
+        text_addf(out, "\\u%04" PRIx32, code_point(rest, size));
+        start = at + size;
+    }
+    text_add(out, slice_make(in.data + start, in.size - start));
+}
+
 static int hex_digit(char c) {
     if (c >= '0' && c <= '9') { return c - '0'; }
     if (c >= 'a' && c <= 'f') { return c - 'a' + 10; }

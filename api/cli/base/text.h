@@ -35,6 +35,8 @@ enum text_mode {
 void text_escape(struct buf *out, struct slice in, enum text_mode mode);
 // Appends valid UTF-8 as a JSON string, with the same characters escaped as in TEXT_LINE.
 void text_quote(struct buf *out, struct slice in);
+// Appends encoded JSON, and escapes those of the same characters that JSON allows unescaped.
+void text_add_json(struct buf *out, struct slice in);
 // Reads the form of text_escape. INVALID_ARGUMENT for an unknown or cut-off escape.
 NODISCARD enum status text_unescape(struct buf *out, const char *text, struct err *err);
 

@@ -6,6 +6,7 @@ lightcone_cc_library(
     srcs = [
         "admin_json.c",
         "call.c",
+        "change_json.c",
         "fan_out.c",
         "fitness.c",
         "home.c",
@@ -22,6 +23,7 @@ lightcone_cc_library(
     hdrs = [
         "admin_json.h",
         "call.h",
+        "change_json.h",
         "fan_out.h",
         "fitness.h",
         "home.h",

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each page is a call of its own, which continues below the last version of the previous one.
+#include "api/client/history.h"
+
+#include "api/client/client_internal.h"
+#include "api/client/warning.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+enum { PAGE_VERSIONS = 1000 };
+
+enum status lc_history_check(const Lightcone__V1__KeyHistoryRequest *request,
+                             const Lightcone__V1__KeyHistoryResponse *page, struct err *err) {
+    if (page->more && page->n_versions == 0) {
+        return err_set(err, STATUS_CORRUPT, "a page of the history is empty");
+    }
+    for (size_t i = 0; i < page->n_versions; i++) {
+        const Lightcone__V1__KeyVersion *version = page->versions[i];
+        if (version->timestamp >= request->before ||
+            (request->full && version->value.len < version->size)) {
+            return err_set(err, STATUS_NOT_SUPPORTED,
+                           "older pages and whole values of the history require cluster version "
+                           "12: upgrade all nodes and run `lightcone cluster upgrade`");
+        }
+    }
+    return STATUS_OK;
+}
+
+struct lc_writers lc_history_writers(const Lightcone__V1__KeyVersion *version,
+                                     struct lc_writer *out) {
+    for (size_t i = 0; i < version->n_writers; i++) {
+        const Lightcone__V1__Writer *writer = version->writers[i];
+        out[i] = (struct lc_writer){.user = slice_from_string(writer->user),
+                                    .note = slice_from_string(writer->note)};
+        if (writer->txn_id.len == LC_TXN_ID_SIZE) {
+            memcpy(out[i].txn, writer->txn_id.data, LC_TXN_ID_SIZE);
+        }
+    }
+    return (struct lc_writers){out, (uint32_t)version->n_writers};
+}
+
+static bool visit_version(const Lightcone__V1__KeyVersion *version, struct slice key,
+                          lc_version_fn visit, void *ctx) {
+    struct lc_row row = {.found = version->kind != LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_DELETE,
+                         .key = key,
+                         .value = slice_make(version->value.data, version->value.len),
+                         .version = version->timestamp};
+    const int typed = (int)version->kind - LIGHTCONE__V1__VERSION_KIND__VERSION_KIND_COUNTER;
+    if (typed >= 0) { row.type = (enum lc_merge_type)(LC_COUNTER + typed); }
+    lc__row_set_end(&row, version->expires_at);
+    struct lc_writer *writers = mem_alloc((version->n_writers + 1) * sizeof(*writers));
+    const bool continues = visit(ctx, &row, lc_history_writers(version, writers));
+    mem_free(writers);
+    return continues;
+}
+
+enum status lc_history(struct lc_client *self, const struct lc_history_options *options,
+                       lc_version_fn visit, void *ctx, struct err *err) {
+    Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
+    request.keyspace_id = options->keyspace;
+    request.key = (ProtobufCBinaryData){options->key.size, (uint8_t *)(uintptr_t)options->key.data};
+    request.limit = PAGE_VERSIONS;
+    request.before = options->before != 0 ? options->before : UINT64_MAX;
+    request.full = true;
+    lc__check_timestamp("before", options->before);
+    const struct lc_admin_call call = {"KeyHistory", &request.base,
+                                       .timeout_ms = options->timeout_ms};
+    enum status st = STATUS_OK;
+    for (bool continues = true; continues;) {
+        ProtobufCMessage *response = NULL;
+        st = lc_admin(self, &call, &response, err);
+        if (st != STATUS_OK) { break; }
+        const Lightcone__V1__KeyHistoryResponse *page = (const void *)response;
+        st = lc_history_check(&request, page, err);
+        continues = st == STATUS_OK;
+        for (size_t i = 0; continues && i < page->n_versions; i++) {
+            continues = visit_version(page->versions[i], options->key, visit, ctx);
+            request.before = page->versions[i]->timestamp;
+        }
+        continues = continues && page->more;
+        protobuf_c_message_free_unpacked(response, NULL);
+    }
+    return st;
+}
