@@ -34,6 +34,7 @@ lightcone_cc_library(
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/shard",
+        "//dataplane/tls",
         "//dataplane/tls:name",
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:protobuf_c",

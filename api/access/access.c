@@ -11,6 +11,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
+#include "dataplane/tls/tls_revoked.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -115,7 +116,12 @@ static struct rpc_caller identify(void *ctx, struct rpc_call *call, const void *
     if (pass->method->access == PROTO_ACCESS_PUBLIC) { return caller; }
     const bool has_tls = access__identify(pass, ctx);
     const bool is_root = access_caller_is_root(&pass->caller);
-    if (has_tls) { caller.user = pass->caller.name; }
+    if (has_tls) {
+        struct access *self = ctx;
+        if (self->revoked != NULL) { pass->tls_access = self; }
+        if (access_is_revoked(call)) { return caller; }  // not charged to its former user
+        caller.user = pass->caller.name;
+    }
     if (pass->method->access == PROTO_ACCESS_DATA) {
         caller.reserve = is_root ? FAIR_OWNER_ROOT : 0;
     } else if (!has_tls || is_root || pass->caller.proof == ACCESS_NODE_CERTIFICATE) {
@@ -135,7 +141,7 @@ static bool admit(void *ctx, struct rpc_call *call, const void *rule, struct sli
         pass->access = self;
         fault = &PLAIN_TOKEN;
         (void)access__refuses(&(struct access_view){.pass = pass}, fault, NULL);
-    } else if (!has_tls || access_caller_is_root(&pass->caller)) {
+    } else if (!has_tls || (access_caller_is_root(&pass->caller) && !access_is_revoked(call))) {
         (void)weigh(pass, request);
     } else {
         pass->access = self;
@@ -302,6 +308,10 @@ void access_destroy(struct access *self) {
     access_table_unref(self->table);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self);
+}
+
+void access_set_tls(struct access *self, const struct tls_keeper *keeper) {
+    self->revoked = keeper != NULL ? tls_keeper_revoked(keeper) : NULL;
 }
 
 const struct rpc_gate *access_gate(const struct access *self) {

@@ -12,11 +12,14 @@
 
 struct access;
 struct catalog;
+struct tls_keeper;
 
 // audit_file: NULL or "" for the log. IO when it cannot be opened.
 NODISCARD enum status access_create(const char *audit_file, struct access **out, struct err *err);
 // After rpc_stop. NULL is allowed.
 void access_destroy(struct access *self);
+// Before rpc_start: enforces the revocations of the node's keeper, which may be NULL.
+void access_set_tls(struct access *self, const struct tls_keeper *keeper);
 // For rpc_config.
 const struct rpc_gate *access_gate(const struct access *self);
 // Returns the gate for a second listener. `rule` returns a struct proto_method. Clients may omit

@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
+#include "dataplane/tls/tls_revoked.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
@@ -30,6 +31,7 @@ static const struct access_fault EXPIRED = UNKNOWN("token_expired", "the token h
 static const struct access_fault REVOKED = UNKNOWN("token_revoked", "the token was revoked");
 const struct access_fault ACCESS__WRONG_TOKEN =
     UNKNOWN("wrong_token", "the token is invalid or was revoked");
+const struct access_fault ACCESS__REVOKED = UNKNOWN("certificate_revoked", ACCESS_REVOKED_TEXT);
 const struct access_fault ACCESS__TOO_EARLY = {STATUS_UNAVAILABLE,
                                                .text = "the node does not know the grants yet"};
 
@@ -131,6 +133,22 @@ bool access__identify(struct access_pass *pass, struct access *access) {
         pass->fault = &FOREIGN;
     }
     return true;
+}
+
+bool access_is_revoked(struct rpc_call *call) {
+    struct access_pass *pass = rpc_call_pass(call);
+    if (pass == NULL || pass->tls_access == NULL) { return false; }
+    struct tls_revoked *revoked = pass->tls_access->revoked;
+    const uint64_t generation = tls_revoked_generation(revoked);
+    if (generation == 0) { return false; }
+    if (rpc_call_parent(call) != NULL) { pass = rpc_call_pass(rpc_call_parent(call)); }
+    if (MUTANT(REVOKE_SPARES_STREAMS) && pass->checked_generation != 0) { return pass->is_revoked; }
+    if (pass->checked_generation != generation) {
+        const struct slice pem = rpc_call_certificate(pass->call);
+        if (pem.size > 0 && tls_revoked_has_pem(revoked, pem)) { pass->is_revoked = true; }
+        pass->checked_generation = generation;
+    }
+    return pass->is_revoked;
 }
 
 const struct access_caller *access_caller_of(struct rpc_call *call) {

@@ -31,3 +31,7 @@ bool access_caller_is_root(const struct access_caller *self);
 const char *access_by(struct rpc_call *call, const char *claimed);
 // Returns whether the call is audited because it may change the cluster.
 bool access_is_change(struct rpc_call *call);
+
+#define ACCESS_REVOKED_TEXT "the certificate was revoked; issue a new one with `lightcone cert`"
+// Returns whether the call's connection uses a revoked certificate. Once true, it stays true.
+bool access_is_revoked(struct rpc_call *call);

@@ -32,6 +32,7 @@ struct access {
     struct rpc_gate second_gate;
     const char *token_header;  // of the second gate
     struct audit *audit;
+    struct tls_revoked *revoked;  // NULL without TLS
     pthread_mutex_t mu;
     struct access_table *table;  // guarded by mu; NULL = the catalogue is not current yet
     uint64_t wrong_since_ns;     // guarded by mu
@@ -45,15 +46,18 @@ struct access {
 };
 
 struct access_pass {
-    struct access *access;  // NULL = a free pass: nothing is checked
+    struct access *access;      // NULL = a free pass: only revocations are checked
+    struct access *tls_access;  // set for every call that was identified over TLS
     struct rpc_call *call;
     const struct proto_method *method;
     const char *token_header;  // NULL unless it came through the second gate
     struct access_caller caller;
-    const struct access_fault *fault;  // of its identity at the start
-    struct access_held *held;          // of a stream
-    atomic_bool follows_name;          // see access_follow_name
-    char *target;                      // of a call that changes something
+    const struct access_fault *fault;     // of its identity at the start
+    struct access_held *held;             // of a stream
+    atomic_bool follows_name;             // see access_follow_name
+    char *target;                         // of a call that changes something
+    _Atomic uint64_t checked_generation;  // of the revocations
+    atomic_bool is_revoked;
     // Refusals of the whole call: one has ended it; when one was last let pass, by auth=log.
     atomic_bool is_refused;
     _Atomic uint64_t passed_ns;
@@ -71,6 +75,7 @@ const struct access_fault *access__token_fault(const struct access_pass *pass,
 void access__identify_token(struct access_pass *pass, struct access *access, struct slice header);
 bool access__has_token(const struct rpc_call *call);
 extern const struct access_fault ACCESS__WRONG_TOKEN;
+extern const struct access_fault ACCESS__REVOKED;
 extern const struct access_fault ACCESS__TOO_EARLY;
 
 // access_view.c: returns NULL when the caller has the level.

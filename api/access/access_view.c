@@ -25,7 +25,13 @@ static const struct access_fault DELETED = {STATUS_NOT_FOUND, .text = "the keysp
 void access_view_open(struct access_view *self, struct rpc_call *call) {
     struct access_pass *pass = rpc_call_pass(call);
     *self = (struct access_view){0};
-    if (pass == NULL || pass->access == NULL) { return; }
+    if (pass == NULL) { return; }
+    if (pass->tls_access != NULL && access_is_revoked(call)) {
+        // Without a table, auth=log does not apply.
+        *self = (struct access_view){.pass = pass, .fault = &ACCESS__REVOKED};
+        return;
+    }
+    if (pass->access == NULL) { return; }
     self->pass = pass;
     self->table = access__table(pass->access);
     self->fault = pass->fault;
@@ -49,6 +55,7 @@ static bool only_logs(const struct access_view *self) {
 }
 
 bool access_view_is_operator(const struct access_view *self) {
+    if (self->fault != NULL) { return false; }
     return access_view_is_free(self) || self->pass->caller.proof == ACCESS_NODE_CERTIFICATE ||
            access_rights_is_operator(self->rights);
 }
@@ -92,7 +99,8 @@ bool access__refuses(const struct access_view *view, const struct access_fault *
         refusal.keyspace = keyspace_name(view, span->keyspace);
         refusal.key = span->start;
     }
-    audit_refuse(view->pass->access->audit, &refusal, now_ns);
+    const struct access_pass *pass = view->pass;
+    audit_refuse((pass->access != NULL ? pass->access : pass->tls_access)->audit, &refusal, now_ns);
     metrics_count(METRIC_rpc_refused_total, passes ? "logged" : fault->metric);
     return !passes;
 }

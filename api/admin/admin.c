@@ -205,6 +205,10 @@ static void run_method(struct admin_call *call) {
                     "this node has not received the catalog yet: try another node");
         return;
     }
+    if (access_is_revoked(call->call)) {  // while the call waited for the catalog
+        admin__fail(call, STATUS_UNAUTHENTICATED, NULL, ACCESS_REVOKED_TEXT);
+        return;
+    }
     call->method->run(call);
 }
 

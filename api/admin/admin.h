@@ -17,6 +17,8 @@ struct admin;
 // dev: allows DevBlock.
 struct admin *admin_create(struct node *node, bool dev);
 void admin_destroy(struct admin *self);
+// Sets the keepers of tls.dir and etcd.tls_dir. Each may be NULL.
+void admin_set_tls(struct admin *self, struct tls_keeper *tls, struct tls_keeper *etcd_tls);
 // Before rpc_start.
 void admin_register(struct admin *self, struct rpc_server *server);
 // Loop, at the end of a turn: answers who waits for the catalogue.

@@ -57,6 +57,8 @@ struct admin_method {
 
 struct admin {
     struct node *node;
+    struct tls_keeper *tls;
+    struct tls_keeper *etcd_tls;
     bool dev;
     struct admin_call *waiting;
     uint32_t blocked[SUPPORT_PEERS_MAX];

@@ -59,6 +59,7 @@ struct cert_request {
     size_t name_count;
     const char *const *hosts;  // of nodes; none = those of the certificate that is replaced
     size_t host_count;
+    bool starts_now;  // instead of a day ago
 };
 
 // Makes the folder, ca.crt and ca.key. ALREADY_EXISTS when one of the two is there.
@@ -78,6 +79,9 @@ NODISCARD enum status cert_issue(const struct cert_request *request, struct cert
 // Lists the certificates of a file, or of a folder and its subfolders.
 NODISCARD enum status cert_read(const char *path, int64_t now_s, struct cert_list *out,
                                 struct err *err);
+// Reads a file that starts with the certificate of a user or node. Returns its certificates as PEM,
+// without any private key that the file holds.
+NODISCARD enum status cert_read_chain(const char *path, struct bytes **out_pem, struct err *err);
 // Lists what HOST:PORT presents in a handshake. Nothing is verified but the dates.
 NODISCARD enum status cert_fetch(const char *address, int64_t now_s, uint32_t timeout_ms,
                                  struct cert_list *out, struct err *err);

@@ -108,6 +108,27 @@ enum status cert__read_all(const char *path, STACK_OF(X509) * *out, struct err *
                    at_end ? "no certificate in PEM format" : "a corrupt certificate");
 }
 
+enum status cert_read_chain(const char *path, struct bytes **out_pem, struct err *err) {
+    STACK_OF(X509) *all = NULL;
+    const enum status st = cert__read_all(path, &all, err);
+    if (st != STATUS_OK) { return st; }
+    if (X509_check_ca(sk_X509_value(all, 0)) != 0) {
+        cert__free_all(all);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%.150s: is a CA; replace a CA with `lightcone cert ca --renew`", path);
+    }
+    BIO *pem = BIO_new(BIO_s_mem());
+    for (int i = 0; i < sk_X509_num(all); i++) {
+        (void)PEM_write_bio_X509(pem, sk_X509_value(all, i));
+    }
+    char *text = NULL;
+    const long size = BIO_get_mem_data(pem, &text);
+    *out_pem = bytes_copy(slice_make(text, (size_t)size));
+    BIO_free(pem);
+    cert__free_all(all);
+    return STATUS_OK;
+}
+
 enum status cert__read_key(const char *path, EVP_PKEY **out, struct err *err) {
     BIO *file = NULL;
     *out = NULL;

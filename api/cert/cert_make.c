@@ -106,6 +106,9 @@ struct cert_pair cert__make_leaf(const struct cert_pair *ca, const struct tls_na
     const bool is_node = name->kind == TLS_NODE;
     const struct cert_pair self =
         begin(name->cluster, request->now_s, request->days != 0 ? request->days : CERT_DAYS);
+    if (request->starts_now) {
+        must(ASN1_TIME_set(X509_getm_notBefore(self.certificate), request->now_s) != NULL);
+    }
     const ASN1_TIME *last = X509_get0_notAfter(ca->certificate);
     if (ASN1_TIME_compare(X509_get0_notAfter(self.certificate), last) > 0) {
         must(X509_set1_notAfter(self.certificate, last) == 1);

@@ -284,6 +284,7 @@ static enum cli_exit issue(struct cli *cli, enum tls_kind kind) {
     }
     request->hosts = hosts;
     request->kind = kind;
+    request->starts_now = args_flag(&cli->args, "no-backdate");
     request->days = (uint32_t)args_number(&cli->args, "days");
     request->names = (const char *const *)cli->args.operands;
     request->name_count = cli->args.operand_count;
@@ -351,10 +352,14 @@ static const struct args_option ca_options[] = {
     {.name = "retire", .kind = ARGS_FLAG, .help = "finish a rotation: stop trusting the old CAs"},
 };
 
-// A client has the first two, `show` the first.
+// A client has the first three, `show` the first.
 static const struct args_option node_options[] = {
     OPTION_DIR,
     OPTION_DAYS("365d"),
+    {.name = "no-backdate",
+     .kind = ARGS_FLAG,
+     .help =
+         "start the validity now instead of a day ago, to be newer than all other certificates"},
     {.name = "host",
      .kind = ARGS_LIST,
      .placeholder = "HOST",
@@ -394,7 +399,7 @@ const struct cli_command commands_cert_node = {
                 "  lightcone cert node '*'  # for Kubernetes pods\n",
     .operand_min = 1,
     .operand_max = NAMES_MAX,
-    .options = {node_options, 3},
+    .options = {node_options, 4},
     .run = run_node,
 };
 
@@ -410,7 +415,7 @@ const struct cli_command commands_cert_client = {
                 "  lightcone cert client app --days 90\n",
     .operand_min = 1,
     .operand_max = NAMES_MAX,
-    .options = {node_options, 2},
+    .options = {node_options, 3},
     .run = run_client,
 };
 

@@ -103,6 +103,8 @@ bool commands_stands_alone(const char *noun);
     X(cert_node)             \
     X(cert_client)           \
     X(cert_show)             \
+    X(cert_revoke)           \
+    X(cert_revoked)          \
     X(grant_add)             \
     X(grant_remove)          \
     X(grant_list)            \

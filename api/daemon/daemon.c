@@ -309,6 +309,8 @@ static enum status start_server(struct daemon *self, const struct daemon_options
     };
     self->data = data_create(&data);
     self->admin = admin_create(self->node, options->dev);
+    admin_set_tls(self->admin, options->node.tls, options->etcd.tls);
+    access_set_tls(self->access, options->node.tls);
     admin_register(self->admin, self->server);
     const struct diagnostics_options diagnostics = {options->retained_log, options->config,
                                                     monitor_write_metrics, self->monitor};

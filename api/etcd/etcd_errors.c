@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // etcd's clients decide by an error's exact text whether to log in again or to retry.
+#include "api/access/access_caller.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/rpc/metadata.h"
 #include "api/rpc/peer.h"
@@ -25,7 +26,7 @@ static void translate_unauthenticated(const struct rpc_call *call, struct rpc_er
 }
 
 void etcd__translate(struct rpc_call *call, struct rpc_error *error) {
-    if (error->status == STATUS_UNAUTHENTICATED) {
+    if (error->status == STATUS_UNAUTHENTICATED && !access_is_revoked(call)) {
         translate_unauthenticated(call, error);
     } else if (error->status == STATUS_PERMISSION_DENIED) {
         error->message = slice_from_string(etcd_error_permission_denied.text);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Flow control and grants of a stream. While its client is behind, no more requests are read
 // either, since each may cause a response.
+#include "api/access/access_caller.h"
 #include "api/access/access_view.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/rpc/admission.h"
@@ -14,9 +15,15 @@ static struct etcd_job *job_of(struct etcd_stream *stream) {
     return (struct etcd_job *)(void *)((char *)stream - offsetof(struct etcd_job, stream));
 }
 
-// Aborts the stream if a grant or token that it relies on is gone.
+// Aborts the stream if a certificate, grant or token that it relies on is gone.
 static bool may_continue(struct etcd_job *self) {
     if (self->failure.status != STATUS_OK) { return false; }
+    if (access_is_revoked(rpc_call_of(self))) {
+        const enum status st = access_need_again(rpc_call_of(self), &(struct err){0});  // audits it
+        etcd__job_abort(self,
+                        (struct rpc_error){st, .message = SLICE_LITERAL(ACCESS_REVOKED_TEXT)});
+        return false;
+    }
     if (self->stream.caller.permits == NULL) { return true; }
     struct access_view view;
     struct err err;

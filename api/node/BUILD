@@ -113,6 +113,7 @@ lightcone_cc_library(
         "node_reads.c",
         "node_rebuild_store.c",
         "node_repair.c",
+        "node_revoked.c",
         "node_space.c",
         "node_sweep.c",
         "node_verdict.c",

@@ -246,6 +246,7 @@ static void on_catalog_changed(void *ctx) {
             LOG_WARN("node.peer.address", LOG_U64("node", node->id.v), LOG_STATUS("status", st));
         }
     }
+    node__revoked_follow(self);
     self->peers.is_pruned = false;
     if (self->options.catalog_changed != NULL) { self->options.catalog_changed(self->options.ctx); }
 }
@@ -498,6 +499,7 @@ enum status node_create(const struct node_options *options, struct node **out_no
         return st;
     }
     describe_self(self);
+    node__revoked_load(self);
     *out_node = self;
     return STATUS_OK;
 }
@@ -529,6 +531,11 @@ enum status node_start(struct node *self, struct err *err) {
         st = node_init_cluster(self, 1, err);
     }
     if (st != STATUS_OK) { return st; }
+    if (self->core != NULL) {  // the stored catalog may be ahead of the file
+        node__revoked_save_begin(self);
+        node__revoked_save(self);
+        (void)node__revoked_save_done(self);
+    }
     schedule(self);
     st = loop_start(self->loop, err);
     self->loop_started = st == STATUS_OK;
@@ -575,6 +582,8 @@ void node_destroy(struct node *self) {
         buf_deinit(&self->joiners[i].payload);
     }
     buf_deinit(&self->peers.job.bytes);
+    bytes_unref(self->revoked.unsaved);
+    bytes_unref(self->revoked.saving);
     node_events_deinit(&self->events);
     node_mark_close(&self->mark);
     if (self->identity != NULL) { identity_close(self->identity); }

@@ -2,6 +2,7 @@
 // node_flush.c - flushes `data` when node_schedule.h says so, and writes the small durable records.
 
 #include "api/node/node_internal.h"
+#include "controlplane/node/node_grants.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 
@@ -9,6 +10,7 @@
 
 static void flush_run(struct worker_job *job) {
     struct node_flush_job *flush = (struct node_flush_job *)job;
+    node__revoked_save(flush->node);
     flush->flushed = engine_flush(flush->node->data_engine) == STATUS_OK;
 }
 
@@ -17,6 +19,7 @@ static void flush_done(struct worker_job *job) {
     struct node *self = flush->node;
     flush->running = false;
     if (!flush->flushed) { LOG_WARN("node.flush.failed"); }
+    if (!node__revoked_save_done(self)) { node_grants_flush_done(self->core, false); }
     node_core_flush_done(self->core, flush->flushed);
     seglog_request_summary(self->segments.log);
 }
@@ -123,6 +126,7 @@ void node__flush_on_time(struct node *self, uint64_t now_ns) {
     if (!node_schedule_wants_flush(&self->schedule, self->core, now_ns)) { return; }
     node_schedule_note_flush(&self->schedule, self->core, now_ns);
     if (!node_core_flush_begin(self->core)) { return; }
+    node__revoked_save_begin(self);
     self->flush_job.node = self;
     self->flush_job.job = (struct worker_job){.run = flush_run, .done = flush_done};
     self->flush_job.running = true;

@@ -198,6 +198,12 @@ struct node_roster {
     struct node_roster_item items[CATALOG_NODES_MAX];
 };
 
+struct node_revoked {
+    uint64_t version;       // of the list that is enforced
+    struct bytes *unsaved;  // the file's next contents, or NULL
+    struct bytes *saving;   // the flusher's, while it runs
+};
+
 struct node_reads {
     struct pool *pool;
     _Atomic uint64_t cached;  // blocks that short jobs found in the cache
@@ -232,6 +238,7 @@ struct node {
     struct node_buffer_job buffer_job;
     struct node_flush_job flush_job;
     struct node_sweep_job sweep_job;
+    struct node_rewrite *rewrites;  // see node_rewrite.h; NULL until the first purge
     struct node_mark_job mark_job;
     struct node_versions_job versions_job;
     struct node_support_job support_job;
@@ -253,6 +260,7 @@ struct node {
     enum node_seed join_ended[NODE_JOIN_MAX];  // as the end of its latest connection has shown
     struct node_peers peers;
     struct node_roster roster;
+    struct node_revoked revoked;
     struct node_events events;
     struct node_joiner joiners[NODE_JOINERS_MAX];
     uint32_t joiner_count;
@@ -291,6 +299,15 @@ enum status node__on_addresses(struct node *self, struct node_id from, struct sl
 void node__peers_load(struct node *self);
 void node__peers_on_time(struct node *self, uint64_t now_ns);
 
+// node_revoked.c
+void node__revoked_load(struct node *self);
+// Enforces the catalog's revocations, unless the node knows newer ones.
+void node__revoked_follow(struct node *self);
+// The steps of a write. The second blocks, on any thread; the third returns false if it failed.
+void node__revoked_save_begin(struct node *self);
+void node__revoked_save(struct node *self);
+bool node__revoked_save_done(struct node *self);
+
 // node_roster.c
 void node__tell_joined(const struct node *self);
 void node__tell_started(const struct node *self);
@@ -319,6 +336,9 @@ void node__repair_on_time(struct node *self, uint64_t now_ns);
 void node__sweep_on_time(struct node *self, uint64_t now_ns);
 // Ends the sweep under way, while its thread is not at work.
 void node__sweep_end(struct node *self);
+
+// node_rewrite.c
+void node__rewrites_destroy(struct node *self);
 
 // node_flush.c
 void node__flush_on_time(struct node *self, uint64_t now_ns);

@@ -45,6 +45,7 @@ X(Admin, NodeSkew, node_skew, NodeSkew, OPERATOR, READS, CORE)                  
 X(Admin, NodeLog, node_log, NodeLog, OPERATOR, READS, UNARY)                                       \
 X(Admin, NodeInspect, node_inspect, NodeInspect, OPERATOR, READS, UNARY)                           \
 X(Admin, NodeTrustClock, node_trust_clock, NodeTrustClock, ADMIN, CHANGES, CORE)                   \
+X(Admin, NodePurge, node_purge, NodePurge, ADMIN, IDEMPOTENT, CATALOG)                             \
 X(Admin, NodeChange, node_change, NodeChange, ADMIN, CHANGES, CATALOG)                             \
 X(Admin, OpList, op_list, OpList, OPERATOR, READS, CATALOG)                                        \
 X(Admin, KeyspaceAlter, keyspace_alter, KeyspaceAlter, ADMIN, CHANGES, CATALOG)                    \
@@ -84,6 +85,8 @@ X(Admin, GrantList, grant_list, GrantList, OPERATOR, READS, CATALOG)            
 X(Admin, TokenCreate, token_create, TokenCreate, ADMIN, CHANGES, CATALOG)                          \
 X(Admin, TokenRevoke, token_revoke, TokenRevoke, ADMIN, CHANGES, CATALOG)                          \
 X(Admin, TokenList, token_list, TokenList, ADMIN, IDEMPOTENT, CATALOG)                             \
+X(Admin, CertRevoke, cert_revoke, CertRevoke, ADMIN, CHANGES, CATALOG)                             \
+X(Admin, RevocationList, revocation_list, RevocationList, OPERATOR, READS, CATALOG)                \
 X(Admin, WhoAmI, who_am_i, WhoAmI, USER, READS, LOOP)                                              \
 X(Admin, DevBlock, dev_block, DevBlock, ADMIN, CHANGES, CORE)                                      \
 X(Admin, DevClock, dev_clock, DevClock, ADMIN, CHANGES, LOOP)

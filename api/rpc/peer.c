@@ -63,6 +63,16 @@ enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_n
     return proof;
 }
 
+// The call holds its own reference to the context.
+struct slice rpc_call_certificate(const struct rpc_call *call) {
+    if (call->bridge != NULL) { return bytes_slice(call->bridge->chain); }
+    grpc_auth_context *context = grpc_call_auth_context(call->call);
+    if (context == NULL) { return SLICE_EMPTY; }
+    const struct slice pem = only_value(context, GRPC_X509_PEM_CERT_PROPERTY_NAME);
+    grpc_auth_context_release(context);
+    return pem;
+}
+
 static void write_pem(BIO *out, struct slice pem) {
     if (pem.size > 0) { (void)BIO_write(out, pem.data, (int)pem.size); }
 }

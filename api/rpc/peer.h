@@ -28,5 +28,7 @@ struct rpc_subject {
 enum rpc_proof rpc_listener_identify(const struct rpc_listener *listener,
                                      const struct rpc_subject *subject, struct tls_name *out_name);
 enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_name);
+// Returns the client's certificate as PEM, valid as long as the call; empty if it has none.
+struct slice rpc_call_certificate(const struct rpc_call *call);
 // Writes the client's "host:port", and returns out.
 const char *rpc_call_remote(const struct rpc_call *call, char out[RPC_REMOTE_SIZE]);

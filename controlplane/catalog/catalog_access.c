@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+// Precedes the revocations, in the place of the version, which is never 0.
+enum { REVOCATIONS_MARKER = 0 };
+
 // --- Look-ups ---
 
 uint64_t catalog_auth_version(const struct catalog *self) {
@@ -142,6 +145,10 @@ enum status catalog_receipt_decode(struct slice detail, struct catalog_receipt *
 }
 
 void catalog__access_encode(struct codec_writer *w, const struct catalog__access *self) {
+    if (self->revocations.version > 0) {
+        codec_put_varint(w, REVOCATIONS_MARKER);
+        catalog_revocations_encode(w, &self->revocations);
+    }
     codec_put_varint(w, self->version);
     codec_put_varint(w, self->last_grant);
     codec_put_varint(w, self->last_token);
@@ -191,6 +198,13 @@ static void get_tokens(struct codec_reader *r, struct catalog__access *out) {
 void catalog__access_decode(struct codec_reader *r, struct catalog__access *out) {
     catalog__access_deinit(out);
     out->version = codec_get_varint(r);
+    if (out->version == REVOCATIONS_MARKER) {
+        catalog_revocations_decode(r, &out->revocations);
+        out->version = codec_get_varint(r);
+        if (out->revocations.version == 0 || out->revocations.version > out->version) {
+            codec_fail(r);
+        }
+    }
     out->last_grant = codec_get_varint(r);
     out->last_token = codec_get_varint(r);
     out->forgotten = codec_get_varint(r);
@@ -215,6 +229,7 @@ void catalog__access_deinit(struct catalog__access *self) {
     mem_free(self->grants);
     mem_free(self->tokens);
     mem_free(self->receipts);
+    mem_free(self->revocations.items);
     *self = (struct catalog__access){.version = 0};
 }
 

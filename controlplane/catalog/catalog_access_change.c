@@ -18,6 +18,10 @@ static bool is_of_grants(enum catalog_access_step step) {
     return step == CATALOG_GRANT_ADD || step == CATALOG_GRANT_REMOVE;
 }
 
+static bool is_of_revocations(enum catalog_access_step step) {
+    return step == CATALOG_REVOCATION_ADD || step == CATALOG_REVOCATION_REMOVE;
+}
+
 void catalog_access_change_encode(struct codec_writer *w,
                                   const struct catalog_access_change *self) {
     codec_put_u8(w, CATALOG_CHANGE_ACCESS);
@@ -26,6 +30,8 @@ void catalog_access_change_encode(struct codec_writer *w,
     codec_put_varint(w, self->seen);
     if (is_of_grants(self->step)) {
         catalog__grant_encode(w, &self->grant);
+    } else if (is_of_revocations(self->step)) {
+        catalog__revocation_encode(w, &self->revocation);
     } else {
         catalog__token_encode(w, &self->token);
     }
@@ -38,6 +44,8 @@ void catalog__access_change_decode(struct codec_reader *r, struct catalog_access
     if (out->step >= CATALOG_ACCESS_STEP_COUNT) { codec_fail(r); }
     if (is_of_grants(out->step)) {
         catalog__grant_decode(r, &out->grant);
+    } else if (is_of_revocations(out->step)) {
+        catalog__revocation_decode(r, &out->revocation);
     } else {
         catalog__token_decode(r, &out->token);
     }
@@ -72,6 +80,10 @@ enum status catalog__grant_check(const struct catalog_grant *self, struct err *e
 
 enum status catalog_access_change_check(const struct catalog *catalog,
                                         const struct catalog_access_change *self, struct err *err) {
+    if (is_of_revocations(self->step)) {
+        return catalog__check_version(catalog, CLUSTER_VERSION_REVOCATION, "revoking a certificate",
+                                      err);
+    }
     const bool restores = self->step == CATALOG_TOKEN_RESTORE;
     const enum status st = catalog__check_version(
         catalog, restores ? CLUSTER_VERSION_TOKEN_RESTORE : CLUSTER_VERSION_GRANTS,
@@ -246,6 +258,12 @@ static enum status take_step(struct catalog *self, const struct catalog_access_c
     }
     if (command->step == CATALOG_TOKEN_RESTORE) {
         return restore_token(&self->access, &command->token, receipt, err);
+    }
+    if (command->step == CATALOG_REVOCATION_ADD) {
+        return catalog__revocation_add(self, &command->revocation, receipt, err);
+    }
+    if (command->step == CATALOG_REVOCATION_REMOVE) {
+        return catalog__revocation_remove(self, command->revocation.id, receipt, err);
     }
     return revoke_token(&self->access, command->token.id, receipt, err);
 }

@@ -8,16 +8,19 @@
 #pragma once
 
 #include "controlplane/catalog/catalog_access.h"
+#include "controlplane/catalog/catalog_revocation.h"
 
 enum { CATALOG_RECEIPTS_MAX = 256 };
 
 // Numbers are stored and sent: append only.
 enum catalog_access_step {
-    CATALOG_GRANT_ADD,      // takes `grant` but for id and version
-    CATALOG_GRANT_REMOVE,   // takes grant.user and grant.id; id 0 = all its grants and tokens
-    CATALOG_TOKEN_CREATE,   // takes `token` but for id and version
-    CATALOG_TOKEN_REVOKE,   // takes token.id
-    CATALOG_TOKEN_RESTORE,  // takes `token` but for its version; needs cluster version 11
+    CATALOG_GRANT_ADD,          // takes `grant` but for id and version
+    CATALOG_GRANT_REMOVE,       // takes grant.user and grant.id; id 0 = all its grants and tokens
+    CATALOG_TOKEN_CREATE,       // takes `token` but for id and version
+    CATALOG_TOKEN_REVOKE,       // takes token.id
+    CATALOG_TOKEN_RESTORE,      // takes `token` but for its version; needs cluster version 11
+    CATALOG_REVOCATION_ADD,     // takes `revocation` except its id; needs cluster version 12
+    CATALOG_REVOCATION_REMOVE,  // takes `revocation`
     CATALOG_ACCESS_STEP_COUNT
 };
 
@@ -28,6 +31,7 @@ struct catalog_access_change {
     uint64_t seen;   // the proposer's catalog_version() before the first attempt
     struct catalog_grant grant;
     struct catalog_token token;
+    struct catalog_revocation revocation;
 };
 void catalog_access_change_encode(struct codec_writer *w, const struct catalog_access_change *self);
 // Checks the fields (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION). Applying it

@@ -49,9 +49,10 @@ struct catalog__access {
     struct catalog_grant *grants;      // owned, as are the next two; by id
     struct catalog_token *tokens;      // by id
     struct catalog_receipt *receipts;  // by version
+    struct catalog_revocations revocations;
 };
 
-// Above the largest encoding of one object: 650 KB of grants and tokens.
+// Above the largest encoding of one object: 850 KB of grants, tokens and revocations.
 enum { CATALOG__OBJECT_SIZE_MAX = 1 << 20 };
 
 struct catalog {
@@ -278,6 +279,15 @@ void catalog__access_change_decode(struct codec_reader *r, struct catalog_access
 NODISCARD enum status catalog__apply_access(struct catalog *self,
                                             const struct catalog_access_change *command,
                                             struct catalog_receipt *out, struct err *err);
+
+// --- Revoked certificates (catalog_revocation.c) ------------------------------------------------
+void catalog__revocation_encode(struct codec_writer *w, const struct catalog_revocation *self);
+void catalog__revocation_decode(struct codec_reader *r, struct catalog_revocation *out);
+NODISCARD enum status catalog__revocation_add(struct catalog *self,
+                                              const struct catalog_revocation *item,
+                                              struct catalog_receipt *receipt, struct err *err);
+NODISCARD enum status catalog__revocation_remove(struct catalog *self, uint64_t id,
+                                                 struct catalog_receipt *receipt, struct err *err);
 
 // --- Recovery (catalog_recover.c) ---------------------------------------------------------------
 void catalog__fence_node(const struct catalog *self, struct catalog_node *node,

@@ -3,8 +3,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "name",
-    srcs = ["tls_name.c"],
-    hdrs = ["tls_name.h"],
+    srcs = [
+        "tls_name.c",
+        "tls_revocation.c",
+    ],
+    hdrs = [
+        "tls_name.h",
+        "tls_revocation.h",
+    ],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )
@@ -16,10 +22,12 @@ lightcone_cc_library(
         "tls_handshake.c",
         "tls_internal.h",
         "tls_keeper.c",
+        "tls_revoked.c",
         "tls_set.c",
     ],
     hdrs = [
         "tls_keeper.h",
+        "tls_revoked.h",
         "tls_set.h",
     ],
     visibility = ["//visibility:public"],

@@ -2,6 +2,7 @@
 #include "dataplane/tls/tls_keeper.h"
 
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_revoked.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -12,11 +13,13 @@ struct tls_keeper {
     pthread_mutex_t mu;
     struct tls_set *set;  // the owner writes it under mu
     _Atomic uint64_t number;
+    struct tls_revoked *revoked;
 };
 
 static struct tls_keeper *create(const char *dir, struct tls_set *set) {
     struct tls_keeper *self = mem_alloc(sizeof(*self));
-    *self = (struct tls_keeper){mem_strdup(dir), set->name, PTHREAD_MUTEX_INITIALIZER, set, 1};
+    *self = (struct tls_keeper){mem_strdup(dir),     set->name, PTHREAD_MUTEX_INITIALIZER, set, 1,
+                                tls_revoked_create()};
     return self;
 }
 
@@ -39,6 +42,7 @@ enum status tls_keeper_create_unnamed(const char *dir, int64_t now_s, struct tls
 void tls_keeper_destroy(struct tls_keeper *self) {
     if (self == NULL) { return; }
     tls_set_unref(self->set);
+    tls_revoked_destroy(self->revoked);
     (void)pthread_mutex_destroy(&self->mu);
     mem_free(self->dir);
     mem_free(self);
@@ -95,4 +99,8 @@ uint64_t tls_keeper_number(const struct tls_keeper *self) {
 
 const struct tls_name *tls_keeper_name(const struct tls_keeper *self) {
     return &self->name;
+}
+
+struct tls_revoked *tls_keeper_revoked(const struct tls_keeper *self) {
+    return self->revoked;
 }

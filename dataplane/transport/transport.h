@@ -223,3 +223,10 @@ NODISCARD enum status transport_peer_stats(const struct transport *self, struct 
 enum { TRANSPORT_PEERS_MAX = 1024 };  // not counting removed ones
 // Returns the bytes that wait to be sent, over all peers.
 size_t transport_queued_bytes(const struct transport *self);
+
+struct tls_revocation;
+// Closes all connections whose certificate is on the keeper's list of revocations.
+void transport_close_revoked(struct transport *self);
+// Returns whether the revocation covers a connection with that peer, or `fallback` if it has none.
+bool transport_would_revoke(struct transport *self, struct node_id node,
+                            const struct tls_revocation *revocation, bool fallback);

@@ -62,6 +62,7 @@ enum status transport_refusal_status(enum transport_refusal refusal) {
     case TRANSPORT_REFUSAL_OTHER_CLUSTER:
     case TRANSPORT_REFUSAL_NOT_A_NODE:
     case TRANSPORT_REFUSAL_TLS:
+    case TRANSPORT_REFUSAL_REVOKED:
         return STATUS_UNAUTHENTICATED;
     case TRANSPORT_REFUSAL_CLUSTER:
     case TRANSPORT_REFUSAL_SELF:

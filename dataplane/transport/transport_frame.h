@@ -58,7 +58,8 @@ enum {
     X(UNKNOWN_CA, "no CA in ca.crt has signed the peer's certificate")                       \
     X(OTHER_CLUSTER, "the peer's certificate belongs to another cluster")                    \
     X(NOT_A_NODE, "the peer's certificate is not a node certificate")                        \
-    X(TLS, "TLS failed")
+    X(TLS, "TLS failed")                                                                     \
+    X(REVOKED, "the peer's certificate was revoked")
 
 enum transport_refusal {
 #define TRANSPORT_REFUSAL_ENUM(name, text) TRANSPORT_REFUSAL_##name,

@@ -5,6 +5,7 @@
 // With plain_peers a node dials with TLS first. A node without TLS closes such a connection without
 // a word, and then the next attempt at that address is plain.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 
@@ -124,6 +125,36 @@ void transport_set_peer_certificate(struct transport *self, struct node_id node,
     if (peer->out != NULL && is_misnamed(peer->out, peer)) {
         transport__connection_close(peer->out, STATUS_UNAUTHENTICATED, text);
     }
+}
+
+// --- Revocations
+
+static const struct tls_identity *identity_of(const struct transport_connection *conn) {
+    return conn != NULL && conn->filter != NULL ? transport_tls_identity(conn->filter) : NULL;
+}
+
+// Goes backward, because closing a connection moves the last one to its place.
+void transport_close_revoked(struct transport *self) {
+    struct tls_revoked *revoked = tls_keeper_revoked(self->config.tls);
+    for (uint32_t i = self->connections_count; i > 0 && !MUTANT(REVOKE_SPARES_OPEN_PEERS); i--) {
+        struct transport_connection *conn =
+            i <= self->connections_count ? self->connections[i - 1] : NULL;
+        const struct tls_identity *identity = identity_of(conn);
+        if (identity != NULL && tls_revoked_has(revoked, identity)) {
+            transport__connection_close(conn, STATUS_UNAUTHENTICATED,
+                                        transport_refusal_text(TRANSPORT_REFUSAL_REVOKED));
+        }
+    }
+}
+
+bool transport_would_revoke(struct transport *self, struct node_id node,
+                            const struct tls_revocation *revocation, bool fallback) {
+    const struct transport_peer *peer = transport__peer_find(self, node);
+    const struct tls_identity *in = peer != NULL ? identity_of(peer->in) : NULL;
+    const struct tls_identity *out = peer != NULL ? identity_of(peer->out) : NULL;
+    if (in == NULL && out == NULL) { return fallback; }
+    return (in != NULL && tls_revocation_covers(revocation, in)) ||
+           (out != NULL && tls_revocation_covers(revocation, out));
 }
 
 // --- Failures

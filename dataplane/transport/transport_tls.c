@@ -7,6 +7,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -47,6 +48,8 @@ struct transport_filter {
     struct slice in;  // what the BIO reads, and where it writes, during one call
     struct buf *out;
     struct tls_name peer;
+    struct tls_identity identity;
+    struct tls_revoked *revoked;
     enum transport_refusal failure;
     char text[TRANSPORT_TLS_TEXT_SIZE];
 };
@@ -109,6 +112,7 @@ static int verify(X509_STORE_CTX *check, void *unused) {
     const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct transport_filter *self = BIO_get_data(SSL_get_rbio(ssl));
     const bool is_named = tls_name_of(X509_STORE_CTX_get0_cert(check), &self->peer);
+    tls_identity_of(X509_STORE_CTX_get0_cert(check), &self->identity);
     X509_STORE_CTX_set_time(check, 0, (time_t)self->now_s);
     if (X509_verify_cert(check) != 1) {
         self->failure = refusal_of(X509_STORE_CTX_get_error(check));
@@ -116,6 +120,10 @@ static int verify(X509_STORE_CTX *check, void *unused) {
         self->failure = TRANSPORT_REFUSAL_OTHER_CLUSTER;
     } else if (self->peer.kind != TLS_NODE) {
         self->failure = TRANSPORT_REFUSAL_NOT_A_NODE;
+    } else if (tls_revoked_has(self->revoked, &self->identity) &&
+               !MUTANT(REVOKE_SPARES_HANDSHAKES)) {
+        self->failure = TRANSPORT_REFUSAL_REVOKED;
+        X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
     } else {
         return 1;
     }
@@ -275,6 +283,7 @@ struct transport_filter *transport_tls_filter(struct transport_tls *self, bool d
                                         .ssl = SSL_new(self->context),
                                         .cluster = tls_keeper_name(self->keeper)->cluster,
                                         .now_s = now_s,
+                                        .revoked = tls_keeper_revoked(self->keeper),
                                         .number = self->number,
                                         .records_max = self->records_max};
     buf_init(&filter->held, HELD_SIZE_MAX);
@@ -293,6 +302,10 @@ const char *transport_tls_name(const struct transport_filter *self) {
     const bool is_verified = self->mode == MODE_TLS && self->failure == TRANSPORT_REFUSAL_NONE &&
                              self->peer.kind == TLS_NODE && SSL_is_init_finished(self->ssl);
     return is_verified ? self->peer.name : NULL;
+}
+
+const struct tls_identity *transport_tls_identity(const struct transport_filter *self) {
+    return self->identity.not_before_s != 0 ? &self->identity : NULL;
 }
 
 bool transport_tls_is_unanswered(const struct transport_filter *self) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "dataplane/tls/tls_keeper.h"
+#include "dataplane/tls/tls_revoked.h"
 #include "dataplane/transport/transport_frame.h"
 
 enum { TRANSPORT_TLS_TEXT_SIZE = 200 };
@@ -33,6 +34,8 @@ enum status transport_filter_seal(struct transport_filter *self, struct slice pl
 
 // Returns the name of the other node; NULL until it is verified.
 const char *transport_tls_name(const struct transport_filter *self);
+// Returns NULL until the other side has sent its certificate.
+const struct tls_identity *transport_tls_identity(const struct transport_filter *self);
 // Returns whether the other side has sent nothing so far.
 bool transport_tls_is_unanswered(const struct transport_filter *self);
 // After a failure of `open`: returns the reason, and writes the details.

@@ -25,7 +25,7 @@ TOPICS = {
     "topics": ("Outbox topics", "Admin.Topic*"),
     "cluster": ("Cluster management", "Admin.ClusterInit Admin.ClusterStatus Admin.ClusterUpgrade Admin.ClusterSettings Admin.OpList"),
     "nodes": ("Nodes", "Admin.NodeList Admin.NodeShow Admin.NodeChange"),
-    "node-diagnostics": ("Node diagnostics", "Admin.NodeLog Admin.NodeInspect"),
+    "node-diagnostics": ("Node diagnostics", "Admin.NodeLog Admin.NodeInspect Admin.NodePurge"),
     "clocks": ("Clocks and fault injection", "Admin.NodeSkew Admin.NodeTrustClock Admin.Dev* SkewState"),
     "homes": ("Active-active keyspaces", "Admin.KeyspaceHomes"),
     "keyspaces": ("Keyspaces", "Admin.KeyspaceCreate Admin.KeyspaceList Admin.KeyspaceAlter Admin.KeyspaceDelete "
@@ -38,6 +38,7 @@ TOPICS = {
     "backup": ("Backup and restore", "Admin.ShardRetain Admin.Record* Admin.KeyspaceFence"),
     "recovery": ("Recovery from quorum loss", "Admin.*UnsafeRecover Admin.NodeRescue ShardRecovery"),
     "access": ("Access control", "Admin.Grant* Admin.Token* Admin.WhoAmI"),
+    "certificates": ("Certificate revocation", "Admin.CertRevoke Admin.RevocationList"),
 }
 # Field numbers in descriptor.proto, which make up the path of a comment.
 MEMBER, MESSAGE, ENUM, SERVICE, ONEOF, SYNTAX = 2, 4, 5, 6, 8, 12

@@ -106,3 +106,44 @@ enum status backup_tokens_add(const struct session *session, const json_t *token
     json_decref(held);
     return st;
 }
+
+enum status backup_revocations_read(const struct session *session, json_t *object,
+                                    struct err *err) {
+    ARENA_SCOPE;
+    if (!backup_has_version(session, CLUSTER_VERSION_REVOCATION)) { return STATUS_OK; }
+    Lightcone__V1__RevocationListResponse *list =
+        CALL(session, RevocationList, NULL, err, BACKUP_RETRY);
+    if (list == NULL) { return err->status == STATUS_NOT_SUPPORTED ? STATUS_OK : err->status; }
+    json_t *saved = json_array();
+    for (size_t i = 0; i < list->n_revocations; i++) {
+        const Lightcone__V1__Revocation *it = list->revocations[i];
+        (void)json_array_append_new(saved, json_pack("{s:s,s:s,s:I}", "subject", it->subject,
+                                                     "key_sha256", it->key_sha256, "older_than_s",
+                                                     (json_int_t)it->older_than_s));
+    }
+    (void)json_object_set_new(object, "revocations", saved);
+    return STATUS_OK;
+}
+
+enum status backup_revocations_add(const struct session *session, const json_t *revocations,
+                                   json_t *skipped, struct err *err) {
+    for (size_t i = 0; i < json_array_size(revocations); i++) {
+        json_t *it = json_array_get(revocations, i);
+        Lightcone__V1__Revocation add = LIGHTCONE__V1__REVOCATION__INIT;
+        Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
+        add.subject = (char *)backup_json_text(it, "subject");
+        add.key_sha256 = (char *)backup_json_text(it, "key_sha256");
+        add.older_than_s = backup_json_number(it, "older_than_s");
+        request.add = &add;
+        const enum status st =
+            backup_has_version(session, CLUSTER_VERSION_REVOCATION)
+                ? CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY)
+                : err_set(err, STATUS_FAILED_PRECONDITION, "it requires cluster version 12");
+        if (st == STATUS_OK) { continue; }
+        if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { return st; }
+        it = json_copy(it);
+        cli_json_string(it, "reason", err->message);
+        (void)json_array_append_new(skipped, it);
+    }
+    return STATUS_OK;
+}

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_access.h - grants and tokens, saved as JSON arrays.
+// backup_access.h - grants, tokens and revoked certificates, saved as JSON arrays.
 // Invariants: restoring only adds, and may be repeated. Tokens are saved as hashes.
 // Ownership:  arrays are borrowed; reading appends to them.
 // Thread:     one.
@@ -19,3 +19,11 @@ NODISCARD enum status backup_tokens_read(const struct session *session, json_t *
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.
 NODISCARD enum status backup_tokens_add(const struct session *session, const json_t *tokens,
                                         json_t *skipped, struct err *err);
+// Sets the member "revocations" of `object`, unless the cluster version has none.
+NODISCARD enum status backup_revocations_read(const struct session *session, json_t *object,
+                                              struct err *err);
+// Appends those that the cluster refuses to `skipped`, each with a "reason". It refuses any that
+// would lock out the caller or a live node.
+NODISCARD enum status backup_revocations_add(const struct session *session,
+                                             const json_t *revocations, json_t *skipped,
+                                             struct err *err);

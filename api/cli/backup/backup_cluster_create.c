@@ -170,8 +170,9 @@ static enum status read_catalog(struct saving *self) {
             cli_json_string(json_object_get(self->cluster, "settings"), it->name, it->value);
         }
     }
-    const enum status st =
+    enum status st =
         backup_grants_read(session, json_object_get(self->cluster, "grants"), &self->err);
+    if (st == STATUS_OK) { st = backup_revocations_read(session, self->cluster, &self->err); }
     if (st != STATUS_OK) { return st; }
     if (backup_has_version(session, CLUSTER_VERSION_TOKEN_RESTORE)) {
         return backup_tokens_read(session, json_object_get(self->cluster, "tokens"), &self->err);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keyspaces come first, in the order of their ids. Access and settings come last and are only added
-// to, so a restore cannot lock itself out.
+// to, so a restore cannot lock itself out. Only revocations precede the data that they protect.
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_cluster.h"
@@ -10,11 +10,13 @@
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
 #include "api/cli/backup/backup_until.h"
+#include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -274,12 +276,62 @@ static enum status restore_tokens(struct restoring *self) {
     return st;
 }
 
+static const json_t *newer_of(const json_t *best, const json_t *other) {
+    if (json_object_get(other, "revocations") == NULL) { return best; }
+    return backup_json_number(other, "timestamp") > backup_json_number(best, "timestamp") ? other
+                                                                                          : best;
+}
+
+// A key stays lost when the data goes back in time, so this takes the cluster's newest list.
+static json_t *newest_revocations(const struct restoring *self) {
+    const struct backup_history history = {
+        self->shelf->store, backup_json_text(self->cluster, "cluster_id"), BACKUP_HISTORY_ACCESS};
+    struct backup_snapshots snapshots;
+    struct err err;
+    json_t *list = json_array();
+    bool is_complete = backup_history_read(&history, BACKUP_LATEST, &snapshots, &err) == STATUS_OK;
+    if (is_complete && snapshots.unreadable.status != STATUS_OK) {
+        is_complete = false;
+        err = snapshots.unreadable;
+    }
+    if (backup_cluster_list(self->shelf, list, &err) != STATUS_OK || !is_complete) {
+        cli_warn(self->cli, "warning: certificate revocations may be missed: %s", err.message);
+    }
+    const json_t *best = newer_of(self->cluster, snapshots.before);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *it = json_array_get(list, i);
+        if (strcmp(backup_json_text(it, "cluster_id"), history.cluster_id) == 0) {
+            best = newer_of(best, it);
+        }
+    }
+    json_t *result = json_incref(json_object_get(best, "revocations"));
+    backup_snapshots_deinit(&snapshots);
+    json_decref(list);
+    return result;
+}
+
+static enum status restore_revocations(struct restoring *self) {
+    json_t *revocations = MUTANT(REVOKE_NOT_RESTORED) ? NULL : newest_revocations(self);
+    json_t *skipped = json_array();
+    const enum status st = backup_revocations_add(&self->session, revocations, skipped, &self->err);
+    for (size_t i = 0; i < json_array_size(skipped); i++) {
+        const json_t *it = json_array_get(skipped, i);
+        cli_warn(self->cli,
+                 "warning: skipping a revocation of %s, which --resume can add later: %s",
+                 backup_json_text(it, "subject"), backup_json_text(it, "reason"));
+    }
+    (void)json_object_set_new(self->report, "revocations_skipped", skipped);
+    json_decref(revocations);
+    return st;
+}
+
 static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_fn restore) {
     struct cli *cli = self->cli;
     const char *id = backup_json_text(self->cluster, "id");
     self->report = json_pack("{s:s,s:[],s:[],s:[],s:O,s:O}", "backup", id, "keyspaces",
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
                              self->missing, "keyspaces_incomplete", self->incomplete);
+    if (restore_revocations(self) != STATUS_OK) { return cli_fail_err(cli, &self->err, NULL); }
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);
         cli_flush(cli);  // a kill must not lose the undo timestamp

@@ -294,7 +294,8 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
             cli_json_string(json_object_get(out, "settings"), it->name, it->value);
         }
     }
-    const enum status st = backup_grants_read(self->session, json_object_get(out, "grants"), err);
+    enum status st = backup_grants_read(self->session, json_object_get(out, "grants"), err);
+    if (st == STATUS_OK) { st = backup_revocations_read(self->session, out, err); }
     return st == STATUS_OK ? backup_tokens_read(self->session, json_object_get(out, "tokens"), err)
                            : st;
 }

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+// Revokes certificates, and lists or removes revocations.
+#include "api/cert/cert.h"
+#include "api/cli/access_show.h"
+#include "api/cli/base/text.h"
+#include "api/cli/commands.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/json_fields.h"
+#include "dataplane/base/plural.h"
+#include "dataplane/tls/tls_revoked.h"
+#include "dataplane/tls/tls_set.h"
+
+#include <inttypes.h>
+
+#define FIELDS "id subject key_sha256 older_than_s:null by at:time"
+
+enum { SCOPE_SIZE = 64 };
+
+static const char *scope_of(const Lightcone__V1__Revocation *item, char out[SCOPE_SIZE]) {
+    if (item->older_than_s == 0) {
+        (void)snprintf(out, SCOPE_SIZE, "key %.16s", item->key_sha256);
+    } else {
+        (void)snprintf(out, SCOPE_SIZE, "certificates older than %s",
+                       tls_time_format((int64_t)item->older_than_s, (char[TLS_TIME_SIZE]){0}));
+    }
+    return out;
+}
+
+static enum cli_exit change(struct cli *cli, Lightcone__V1__CertRevokeRequest *request) {
+    const Lightcone__V1__CertRevokeResponse *response =
+        ASK(cli, CertRevoke, request, NULL, .direct = true);
+    if (response == NULL) { return cli->failure; }
+    const Lightcone__V1__Revocation *item = response->revocation;
+    const uint32_t tokens = response->tokens_created;
+    const uint32_t grants = response->grants_created;
+    if (item == NULL) { return CLI_OK; }
+    if (cli->format == CLI_TABLE) {
+        (void)fprintf(cli->out, "%s revocation %" PRIu64 ": %s, %s\n",
+                      request->add != NULL ? "added" : "removed", item->id, item->subject,
+                      scope_of(item, (char[SCOPE_SIZE]){0}));
+    }
+    if (request->add != NULL && tokens + grants > 0) {
+        cli_warn(
+            cli,
+            "%s created %" PRIu32 " token%s and %" PRIu32
+            " grant%s, which stay valid: review `lightcone token list` and `lightcone grant list`",
+            item->subject, tokens, plural(tokens), grants, plural(grants));
+    }
+    access_show_change(
+        cli, json_fields(json_of(item, FIELDS), response, "tokens_created grants_created"),
+        response);
+    return CLI_OK;
+}
+
+// --- cert revoke ---
+
+static enum cli_exit run_revoke(struct cli *cli) {
+    static const char hint[] =
+        "expected the certificate of a user or node, such as certs/alice/client.crt";
+    struct tls_identity identity;
+    struct bytes *pem = NULL;
+    struct err err;
+    if (cert_read_chain(cli->args.operands[0], &pem, &err) != STATUS_OK) {
+        return cli_fail_text(cli, STATUS_INVALID_ARGUMENT, err.message, hint);
+    }
+    if (!tls_identity_parse(bytes_slice(pem), &identity) || identity.subject[0] == '\0') {
+        bytes_unref(pem);
+        return cli_fail_text(cli, STATUS_INVALID_ARGUMENT, "the certificate has no valid name",
+                             hint);
+    }
+    Lightcone__V1__Revocation add = LIGHTCONE__V1__REVOCATION__INIT;
+    Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
+    add.subject = identity.subject;
+    add.key_sha256 = tls_key_format(identity.key, (char[TLS_KEY_TEXT_SIZE]){0});
+    add.older_than_s = args_flag(&cli->args, "older-than") ? identity.not_before_s : 0;
+    request.add = &add;
+    request.certificate = (ProtobufCBinaryData){pem->size, pem->data};
+    request.force = args_flag(&cli->args, "force");
+    const enum cli_exit exit = change(cli, &request);
+    bytes_unref(pem);
+    return exit;
+}
+
+static const struct args_option revoke_options[] = {
+    {.name = "older-than",
+     .kind = ARGS_FLAG,
+     .help = "keep FILE valid, and revoke all earlier certificates of its user or node"},
+    {.name = "force",
+     .kind = ARGS_FLAG,
+     .help = "proceed even if a live node is cut off, or the cluster does not accept FILE"},
+};
+
+const struct cli_command commands_cert_revoke = {
+    .noun = "cert",
+    .verb = "revoke",
+    .operands = "FILE",
+    .summary = "revoke the certificate of a user or node",
+    .details =
+        "Nodes reject every certificate with the public key of FILE, and end its streams and peer connections. If you have no copy of the lost certificate, issue a new one and pass it with --older-than. You cannot revoke the certificate that you are using. Tokens and grants are not affected.",
+    .examples = "  lightcone cert revoke certs/alice/client.crt\n"
+                "  lightcone cert revoke --older-than certs/root/client.crt\n",
+    .operand_min = 1,
+    .operand_max = 1,
+    .options = {revoke_options, 2},
+    .run = run_revoke,
+};
+
+// --- cert revoked ---
+
+static void print_table(struct cli *cli, const Lightcone__V1__RevocationListResponse *list) {
+    static const struct table_column columns[] = {
+        {.title = "ID", .right = true},
+        {.title = "SUBJECT"},
+        {.title = "REVOKED"},
+        {.title = "BY", .elastic = true},
+        {.title = "AT", .elastic = true},
+    };
+    struct table table;
+    table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
+    for (size_t i = 0; i < list->n_revocations; i++) {
+        const Lightcone__V1__Revocation *item = list->revocations[i];
+        table_cell(&table, "%" PRIu64, item->id);
+        table_cell(&table, "%s", item->subject);
+        table_cell(&table, "%s", scope_of(item, (char[SCOPE_SIZE]){0}));
+        table_cell(&table, "%s", item->by[0] != '\0' ? item->by : "-");
+        table_cell(&table, "%s", text_format_timestamp(item->at, (char[TEXT_SIZE]){0}));
+    }
+    cli_print_table(cli, &table);
+}
+
+static json_t *list_json(const Lightcone__V1__RevocationListResponse *list) {
+    return json_of(list, "revocations{" FIELDS "}");
+}
+
+static enum cli_exit run_revoked(struct cli *cli) {
+    if (args_has(&cli->args, "remove")) {
+        Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
+        request.remove = args_number(&cli->args, "remove");
+        return change(cli, &request);
+    }
+    const Lightcone__V1__RevocationListResponse *list =
+        ASK(cli, RevocationList, NULL, NULL, .direct = true);
+    return SHOW(cli, list, print_table, list_json);
+}
+
+static const struct args_option revoked_options[] = {
+    {.name = "remove",
+     .kind = ARGS_NUMBER,
+     .placeholder = "ID",
+     .number_min = 1,
+     .number_max = UINT32_MAX,
+     .help = "remove this revocation, which makes its certificates valid again"},
+};
+
+const struct cli_command commands_cert_revoked = {
+    .noun = "cert",
+    .verb = "revoked",
+    .summary = "list or remove certificate revocations",
+    .details = "A cluster holds up to 1,024 revocations, and keeps each until you remove it.",
+    .examples = "  lightcone cert revoked\n"
+                "  lightcone cert revoked --remove 3\n",
+    .options = {revoked_options, 1},
+    .run = run_revoked,
+};
