@@ -2,6 +2,7 @@
 // admin_convert.c - the catalogue's values as protobuf messages, in the memory of the call.
 
 #include "api/admin/admin_homes.h"
+#include "api/admin/admin_options.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_recovery.h"
 
@@ -99,6 +100,7 @@ Lightcone__V1__Keyspace *admin__keyspace(struct admin_call *call,
     out->deletion = admin__deletion(call, keyspace);
     out->retention_ms = keyspace->retention_ms;
     out->ttl_ms = keyspace->ttl_ms;
+    out->options = admin__options(call, keyspace);
     out->named_at = keyspace->named_at.v;
     out->previously_named_at = keyspace->previously_named_at.v;
     out->strict = shard_is_strict(keyspace->id);

@@ -258,7 +258,8 @@ static enum status take_order(struct admin_call *call, const struct catalog_keys
         return err_set(err, STATUS_INVALID_ARGUMENT, "force: requires a list of homes, or an heir");
     }
     if (request->policy != NULL || request->retention_ms != 0 || request->keep_all ||
-        request->name[0] != '\0' || request->ttl_ms != 0 || request->no_ttl) {
+        request->name[0] != '\0' || request->ttl_ms != 0 || request->no_ttl ||
+        request->options != NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "homes: cannot be combined with other changes");
     }

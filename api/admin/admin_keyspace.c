@@ -7,6 +7,7 @@
 
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_homes.h"
+#include "api/admin/admin_options.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/node/node_operations.h"
@@ -228,6 +229,9 @@ static void create(struct admin_call *call) {
     if (request->text_keys && request->n_splits == 0) { split_for_text(call, &command); }
     struct err err;
     enum status st = take_policy(request->policy, &command, &err);
+    struct catalog_alter_keyspace taken = {0};
+    if (st == STATUS_OK) { st = admin__take_options(request->options, &taken, &err); }
+    command.options = taken.options;
     if (st == STATUS_OK && request->everywhere) {
         st = admin__take_homes(call, request->homes, command.homes, &err);
     }

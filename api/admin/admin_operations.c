@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_operations.c - what differs and why, and orders about nodes.
 
+#include "api/admin/admin_options.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
@@ -94,6 +95,12 @@ void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusRespons
     operations_remark(operations, &listener);
     response->remarks = answer->facts.items;
     response->n_remarks = answer->facts.count;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog) && response->n_remarks < LINES_MAX;
+         i++) {
+        admin__warn_of_quota(call, catalog_keyspace_at(catalog, i), &response->remarks,
+                             &response->n_remarks);
+    }
 }
 
 static bool may_lead_in_several_regions(const struct catalog *catalog,

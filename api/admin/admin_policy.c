@@ -3,6 +3,7 @@
 
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_homes.h"
+#include "api/admin/admin_options.h"
 #include "api/admin/admin_permit.h"
 #include "controlplane/catalog/catalog_orders.h"
 
@@ -108,6 +109,10 @@ static enum status take_rest(struct admin_call *call, struct catalog_alter_keysp
 // reads the other ones.
 static const char *stale_behavior(const Lightcone__V1__KeyspaceAlterRequest *request) {
     const Lightcone__V1__Policy *policy = request->policy;
+    if (request->options != NULL) {
+        return request->options->provenance ? "accept writes without recording their writers"
+                                            : "use the previous options";
+    }
     if (request->ttl_ms != 0 || request->no_ttl) { return "give puts the previous default TTL"; }
     if (request->retention_ms != 0 || request->keep_all) { return "use the previous retention"; }
     if (request->name[0] != '\0') { return "use the previous name"; }
@@ -152,6 +157,7 @@ static void reply(struct admin_call *call) {
     } else if (request->policy != NULL) {
         response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
+    admin__warn_of_quota(call, keyspace, &response.warnings, &response.n_warnings);
     admin__add_swap_warnings(call, &response);
     warn_of_nodes_behind(call, &response);
     admin__reply(call, &response.base);
@@ -168,6 +174,10 @@ void admin__keyspace_alter(struct admin_call *call) {
     struct catalog_alter_keyspace command = {.keyspace = keyspace->id};
     struct err err;
     enum status st = take_rest(call, &command, &err);
+    if (st == STATUS_OK) { st = admin__take_options(request->options, &command, &err); }
+    if (st == STATUS_OK && (command.sets & CATALOG_ALTER_OPTIONS) != 0) {
+        st = admin__check_all_homes(keyspace, request->keyspace, "provenance and limits", &err);
+    }
     if (st == STATUS_OK && (request->policy != NULL || command.sets == 0)) {
         st = admin__take_policy(request->policy, &command, &err);
     }

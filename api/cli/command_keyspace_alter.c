@@ -3,11 +3,13 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
+#include "api/cli/keyspace_options.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/operation.h"
+#include "dataplane/base/cluster_version.h"
 
 #include <string.h>
 
@@ -24,6 +26,7 @@ static const struct args_option options[] = {
      .help = "how long overwritten and deleted values remain readable, such as 10s, 4h, 30d "
              "or forever"},
     LIFETIME_TTL_OPTION("default TTL for future puts; not for counters, sets or registers"),
+    KEYSPACE_OPTIONS,
     {.name = "name",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
@@ -67,6 +70,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *now) {
     }
     (void)fprintf(cli->out, "keyspace %s: ", now->name);
     policy_print(cli, now->policy);
+    keyspace_options_print(cli, "options", now);
     if (args_has(&cli->args, "retention")) {
         (void)fprintf(cli->out, "retention %s\n", text_format_retention(now->retention_ms, text));
     }
@@ -99,6 +103,8 @@ static enum cli_exit run(struct cli *cli) {
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     request.keyspace = cli->args.operands[0];
     request.policy = policy_from_options(cli, &policy);
+    Lightcone__V1__KeyspaceOptions given;
+    request.options = keyspace_options_parse(cli, &given);
     if (args_has(&cli->args, "name")) { request.name = (char *)args_text(&cli->args, "name"); }
     request.replace = args_flag(&cli->args, "replace");
     operation_name_operator(by);
@@ -118,16 +124,24 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(cli, "--replace requires --name");
     }
     if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention") &&
-        !args_has(&cli->args, "ttl") && !changes_homes) {
+        !args_has(&cli->args, "ttl") && !changes_homes && request.options == NULL) {
         return cli_usage(
-            cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
-                 "--read-regions, --max-read-age, --homes, --heir, --ttl or --name");
+            cli,
+            "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
+            "--read-regions, --max-read-age, --homes, --heir, --provenance, --max-size, --max-ops, --max-bandwidth, --ttl or --name");
     }
     const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
     request.no_ttl = ttl.kind == LIFETIME_UNTIL;
     request.retention_ms = args_number(&cli->args, "retention") / 1000;
     request.keep_all = args_has(&cli->args, "retention") && request.retention_ms == 0;
+    if (request.options != NULL) {
+        const enum cli_exit exit = session_connect(cli, NULL);
+        if (exit != CLI_OK) { return exit; }
+        if (cli->session->cluster_version < CLUSTER_VERSION_LIMITS) {
+            return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW, NULL);
+        }
+    }
     return alter(cli, &request);
 }
 
@@ -135,13 +149,12 @@ const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change a keyspace's placement, retention, TTL or name",
+    .summary = "change a keyspace's placement, retention, TTL, limits or name",
     .details =
         "Settings that you omit are unchanged. A policy that cannot be met is accepted: shards use "
         "the best available placement, and `op why keyspace NAME` explains what is missing. "
         "Increasing the retention period does not recover discarded history. A keyspace deleted by "
-        "--replace can be restored. Its replacement inherits its topics and loses its own history. "
-        "Changing the TTL does not affect existing keys.",
+        "--replace can be restored. Its replacement inherits its topics and options, and loses its own history. Changing the TTL does not affect existing keys.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
                 "  lightcone keyspace alter users --read-regions ap-south --max-read-age 10s\n"

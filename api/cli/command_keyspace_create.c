@@ -6,6 +6,7 @@
 #include "api/cli/formats/rows_file.h"
 #include "api/cli/formats/sample.h"
 #include "api/cli/homes.h"
+#include "api/cli/keyspace_options.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
@@ -164,6 +165,7 @@ static void report(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
             char ttl[TEXT_SIZE];
             (void)fprintf(cli->out, "ttl %s\n", lifetime_format_ttl(keyspace->ttl_ms, ttl));
         }
+        keyspace_options_print(cli, "options", keyspace);
         if (cuts->count > 0 && !args_has(&cli->args, "split-at")) { print_cuts(cli, cuts); }
         if (alone) { cli_warn(cli, "%s", warning); }
         return;
@@ -193,6 +195,9 @@ static enum status check_version(const struct session *session,
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "--%s requires cluster version 12: run `lightcone cluster upgrade`",
                        request->etcd ? "etcd" : "strict");
+    }
+    if (request->options != NULL && session->cluster_version < CLUSTER_VERSION_LIMITS) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW);
     }
     if (request->ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) {
         return STATUS_OK;
@@ -233,6 +238,8 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
+    Lightcone__V1__KeyspaceOptions options;
+    request.options = keyspace_options_parse(cli, &options);
     const Lightcone__V1__KeyspaceCreateResponse *response =
         check_version(cli->session, &request, &err) == STATUS_OK
             ? CALL(cli->session, KeyspaceCreate, &request, &err)
@@ -295,6 +302,7 @@ static const struct args_option create_options[] = {
      .placeholder = "A,B",
      .help = "with --everywhere: up to 8 regions that get a home (default all)"},
     POLICY_OPTIONS,
+    KEYSPACE_OPTIONS,
     LIFETIME_TTL_OPTION(
         "default TTL for puts; not for counters, sets or registers (default never)"),
     {.name = "split-at",

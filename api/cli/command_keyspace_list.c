@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
+#include "api/cli/keyspace_options.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
@@ -25,6 +26,13 @@ static bool has_mode(const Lightcone__V1__KeyspaceListResponse *list) {
     return false;
 }
 
+static bool has_options(const Lightcone__V1__KeyspaceListResponse *list) {
+    for (size_t i = 0; i < list->n_keyspaces; i++) {
+        if (list->keyspaces[i]->options != NULL) { return true; }
+    }
+    return false;
+}
+
 static enum cli_exit run_list(struct cli *cli) {
     Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
     struct table_column columns[] = {{.title = "ID", .right = true},
@@ -39,10 +47,12 @@ static enum cli_exit run_list(struct cli *cli) {
     json_t *keyspaces = json_array();
     const bool ttls = !request.deleted && !cli->quiet && has_ttl(list);
     const bool modes = !request.deleted && !cli->quiet && has_mode(list);
+    const bool options = !request.deleted && !cli->quiet && has_options(list);
     uint32_t count = request.deleted ? 6 : 3;
     if (ttls) { columns[count++] = (struct table_column){.title = "TTL", .right = true}; }
     if (modes) { columns[count++] = (struct table_column){.title = "MODE"}; }
-    char text[TEXT_SIZE];
+    if (options) { columns[count++] = (struct table_column){.title = "OPTIONS"}; }
+    char text[KEYSPACE_OPTIONS_TEXT_SIZE];
     struct table table;
     table_init(&table, columns, count);
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -56,6 +66,7 @@ static enum cli_exit run_list(struct cli *cli) {
                    keyspace->policy != NULL ? keyspace->policy->voters : keyspace->replicas);
         if (ttls) { table_cell(&table, "%s", lifetime_format_ttl(keyspace->ttl_ms, text)); }
         if (modes) { table_cell(&table, "%s", policy_mode(keyspace)); }
+        if (options) { table_cell(&table, "%s", keyspace_options_format(keyspace->options, text)); }
         if (!request.deleted) { continue; }
         table_cell(&table, "%s", text_format_timestamp(keyspace->deletion->since, text));
         table_cell(&table, "%s", keyspace->deletion->by);

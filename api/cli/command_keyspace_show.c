@@ -3,6 +3,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/homes.h"
+#include "api/cli/keyspace_options.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
@@ -69,6 +70,14 @@ static void print_lines(struct cli *cli, const char *label, const json_t *lines,
     }
 }
 
+static void print_quota(struct cli *cli, const Lightcone__V1__KeyspaceOptions *options) {
+    if (options == NULL || options->max_size == 0) { return; }
+    const char *warning = shard_quota_warning(options->used_size, options->max_size);
+    (void)fprintf(cli->out, "quota      %" PRIu64 "%% used%s%s\n",
+                  100 * options->used_size / options->max_size, warning != NULL ? ": " : "",
+                  warning != NULL ? warning : "");
+}
+
 static void print_text(struct cli *cli, const struct overview *self) {
     const Lightcone__V1__Keyspace *keyspace = self->keyspace;
     char text[TEXT_SIZE];
@@ -78,6 +87,8 @@ static void print_text(struct cli *cli, const struct overview *self) {
     (void)fprintf(cli->out, "size       %s\n", text_format_mib(self->totals.size_mib, text));
     (void)fprintf(cli->out, "retention  %s\n", text_format_retention(keyspace->retention_ms, text));
     (void)fprintf(cli->out, "ttl        %s\n", lifetime_format_ttl(keyspace->ttl_ms, text));
+    keyspace_options_print(cli, "options   ", keyspace);
+    print_quota(cli, keyspace->options);
     print_lines(cli, "topics", self->topics, "none");
     if (keyspace->policy == NULL) { return; }
     (void)fputs("policy     ", cli->out);
@@ -111,6 +122,7 @@ static void print_home(struct cli *cli, const struct overview *self, bool first)
     if (first) {
         (void)fprintf(cli->out, "keyspace   %s, active-active\n", home->home->keyspace);
         (void)fprintf(cli->out, "retention  %s\n", text_format_retention(home->retention_ms, text));
+        keyspace_options_print(cli, "options   ", home);
         print_lines(cli, "topics", self->topics, "none");
     }
     (void)fprintf(cli->out,
@@ -118,6 +130,7 @@ static void print_home(struct cli *cli, const struct overview *self, bool first)
                   home->name, home->id, self->totals.shards, plural(self->totals.shards),
                   text_format_mib(self->totals.size_mib, text), home->policy->voters,
                   plural(home->policy->voters));
+    print_quota(cli, home->options);
     if (json_array_size(self->problems) > 0) { print_lines(cli, "", self->problems, ""); }
 }
 

@@ -2,6 +2,7 @@
 #include "api/cli/homes.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/keyspace_options.h"
 #include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
@@ -14,6 +15,7 @@ static void print_homes(struct cli *cli, Lightcone__V1__Keyspace *const *homes, 
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "keyspace %s, active-active, retention %s\n", homes[0]->home->keyspace,
                   text_format_retention(homes[0]->retention_ms, text));
+    keyspace_options_print(cli, "options", homes[0]);
     for (size_t i = 0; i < count; i++) {
         const uint32_t voters = homes[i]->policy->voters;
         (void)fprintf(cli->out, "home %s, id %" PRIu32 ", %" PRIu32 " voter%s\n", homes[i]->name,

@@ -35,6 +35,7 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_WRONG_TYPE          "WRONG_TYPE"
 #define PROTO_REASON_COUNTER_OVERFLOW    "COUNTER_OVERFLOW"
 #define PROTO_REASON_SET_FULL            "SET_FULL"
+#define PROTO_REASON_QUOTA_EXCEEDED      "QUOTA_EXCEEDED"
 #define PROTO_REASON_RATE_LIMITED        "RATE_LIMITED"
 
 // Returns the reason that follows from a node's status and unmodified message, or NULL. Clients can

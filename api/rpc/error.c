@@ -66,7 +66,7 @@ static enum proto_action rpc_error_action(const struct rpc_error *error) {
     return proto_action_of(error->status, error->txn_id.size > 0, error->homes.size > 0);
 }
 
-void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
+static void encode(struct proto_writer *w, const struct rpc_error *error) {
     ASSERT(error->status != STATUS_OK);
     struct slice text = error->message;
     if (text.size == 0) { text = slice_from_string(status_text(error->status)); }
@@ -89,6 +89,17 @@ void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
     const char *reason =
         error->reason != NULL ? error->reason : proto_reason_of(error->status, text);
     if (reason != NULL) { proto_put_bytes(w, 15, slice_from_string(reason)); }
+}
+
+// Nodes treat a quota like a full disk, but clients would retry NO_SPACE until their deadline.
+void rpc_error_encode(struct proto_writer *w, const struct rpc_error *error) {
+    struct rpc_error sent = *error;
+    const char *reason = proto_reason_of(error->status, error->message);
+    if (reason != NULL && strcmp(reason, PROTO_REASON_QUOTA_EXCEEDED) == 0) {
+        sent.status = STATUS_RESOURCE_EXHAUSTED;
+        sent.reason = reason;
+    }
+    encode(w, &sent);
 }
 
 void rpc_status_encode(struct proto_writer *w, enum status st, struct slice text,

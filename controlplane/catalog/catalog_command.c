@@ -19,8 +19,8 @@ enum {
     RESULT_DETAIL_SIZE_MAX = ERR_MESSAGE_SIZE,
     CREATE_TTL_MARK = 1,        // behind the splits: a default ttl follows
     CREATE_PLACEMENT_MARK = 2,  // instead: a default ttl or 0, a policy, unfit nodes, any homes
-    CREATE_OPTIONS_MARK = 'O',
-    CREATE_MODE_MARK = 3,  // before either: the mode
+    CREATE_MODE_MARK = 3,       // before either: the mode
+    CREATE_OPTIONS_MARK = 4,    // before either, and after any mode: the options
 };
 
 // --- Encoding -----------------------------------------------------------------------------------

@@ -182,6 +182,7 @@ static void create_gateway(struct node_core *self) {
         .may_split = node_core__may_split,
         .may_cede = node_core__may_cede,
         .may_stamp = node_core__may_stamp,
+        .quota_refusal = node_core__quota_refusal,
         .read_age = node_core__read_age,
         .ctx = self,
         .tells_waits = self->config.tells_waits,

@@ -8,6 +8,7 @@
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_home_change.h"
 #include "controlplane/node/node_last_copy.h"
+#include "controlplane/node/node_quota.h"
 #include "controlplane/operations/operations_load.h"
 #include "controlplane/operations/operations_merge.h"
 #include "dataplane/base/assert.h"
@@ -81,6 +82,7 @@ void node_core__operations_init(struct node_core *self) {
 void node_core__operations_deinit(struct node_core *self) {
     if (self->operations == NULL) { return; }
     node_core__load_destroy(self);
+    node_core__quotas_deinit(self);
     operations_destroy(self->operations->operations);
     buf_deinit(&self->operations->payload);
     mem_free(self->operations);
@@ -427,6 +429,7 @@ void node_core__operations_on_time(void *ctx) {
     operations->round_ns = now_ns;
     look(operations, now_ns);
     node_core__load_measure(self, now_ns);
+    node_core__quotas_update(self);
     operations_bear_sickness(operations->operations, self->disk == NODE_DISK_SLOW &&
                                                          self->disk_kept_leaders &&
                                                          self->skew_state != HLC_SKEW_QUARANTINED);

@@ -8,5 +8,13 @@
 
 #include "controlplane/node/node_core.h"
 
+// Returns the bytes that count toward the keyspace's quota.
+uint64_t node_quota_used(const struct node_core *self, uint32_t keyspace);
+
+// Recomputes the usage of all quotas. Called about once per second.
+void node_core__quotas_update(struct node_core *self);
+void node_core__quotas_deinit(struct node_core *self);
+// As in participant_config.
+const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
 // As in gateway_config.
 const struct shard_options *node_core__options_of(void *ctx, uint32_t keyspace);

@@ -151,6 +151,12 @@ struct operations_usage operations_usage_of(const struct operations *self,
         .rate = operations__rate(known)};
 }
 
+uint64_t operations_current_size(const struct operations *self,
+                                 const struct shard_descriptor *shard) {
+    const struct operations_report *report = &operations__shard(self, shard->id)->report;
+    return report->epoch == shard->epoch ? report->size : 0;
+}
+
 uint32_t operations_hot_load(const struct operations *self) {
     return (uint32_t)catalog_setting(self->catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) *
            OPERATIONS_LOAD_PER_PERCENT;

@@ -21,6 +21,9 @@ struct operations_usage {
 };
 struct operations_usage operations_usage_of(const struct operations *self,
                                             const struct shard_descriptor *shard);
+// Returns the last size reported, however old, or 0 if the shard has split or merged since.
+uint64_t operations_current_size(const struct operations *self,
+                                 const struct shard_descriptor *shard);
 // Returns the load at which a shard is hot: ranges.busy_percent.
 uint32_t operations_hot_load(const struct operations *self);
 

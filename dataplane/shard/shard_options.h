@@ -9,6 +9,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define SHARD_LIMIT_MAX (UINT64_C(1) << 53)  // exact in JSON
@@ -23,4 +24,10 @@ struct shard_options {
 
 static inline bool shard_has_options(const struct shard_options *self) {
     return self->provenance || (self->max_size | self->max_ops | self->max_bandwidth) != 0;
+}
+
+// Returns NULL below 80% of the quota.
+static inline const char *shard_quota_warning(uint64_t used, uint64_t max_size) {
+    if (used > max_size) { return "writes are refused; delete data or raise --max-size"; }
+    return used >= max_size / 5 * 4 ? "nearly full; delete data or raise --max-size" : NULL;
 }

@@ -31,4 +31,7 @@ struct apply_garbage {
     struct hlc_ts expiry_due;
     struct hlc_ts expiry_last;
     struct command_census census;
+    bool is_urgent;           // see apply_sweep_urge
+    bool versions_compacted;  // their latest sweep was urgent
+    bool effects_compacted;   // none has changed since an urgent sweep
 };

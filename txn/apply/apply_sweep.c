@@ -23,6 +23,7 @@ enum {
     DEAD_COUNT_MIN = 4096,
     DEAD_SIZE_MIN = 1 << 20,
     DEAD_SHARE = 8,
+    URGENT_DEAD_SHARE = 100,
     BEHIND_SHARE = 2,
     UNFORGOTTEN_MAX = 16384,  // the next sweep finds the rest
 };
@@ -42,6 +43,7 @@ struct apply_sweep {
     struct hlc_ts expiry_last;
     struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
     bool has_shares;
+    bool is_urgent;
     bool failed;    // a compaction, usually for lack of space
     uint64_t life;  // of the shard; 0 = it had no state
     struct command_census census;
@@ -59,13 +61,30 @@ static bool has_passed(struct hlc_ts horizon, struct hlc_ts due) {
 static bool versions_are_due(const struct apply_shard *shard) {
     const struct apply_garbage *garbage = &shard->garbage;
     return has_passed(garbage->flushed.gc, garbage->versions_due) ||
-           has_passed(garbage->flushed.gc, garbage->expiry_due);
+           has_passed(garbage->flushed.gc, garbage->expiry_due) ||
+           (garbage->is_urgent && !garbage->versions_compacted && garbage->flushed.gc.v != 0);
+}
+
+static bool effects_are_due(const struct apply_shard *shard) {
+    return shard->garbage.is_urgent && !shard->garbage.effects_compacted;
 }
 
 static bool outcomes_are_due(const struct apply *self, const struct apply_shard *shard) {
     const struct apply_garbage *garbage = &shard->garbage;
     return garbage->outcomes_due.v != 0 &&
            apply__is_old(self->kept_us, garbage->outcomes_due, garbage->flushed.aging);
+}
+
+static bool is_due(const struct apply *self, const struct apply_shard *shard) {
+    return versions_are_due(shard) || outcomes_are_due(self, shard) || effects_are_due(shard);
+}
+
+void apply_sweep_urge(struct apply *self, struct shard_id id) {
+    struct apply_shard *shard = apply__find(self, id);
+    if (shard != NULL && !shard->hollow && shard->range_start != NULL &&
+        !MUTANT(QUOTA_KEEPS_GARBAGE)) {
+        shard->garbage.is_urgent = true;
+    }
 }
 
 bool apply_sweep_needs_flush(struct apply *self) {
@@ -84,7 +103,7 @@ static void list_due(struct apply *self) {
     if (self->unswept_count > 0 || !self->flushed_since) { return; }
     self->flushed_since = false;
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
-        if (!versions_are_due(it) && !outcomes_are_due(self, it)) { continue; }
+        if (!is_due(self, it)) { continue; }
         self->unswept = mem_realloc(self->unswept, (self->unswept_count + 1) * sizeof(it->id));
         self->unswept[self->unswept_count++] = it->id;
     }
@@ -113,6 +132,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         sweep->wanted[APPLY_SPAN_VERSIONS] = true;
         sweep->sieve.gc = sweep->census.gc = garbage->flushed.gc;
         garbage->versions_due = next_due(garbage, garbage->flushed.gc);
+        garbage->versions_compacted = garbage->is_urgent;
     }
     if (outcomes_are_due(self, shard)) {
         sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
@@ -122,15 +142,17 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         garbage->outcomes_due =
             next_due(garbage, (struct hlc_ts){garbage->flushed.aging.v - kept - 1});
     }
+    sweep->wanted[APPLY_SPAN_EFFECTS] = effects_are_due(shard);
+    sweep->is_urgent = garbage->is_urgent;
+    garbage->effects_compacted |= garbage->is_urgent;
+    garbage->is_urgent = false;
     return sweep;
 }
 
 struct apply_sweep *apply_sweep_begin(struct apply *self) {
     for (list_due(self); self->unswept_count > 0; list_due(self)) {
         struct apply_shard *shard = apply__shard(self, self->unswept[--self->unswept_count]);
-        if (versions_are_due(shard) || outcomes_are_due(self, shard)) {
-            return sweep_of(self, shard);
-        }
+        if (is_due(self, shard)) { return sweep_of(self, shard); }
     }
     return NULL;
 }
@@ -165,6 +187,7 @@ static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
     const struct hlc_ts overdue = {1};
     if (sweep->wanted[APPLY_SPAN_VERSIONS]) { garbage->versions_due = overdue; }
     if (sweep->wanted[APPLY_SPAN_OUTCOMES]) { garbage->outcomes_due = overdue; }
+    if (sweep->wanted[APPLY_SPAN_EFFECTS]) { garbage->effects_compacted = false; }
     self->flushed_since = true;
 }
 
@@ -295,15 +318,28 @@ static bool is_dead(const struct stretch *stretch) {
            stretch->dead_size >= stretch->size / DEAD_SHARE;
 }
 
+// Returns whether the stretch is worth a compaction.
+static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
+                    struct stretch *out) {
+    if (span->family == ENGINE_EFFECT) {  // a cursor does not show removed messages
+        keep_key(&out->first, span->start);
+        keep_key(&out->last, span->end);
+        out->size = engine_approximate_size(self->engine, span->family, span->start, span->end);
+        return out->size > 0;
+    }
+    walk(self, span, out);
+    return is_dead(out) || (self->is_urgent && span->family == ENGINE_VERSION &&
+                            out->dead_size > out->size / URGENT_DEAD_SHARE);
+}
+
 struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
     struct stretch stretch = {0};
     buf_init(&stretch.first, MVCC_KEY_SIZE_MAX);
     buf_init(&stretch.last, MVCC_KEY_SIZE_MAX);
-    if (sweep->wanted[sweep->span]) { walk(sweep, span, &stretch); }
     bool failed = false;
-    if (is_dead(&stretch)) {
+    if (sweep->wanted[sweep->span] && examine(sweep, span, &stretch)) {
         struct engine_pressure before;
         struct engine_pressure after;
         engine_pressure(sweep->engine, &before);

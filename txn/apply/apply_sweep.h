@@ -32,6 +32,9 @@ struct apply_sweep_stretch {
     bool failed;     // to free any space; the shard will be swept again
 };
 
+// Makes the shard's next sweep compact even small garbage, and removed outbox messages. A keyspace
+// over its quota gets no writes that would trigger those compactions. Ignores an unknown shard.
+void apply_sweep_urge(struct apply *self, struct shard_id id);
 // Returns whether a flush would let a sweep drop more versions.
 bool apply_sweep_needs_flush(struct apply *self);
 // Returns NULL when no shard waits for one.

@@ -79,8 +79,9 @@ struct participant_config {
     // Admits one commit or prepare of a record keyspace, or returns why it must wait. May be NULL
     // if there are no such keyspaces.
     const char *(*may_stamp)(void *ctx, uint32_t keyspace, struct replica_slot *out);
-    // Returns why the shard's keyspace may not grow, or NULL (may be NULL: none has a quota).
-    const char *(*quota_refusal)(void *ctx, const struct replica *replica);
+    // Returns why the shard's keyspace may not grow, or NULL after noting a write of that size.
+    // May be NULL if there are no quotas.
+    const char *(*quota_refusal)(void *ctx, const struct replica *replica, size_t size);
 };
 
 struct participant *participant_create(const struct participant_config *config);

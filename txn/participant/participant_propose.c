@@ -21,6 +21,7 @@
 #include "txn/command/command_topic_use.h"
 #include "txn/participant/participant_internal.h"
 #include "txn/participant/participant_pause.h"
+#include "txn/participant/participant_quota.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -322,12 +323,9 @@ bool participant__is_undecided(const struct participant_exec *self, const struct
 
 // A retry must get its outcome, without using the log space that reads and elections need. Returns
 // true if *out is the answer. `txn` is NULL for resolutions.
-static bool answers_retry(struct participant_exec *self, const struct replica *replica,
-                          const struct txn_id *txn, struct command_response *out) {
-    if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica) ||
-        MUTANT(FULL_DISK_REFUSES_RETRY)) {
-        return false;
-    }
+static bool answers_from_state(struct participant_exec *self, const struct replica *replica,
+                               const struct txn_id *txn, struct command_response *out) {
+    if (!replica_is_ready(replica) || MUTANT(FULL_DISK_REFUSES_RETRY)) { return false; }
     struct replica_frontiers frontiers;
     replica_frontiers(replica, &frontiers);
     struct replica_proposal_result result = {.term = frontiers.term, .index = frontiers.applied};
@@ -351,15 +349,43 @@ static bool answers_retry(struct participant_exec *self, const struct replica *r
     return true;
 }
 
-// Follows answers_retry, and precedes the refusals that would make a gateway log an abort. Only a
-// lease shows that no later leader has committed the id.
+static bool answers_retry(struct participant_exec *self, const struct replica *replica,
+                          const struct txn_id *txn, struct command_response *out) {
+    return replica_space_refusal(replica) != NULL && answers_from_state(self, replica, txn, out);
+}
+
+// Only a lease shows that no later leader has committed the id.
+static void answer_no_space(struct participant_exec *self, const struct replica *replica,
+                            struct command_response *out) {
+    const bool is_current = participant__has_lease(replica) || MUTANT(NO_SPACE_WITHOUT_LEASE);
+    participant__answer_route(self, is_current ? STATUS_NO_SPACE : STATUS_UNAVAILABLE, out);
+}
+
+// Follows answers_retry, and precedes the refusals that would make a gateway log an abort.
 static bool lacks_space(struct participant_exec *self, const struct replica *replica,
                         struct txn_id txn, struct command_response *out) {
     if (replica_space_refusal(replica) == NULL || !replica_is_ready(replica)) { return false; }
     self->proposed_txn = txn;
     if (may_use_reserve(self)) { return false; }
-    const bool is_current = participant__has_lease(replica) || MUTANT(NO_SPACE_WITHOUT_LEASE);
-    participant__answer_route(self, is_current ? STATUS_NO_SPACE : STATUS_UNAVAILABLE, out);
+    answer_no_space(self, replica, out);
+    return true;
+}
+
+// Follows the same rules as a full disk. Returns true if *out is the answer.
+static bool exceeds_quota(struct participant_exec *self, const struct replica *replica,
+                          struct txn_id txn, struct slice commit, struct command_response *out) {
+    const struct participant_config *config = &self->participant->config;
+    const char *why = config->quota_refusal != NULL
+                          ? config->quota_refusal(config->ctx, replica, commit.size)
+                          : NULL;
+    if (why == NULL || !replica_is_ready(replica) ||
+        participant__is_exempt_from_quota(self, commit)) {
+        return false;
+    }
+    if (answers_from_state(self, replica, &txn, out)) { return true; }
+    if (apply_txn_state(config->apply, self->shard, txn) == COMMAND_TXN_COMMITTED) { return false; }
+    answer_no_space(self, replica, out);
+    if (out->status == STATUS_NO_SPACE) { out->detail = slice_from_string(why); }
     return true;
 }
 
@@ -439,6 +465,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     if (participant__fence_stops_write(self, reader.txn, self->payload, out)) { return true; }
     if (answers_retry(self, replica, &reader.txn, out)) { return true; }
     if (lacks_space(self, replica, reader.txn, out)) { return true; }
+    if (exceeds_quota(self, replica, reader.txn, self->payload, out)) { return true; }
     if (participant__refuses_sets(self, replica, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
     struct lock_conflict conflict;
@@ -604,6 +631,7 @@ bool participant__exec_prepare(struct participant_exec *self, struct replica *re
     if (participant__fence_stops_write(self, prepare.txn, prepare.part, out)) { return true; }
     if (answers_retry(self, replica, &prepare.txn, out)) { return true; }
     if (lacks_space(self, replica, prepare.txn, out)) { return true; }
+    if (exceeds_quota(self, replica, prepare.txn, prepare.part, out)) { return true; }
     if (!is_prepared(self, &prepare) &&
         participant__refuses_emits(self, prepare.txn, prepare.part, prepare.relays, out)) {
         return true;

@@ -101,6 +101,11 @@ static enum status read_definition(const struct session *session, const json_t *
     json_t *definition =
         json_pack("{s:O*,s:O*,s:[],s:[]}", "policy", json_object_get(keyspace, "policy"), "home",
                   json_object_get(keyspace, "home"), "topics", "grants");
+    json_t *options = json_copy(json_object_get(keyspace, "options"));
+    if (options != NULL) {
+        (void)json_object_del(options, "used_size");
+        (void)json_object_set_new(definition, "options", options);
+    }
     if (shard_has_records(session->keyspace)) { cli_json_bool(definition, "whole_records", true); }
     enum status st = read_topics(session, backup_json_text(keyspace, "name"),
                                  json_object_get(definition, "topics"), err);
@@ -190,6 +195,35 @@ enum status backup_definition_create(struct cli *cli, const struct session *sess
         err_wrap(err, "the placement policy cannot be met (--ignore-policy overrides it)");
     }
     return st;
+}
+
+Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
+                                                          const struct session *session,
+                                                          const json_t *definition,
+                                                          Lightcone__V1__KeyspaceOptions *out) {
+    const json_t *saved = json_object_get(definition, "options");
+    if (saved == NULL) { return NULL; }
+    if (!backup_has_version(session, CLUSTER_VERSION_LIMITS)) {
+        cli_warn_always(
+            cli,
+            "warning: provenance and limits are not restored below cluster version 12; upgrade, then set them with `lightcone keyspace alter`");
+        return NULL;
+    }
+    lightcone__v1__keyspace_options__init(out);
+    out->provenance = json_is_true(json_object_get(saved, "provenance"));
+    out->max_size = backup_json_number(saved, "max_size");
+    out->max_ops = backup_json_number(saved, "max_ops");
+    out->max_bandwidth = backup_json_number(saved, "max_bandwidth");
+    return out;
+}
+
+Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const struct session *session,
+                                                             const json_t *definition,
+                                                             Lightcone__V1__KeyspaceOptions *out) {
+    lightcone__v1__keyspace_options__init(out);
+    out->provenance =
+        json_is_true(json_object_get(json_object_get(definition, "options"), "provenance"));
+    return out->provenance && backup_has_version(session, CLUSTER_VERSION_PROVENANCE) ? out : NULL;
 }
 
 // --- Topics and grants

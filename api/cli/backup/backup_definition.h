@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_definition.h - the topics, placement policy and grants of a keyspace, saved as JSON.
+// backup_definition.h - the topics, policy, options and grants of a keyspace, saved as JSON.
 // Invariants: topics are listed in the order of their ids. Applying only adds, and may be repeated.
 //             A NULL definition, as in older backups, applies nothing.
 // Ownership:  definitions are borrowed.
@@ -26,6 +26,16 @@ NODISCARD enum status backup_definition_create(struct cli *cli, const struct ses
                                                const json_t *definition,
                                                Lightcone__V1__KeyspaceCreateRequest request,
                                                struct err *err);
+// Fills and returns `out` with the saved provenance setting and limits, or returns NULL if there are
+// none. A restore sets them in its last step, so they cannot block it.
+Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
+                                                          const struct session *session,
+                                                          const json_t *definition,
+                                                          Lightcone__V1__KeyspaceOptions *out);
+// The same with provenance alone, for a staging keyspace: its rows record who restored them.
+Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const struct session *session,
+                                                             const json_t *definition,
+                                                             Lightcone__V1__KeyspaceOptions *out);
 // Creates the topics that the session's keyspace lacks. With `overwrite`, existing ones get the
 // saved settings too.
 NODISCARD enum status backup_definition_add_topics(const struct session *session,

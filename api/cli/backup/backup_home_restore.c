@@ -100,6 +100,9 @@ static enum status create(struct restoring *self, const struct backup_homes *reg
     }
     request.name = self->name;
     request.everywhere = true;
+    const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->order->of;
+    Lightcone__V1__KeyspaceOptions options;
+    request.options = backup_definition_provenance(&self->session, model->definition, &options);
     request.homes = (char *)text_string(&list);
     request.replicas = self->order->replicas;
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
@@ -208,6 +211,11 @@ static enum status give_name(struct restoring *self) {
     request.by = by;
     request.retention_ms = self->order->of->retention_ms;
     request.keep_all = request.retention_ms == 0;
+    Lightcone__V1__KeyspaceOptions options;
+    if (!request.replace) {
+        request.options = backup_definition_options(self->cli, &self->session,
+                                                    self->order->of->definition, &options);
+    }
     Lightcone__V1__KeyspaceAlterResponse *response =
         CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {

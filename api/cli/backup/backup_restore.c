@@ -66,6 +66,11 @@ static enum status create(struct restoring *self) {
     request.replicas = self->order->replicas;
     request.strict = self->mode.strict;
     request.etcd = self->mode.records;
+    Lightcone__V1__KeyspaceOptions options;
+    if (self->target.keyspace == 0) {
+        request.options =
+            backup_definition_provenance(&self->session, self->order->of->definition, &options);
+    }
     request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
     request.n_splits = backup_staging_cuts(self->order->of, 1, request.splits);
     const enum status st =
@@ -425,6 +430,11 @@ static enum status give_settings_and_name(struct restoring *self) {
     request.retention_ms = settings->retention_ms;
     request.keep_all = request.retention_ms == 0;
     request.ttl_ms = settings->ttl_ms;
+    Lightcone__V1__KeyspaceOptions options;
+    if (self->target.keyspace == 0) {
+        request.options =
+            backup_definition_options(self->cli, &self->session, settings->definition, &options);
+    }
     Lightcone__V1__KeyspaceAlterResponse *response =
         CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
     for (size_t i = 0; response != NULL && i < response->n_warnings; i++) {

@@ -31,6 +31,7 @@ lightcone_cc_library(
     "catalog_homes_test",
     "catalog_keyspace_test",
     "catalog_mode_test",
+    "catalog_options_test",
     "catalog_range_test",
         "catalog_recover_test",
         "catalog_removal_test",

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// Each part of a transaction is judged alone. One refused part aborts them all.
+#include "txn/participant/participant_quota.h"
+
+#include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_home.h"
+#include "txn/command/command_merge.h"
+#include "txn/etcd/etcd_layout.h"
+#include "txn/participant/participant_internal.h"
+
+static bool removes(const struct command_mutation *mutation) {
+    return command_is_delete(mutation) || mutation->kind == COMMAND_DELETE_RANGE ||
+           mutation->kind == COMMAND_CONSUME;
+}
+
+// Replication between homes, and etcd's reserved rows. As in etcd, no new lease is granted.
+static bool is_upkeep(const struct command_mutation *mutation) {
+    const struct slice key = mutation->key;
+    if (mutation->kind == COMMAND_PUT) {
+        return shard_key_is_progress(key) ||
+               (command_key_is_reserved(key) && key.size > COMMAND_RESERVED_SIZE &&
+                key.data[COMMAND_RESERVED_SIZE] != ETCD_KEY_LEASE);
+    }
+    struct command_merge merge;
+    return command_merge_of(mutation, &merge) &&
+           (merge.home_op == COMMAND_HOME_JOIN || merge.home_op == COMMAND_HOME_LOAN);
+}
+
+bool participant__is_exempt_from_quota(const struct participant_exec *self, struct slice commit) {
+    const bool allows_upkeep = !MUTANT(QUOTA_REFUSES_UPKEEP);
+    // Only a restore writes through a fence.
+    if (participant__fence(self)->raised && allows_upkeep) { return true; }
+    struct command_commit_reader reader = command_commit_mutations(commit);
+    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        if (removes(&mutation) && !MUTANT(QUOTA_REFUSES_DELETES)) { continue; }
+        if (!is_upkeep(&mutation) || !allows_upkeep) { return false; }
+    }
+    return true;
+}
