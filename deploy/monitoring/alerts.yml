@@ -134,3 +134,10 @@ groups:
         annotations:
           summary: "A message of topic {{ $labels.topic }} in keyspace {{ $labels.keyspace }} has been due for {{ $value | humanizeDuration }}"
           runbook: docs/OPERATIONS.md#queuestalled
+      - alert: QuotaFills
+        expr: max by (keyspace) (lightcone_quota_used_bytes / lightcone_quota_limit_bytes) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has used {{ $value | humanizePercentage }} of its storage quota"
+          runbook: docs/OPERATIONS.md#quotafills

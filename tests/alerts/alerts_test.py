@@ -222,7 +222,7 @@ class IncidentTest(unittest.TestCase):
 
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
         self.begin(secure=True)  # only then a node has the metric of its certificates
-        cli("--certs", str(self.cluster.root), "keyspace", "create", "carts", "--everywhere", address=self.cluster.addresses)
+        cli("--certs", str(self.cluster.root), "keyspace", "create", "carts", "--everywhere", "--max-size", "1GiB", address=self.cluster.addresses)
         wait(lambda: "lightcone_home_lag_seconds" in page(self.nodes[0], "/metrics")[1])
         cli("--certs", str(self.cluster.root), "bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
         text = page(self.nodes[0], "/metrics")[1]
@@ -240,7 +240,7 @@ class IncidentTest(unittest.TestCase):
         for query in queries:
             query = query.replace("$job", "lightcone").replace("$instance", ".*").replace("$__rate_interval", "1m")
             wait(lambda: self.prometheus.query(query), 30, f"a result of {query}")
-        for alert in ("ReplicasDiffer", "DiskReadErrors", "TwoVersions", "QueueStalled"):
+        for alert in ("ReplicasDiffer", "DiskReadErrors", "TwoVersions", "QueueStalled", "QuotaFills"):
             self.shows(alert, r"\w")
 
 

@@ -173,6 +173,15 @@ tests:
     promql_expr_test:
       - {expr: &TwoVersions 'count by (instance) (ALERTS{alertname="TwoVersions",alertstate="firing"})', eval_time: 25h, exp_samples: []}
       - {expr: *TwoVersions, eval_time: 26h, exp_samples: [{labels: '{}', value: 1}]}
+  - name: QuotaFills
+    interval: 30s
+    input_series:
+      - {series: 'lightcone_quota_used_bytes{instance="a",keyspace="shop"}', values: '79x10 81x20'}
+      - {series: 'lightcone_quota_limit_bytes{instance="a",keyspace="shop"}', values: '100x20 200x10'}
+    promql_expr_test:
+      - {expr: &QuotaFills 'count by (keyspace) (ALERTS{alertname="QuotaFills",alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: *QuotaFills, eval_time: 9m, exp_samples: [{labels: '{keyspace="shop"}', value: 1}]}
+      - {expr: *QuotaFills, eval_time: 12m, exp_samples: []}
   - name: QueueStalled
     interval: 30s
     input_series:

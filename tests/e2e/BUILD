@@ -75,6 +75,7 @@ DATA = {
 }
 
 TAGS = {
+    "quota_test": ["full"],
     "backup_minio_test": ["full"],
     "backup_s3_test": ["full"],
     "cold_test": ["full"],
@@ -274,6 +275,7 @@ exports_files(
         "partial_test.py",
         "probes_test.py",
         "queue_test.py",
+        "quota_test.py",
         "rebuild_test.py",
         "regions_test.py",
         "replace_test.py",

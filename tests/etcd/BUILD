@@ -31,6 +31,8 @@ FULL = [
     "kubernetes_test",
     "migration_test",
     "patroni_test",
+    "quota_test",
+    "rate_test",
     "restored_test",
 ]
 
