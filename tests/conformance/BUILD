@@ -48,6 +48,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "history_test",
+    data = FIXTURES,
+    slow = ["%sTest" % client for client in CLIENTS[1:]] + ["Batched%sTest" % client for client in CLIENTS],
+)
+
+cluster_test(
     name = "batching_test",
     data = FIXTURES,
     slow = ["BatchedGoTest"] + ["%sTest" % client for client in CLIENTS[1:]],

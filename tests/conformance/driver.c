@@ -21,7 +21,8 @@ struct object {
     struct lc_observer *observer;
     struct lc_subscription *subscription;
     struct lc_lock *lock;
-    struct lc_changes changes;  // those that `next` has yet to return
+    struct lc_changes changes;
+    uint32_t taken;  // of those, by `next`
     struct lc_delivery *delivery;
 };
 
@@ -163,6 +164,24 @@ static json_t *pair_of(const struct lc_row *row) {
                      row->found ? hex(row->value) : json_null());
 }
 
+static json_t *string_of(struct slice value) {
+    return json_stringn(value.size > 0 ? (const char *)value.data : "", value.size);
+}
+
+static json_t *change_of(const struct lc_row *row, struct lc_writers writers) {
+    json_t *item = pair_of(row);
+    json_object_set_new(item, "timestamp", decimal(row->version));
+    if (writers.count > 0) { json_object_set_new(item, "writers", json_array()); }
+    for (uint32_t i = 0; i < writers.count; i++) {
+        const struct lc_writer *it = &writers.items[i];
+        json_array_append_new(json_object_get(item, "writers"),
+                              json_pack("{so so so}", "txn_id",
+                                        hex(slice_make(it->txn, LC_TXN_ID_SIZE)), "user",
+                                        string_of(it->user), "note", string_of(it->note)));
+    }
+    return item;
+}
+
 // --- Mutations and conditions ---
 
 static struct lc_mutation mutation_of(const json_t *json) {
@@ -250,11 +269,26 @@ static json_t *do_commit(void) {
     commit.mutations = mutations(&commit.mutation_count);
     commit.conditions = conditions(&commit.condition_count);
     struct lc_reply reply;
-    if (lc_commit_wait(client, &commit, 0, &reply) == STATUS_CONDITION_FAILED &&
+    if (lc_commit_noted_wait(client, &commit, text(order, "note"), 0, &reply) ==
+            STATUS_CONDITION_FAILED &&
         reply.result.conflict_key.size == 0) {
         reply.result.conflict_key = failed_key(&commit, reply.result.failed_condition);
     }
     return outcome(&reply, json_pack("{so}", "timestamp", decimal(reply.result.timestamp)));
+}
+
+static bool add_version(void *list, const struct lc_row *row, struct lc_writers writers) {
+    return json_array_append_new(list, change_of(row, writers)) == 0;
+}
+
+static json_t *do_history(void) {
+    const struct lc_history_options options = {keyspace, bytes(order, "key"),
+                                               .before = number(order, "before")};
+    json_t *list = json_array();
+    const enum status st = lc_history(client, &options, add_version, list, &err);
+    json_t *json = st != STATUS_OK ? failed(st) : json_pack("{sO}", "versions", list);
+    json_decref(list);
+    return json;
 }
 
 static json_t *do_increment(void) {
@@ -430,7 +464,7 @@ static enum status txn_write(struct lc_txn *txn) {
 }
 
 static enum status attempt(struct lc_txn *txn, void *ctx) {
-    (void)ctx;
+    lc_txn_set_note(txn, text(ctx, "note"));
     answer(json_pack("{sb}", "attempt", 1));
     enum status st = STATUS_OK;
     while (st == STATUS_OK) {
@@ -448,7 +482,10 @@ static enum status attempt(struct lc_txn *txn, void *ctx) {
 static json_t *do_transact(void) {
     struct lc_reply reply;
     const struct lc_txn_options options = {.keyspace = keyspace};
-    if (lc_txn_run(client, &options, attempt, NULL, &reply) == RAISED) {
+    json_t *first = json_incref(order);
+    const enum status st = lc_txn_run(client, &options, attempt, first, &reply);
+    json_decref(first);
+    if (st == RAISED) {
         lc_reply_free(&reply);
         return json_pack("{sb}", "raised", 1);
     }
@@ -509,8 +546,10 @@ static json_t *do_watch(void) {
     const struct slice start = bytes(order, one ? "key" : "prefix");
     const struct lc_watch_options options = {keyspace, start, end_of(start),
                                              .after = number(order, "after")};
-    struct object object = {.watch = one ? lc_watch_open_key(client, &options, 0)
-                                         : lc_watch_open(client, &options)};
+    const uint32_t flags =
+        (flag("writers") ? LC_WATCH_WRITERS : 0U) | (flag("oldest") ? LC_WATCH_OLDEST : 0U);
+    struct object object = {.watch = one ? lc_watch_open_key(client, &options, flags)
+                                         : lc_watch_open_with(client, &options, flags)};
     enum status st = STATUS_OK;
     while (st == STATUS_OK && object.changes.resolved == 0) {
         st = lc_watch_next(object.watch, WAIT_MS, &object.changes, &err);
@@ -551,13 +590,12 @@ static enum status next_row(struct object *self, json_t **item) {
 }
 
 static enum status next_change(struct object *self, json_t **item) {
-    if (self->changes.count == 0) {
+    if (self->changes.count == self->taken) {
+        self->taken = 0;
         return lc_watch_next(self->watch, WAIT_MS, &self->changes, &err);
     }
-    const struct lc_row *row = &self->changes.items++->row;
-    self->changes.count--;
-    *item = pair_of(row);
-    json_object_set_new(*item, "timestamp", decimal(row->version));
+    const uint32_t i = self->taken++;
+    *item = change_of(&self->changes.items[i].row, lc_watch_writers(self->watch, i));
     return STATUS_OK;
 }
 
@@ -665,6 +703,7 @@ static json_t *dispatch(void) {
         {"get", do_get},
         {"count", do_count},
         {"commit", do_commit},
+        {"history", do_history},
         {"increment", do_increment},
         {"settle", do_settle},
         {"burst", do_burst},

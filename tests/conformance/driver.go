@@ -31,25 +31,25 @@ func (b *binary) UnmarshalText(text []byte) error {
 
 // order is also a mutation, a condition or a tuple element.
 type order struct {
-	Op, Kind, Name, On, URL, Token, Topic, Text, How, Reason string
-	Prefix, Start, End, Value, Payload                       binary
-	Key, Bytes                                               *binary
-	String, Integer                                          *string
-	Mutations, When, Items                                   []order
-	Count, Take                                              int
-	Shards, Room                                             uint32
-	Limit                                                    *int
-	Reverse                                                  bool
+	Op, Kind, Name, On, URL, Token, Topic, Text, How, Reason, Note string
+	Prefix, Start, End, Value, Payload                             binary
+	Key, Bytes                                                     *binary
+	String, Integer                                                *string
+	Mutations, When, Items                                         []order
+	Count, Take                                                    int
+	Shards, Room                                                   uint32
+	Limit                                                          *int
+	Reverse, Oldest, Writers                                       bool
 
-	At, After, Version lightcone.Timestamp `json:",string"`
-	Amount             int64               `json:",string"`
-	Min, Max           *int64              `json:",string"`
-	TxnID              binary              `json:"txn_id"`
-	ForUpdate          bool                `json:"for_update"`
-	TimeoutMs          time.Duration       `json:"timeout_ms"`
-	WaitMs             time.Duration       `json:"wait_ms"`
-	TTLMs              *time.Duration      `json:"ttl_ms"`
-	NotBeforeMs        *int64              `json:"not_before_ms"`
+	At, After, Before, Version lightcone.Timestamp `json:",string"`
+	Amount                     int64               `json:",string"`
+	Min, Max                   *int64              `json:",string"`
+	TxnID                      binary              `json:"txn_id"`
+	ForUpdate                  bool                `json:"for_update"`
+	TimeoutMs                  time.Duration       `json:"timeout_ms"`
+	WaitMs                     time.Duration       `json:"wait_ms"`
+	TTLMs                      *time.Duration      `json:"ttl_ms"`
+	NotBeforeMs                *int64              `json:"not_before_ms"`
 }
 
 type answer map[string]any
@@ -182,6 +182,7 @@ func op(o order) lightcone.Op {
 }
 
 func serve(o order) (_ answer, err error) {
+	ctx := lightcone.ContextWithNote(ctx, o.Note)
 	switch o.Op {
 	case "connect":
 		db, err = lightcone.Open(o.URL, lightcone.WithTimeout(o.TimeoutMs*time.Millisecond), lightcone.WithToken(o.Token))
@@ -205,6 +206,13 @@ func serve(o order) (_ answer, err error) {
 			return timestamp(db.CommitWithID(ctx, o.id(), ops(o)...))
 		}
 		return timestamp(db.Commit(ctx, ops(o)...))
+	case "history":
+		versions, list := []answer{}, db.History(ctx, o.key(), o.Before)
+		for list.Next() {
+			v := list.Item()
+			versions = append(versions, change(lightcone.Change{Key: o.key(), Value: v.Value, Timestamp: v.Timestamp, Writers: v.Writers}))
+		}
+		return answer{"versions": versions}, list.Err()
 	case "increment":
 		value, err := db.Increment(ctx, o.key(), o.Amount)
 		return answer{"value": strconv.FormatInt(value, 10)}, err
@@ -358,8 +366,21 @@ func scan(o order) object {
 	}}
 }
 
+func change(c lightcone.Change) answer {
+	item := answer{"key": binary(c.Key), "value": nil, "timestamp": decimal(c.Timestamp)}
+	if c.Value != nil {
+		item["value"] = binary(c.Value)
+	}
+	var writers []answer
+	for _, w := range c.Writers {
+		writers = append(writers, answer{"txn_id": w.TxnID.String(), "user": w.User, "note": w.Note})
+		item["writers"] = writers
+	}
+	return item
+}
+
 func watch(o order) error {
-	w, err := db.Watch(ctx, o.keys(), lightcone.WatchOptions{After: o.After})
+	w, err := db.Watch(ctx, o.keys(), lightcone.WatchOptions{After: o.After, Oldest: o.Oldest, Writers: o.Writers})
 	if err != nil {
 		return err
 	}
@@ -371,11 +392,8 @@ func watch(o order) error {
 			}
 			changes = w.Item().Changes
 		}
-		c := changes[0]
-		item := answer{"key": binary(c.Key), "value": nil, "timestamp": decimal(c.Timestamp)}
-		if changes = changes[1:]; c.Value != nil {
-			item["value"] = binary(c.Value)
-		}
+		item := change(changes[0])
+		changes = changes[1:]
 		return item, nil
 	}}
 	return nil

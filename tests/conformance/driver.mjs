@@ -15,6 +15,8 @@ const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase(
 const say = (answer) => process.stdout.write(`${JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value))}\n`);
 const showGet = (row) => ({ row: row ? { value: hex(row.value), version: row.version, expires_at: row.expiresAt } : null });
 const showRow = ([key, value]) => ({ key: hex(key), value: hex(value) });
+const showWriter = ({ txnId, user, note }) => ({ txn_id: hex(txnId), user, note });
+const showChange = ({ key, value, timestamp, writers }) => ({ ...showRow([key, value]), timestamp, writers: writers[0] && writers.map(showWriter) });
 
 async function readOrder() {
   const { value } = await lines.next();
@@ -75,8 +77,11 @@ const calls = {
   createKeyspace: async ({ shards }) => ({ created: await db.createKeyspace({ shards }) }),
   get: async ({ key, at }) => showGet(await db.getRow(binary(key), { at: big(at) })),
   count: async ({ prefix }) => ({ count: await db.count(binary(prefix)) }),
-  async commit({ mutations, when = [], txn_id: id }) {
-    return { timestamp: await db.commit(mutations.map((item) => mutate(lightcone, item)), { when: when.map(condition), txnId: binary(id) }) };
+  async commit({ mutations, when = [], txn_id: id, note }) {
+    return { timestamp: await db.commit(mutations.map((item) => mutate(lightcone, item)), { when: when.map(condition), txnId: binary(id), note }) };
+  },
+  async history({ key, before }) {
+    return { versions: (await take(db.history(binary(key), { before: big(before) }))).map((it) => ({ ...showChange(it), key })) };
   },
   increment: async ({ key, amount }) => ({ value: await db.increment(binary(key), big(amount)) }),
   settle: async ({ txn_id: id, key }) => ({ timestamp: await db.settle(binary(id), binary(key)) ?? null }),
@@ -93,14 +98,16 @@ const calls = {
     return { messages: (await take(db.deadLetters(topic))).map(({ key, payload, reason }) => ({ key: hex(key), payload: hex(payload), reason })) };
   },
   cancelMessages: async ({ topic, key }) => ({ canceled: await db.cancelMessages(topic, binary(key)) }),
-  transact: () => db.transact(attempt).then(() => ({ done: true }), (error) => (error === RAISED ? { raised: true } : Promise.reject(error))),
+  transact: ({ note }) => db.transact(attempt, { note })
+    .then(() => ({ done: true }), (error) => (error === RAISED ? { raised: true } : Promise.reject(error))),
   scan: ({ name, prefix, start, end, limit, reverse }) => {
     open(name, db.scan(binary(prefix), { start: binary(start), end: binary(end), limit, reverse }), showRow);
   },
-  async watch({ name, prefix, key, after }) {
-    const watch = key === undefined ? db.watch(binary(prefix), { after: big(after) }) : db.watchKey(binary(key), { after: big(after) });
+  async watch({ name, prefix, key, after, oldest, writers }) {
+    const options = { after: big(after), oldest, writers };
+    const watch = key === undefined ? db.watch(binary(prefix), options) : db.watchKey(binary(key), options);
     await watch.start();
-    open(name, watch, (change) => ({ key: hex(change.key), value: hex(change.value), timestamp: change.timestamp }));
+    open(name, watch, showChange);
   },
   observe: ({ name, key }) => open(name, db.observe(binary(key)), (leader) => ({ holder: leader?.text ?? null })),
   consume: ({ name, topic, room }) => {

@@ -85,8 +85,11 @@ def show_row(row):
     return {"key": row.key.hex(), "value": row.value.hex()}
 
 
-def show_change(change):
-    return {"key": change.key.hex(), "value": None if change.value is None else change.value.hex(), "timestamp": str(change.timestamp)}
+def show_change(change, key=None):
+    item = {"key": key or change.key.hex(), "value": None if change.value is None else change.value.hex(), "timestamp": str(change.timestamp)}
+    if change.writers:
+        item["writers"] = [{"txn_id": it.txn_id.hex(), "user": it.user, "note": it.note} for it in change.writers]
+    return item
 
 
 class Driver:
@@ -118,7 +121,11 @@ class Driver:
 
     async def commit(self, order):
         mutations, when = [mutate(lightcone, item) for item in order["mutations"]], [condition(item) for item in order.get("when", [])]
-        return {"timestamp": str(await result(self.db.commit(*mutations, when=when, **optional(order, txn_id=binary))))}
+        return {"timestamp": str(await result(self.db.commit(*mutations, when=when, **optional(order, txn_id=binary, note=str))))}
+
+    async def history(self, order):
+        versions = await take(self.db.history(binary(order["key"]), **optional(order, before=int)))
+        return {"versions": [show_change(it, order["key"]) for it in versions]}
 
     async def increment(self, order):
         return {"value": str(await result(self.db.increment(binary(order["key"]), int(order["amount"]))))}
@@ -168,7 +175,7 @@ class Driver:
                 else:
                     raise Raised
         try:
-            await result(self.db.transact(attempt if IS_ASYNC else lambda txn: finish(attempt(txn))))
+            await result(self.db.transact(attempt if IS_ASYNC else lambda txn: finish(attempt(txn)), **optional(order, note=str)))
         except Raised:
             return {"raised": True}
         return {"done": True}
@@ -178,7 +185,7 @@ class Driver:
 
     async def watch(self, order):
         call, key = (self.db.watch_key, order["key"]) if "key" in order else (self.db.watch, order["prefix"])
-        watch = call(binary(key), **optional(order, after=int))
+        watch = call(binary(key), **optional(order, after=int, oldest=bool, writers=bool))
         await result(watch.start())
         self.open(order, watch, show_change)
 

@@ -20,7 +20,7 @@ OUTSIDE = {name: value for name, value in os.environ.items() if name != "PYTHONP
 PATIENCE = 180  # seconds until an order counts as hung
 
 BINARY = {"key", "value", "payload", "txn_id"}
-INTEGERS = {"timestamp", "version", "expires_at", "token", "at", "after", "amount", "min", "max", "integer"}
+INTEGERS = {"timestamp", "version", "expires_at", "token", "at", "after", "before", "amount", "min", "max", "integer"}
 
 
 def run(*words, cwd):
@@ -120,7 +120,7 @@ class Calls:
         self("scan", name="scan", prefix=prefix, **more)
         return self.rest("scan")
 
-    def transact(self, body):
+    def transact(self, body, **more):
         """Runs `body(ask)` for each attempt. Returns its last result, and the number of attempts."""
         class Again(Exception):
             pass
@@ -129,7 +129,7 @@ class Calls:
             if "attempt" in (answer := self(op, **fields)):
                 raise Again
             return answer
-        assert self("transact") == {"attempt": True}
+        assert self("transact", **more) == {"attempt": True}
         attempts = 0
         while True:
             attempts += 1

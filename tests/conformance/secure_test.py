@@ -24,7 +24,8 @@ class Secure:
         anonymous = self.cluster.pki.anonymous()
         for count, db in enumerate((self.connect_with(self.cluster.pki.client("app")),
                                     self.connect_with(anonymous, token=self.as_root("token", "create", "app"))), 1):
-            db.transact(lambda ask: ask("write", mutations=[put(b"b")]))
+            db.transact(lambda ask: ask("write", mutations=[put(b"b")]), note="why")
+            self.assertEqual([it["writers"][0]["user"] for it in db("history", key=b"b")["versions"]], ["app"] * count)
             db("lock", name="lock", key=b"lock%d" % count, text="", ttl_ms=60000, wait_ms=0)
             self.assertEqual((db.increment(b"a"), db.scan(b"b"), db("backlog", topic="mails")["pending"]), (count, [(b"b", b"")], 0))
         self.fails("PERMISSION_DENIED", self.connect_with(self.cluster.pki.client("other")).get, b"a")

@@ -38,6 +38,8 @@ const jobs = {
     return rows.map((row) => row.others.map((it) => [String(it.value), it.type, it.home, String(it.timestamp)]));
   },
 
+  history: async (db) => String((await db.history('k').next()).value.value),
+
   async refusals(used) {
     const token = await used.put('k', 'v');
     for (const call of [(db) => db.add('n', 1, { txnId: randomBytes(16) }), (db) => db.settle(randomBytes(16), 'k'),

@@ -84,6 +84,7 @@ class HomesTest(ActiveCase):
         for read in reads:
             self.assertEqual(read(self.connect("us")).others, (lightcone.Other(b"old", None, "eu", timestamp),))
         self.assertEqual(self.connect("us").count("k"), 1)
+        self.assertEqual((next(self.connect("us").history("k")).value, self.javascript("history")), (b"new", "new"))
         with self.connect("us").mirror("k") as mirror:
             self.assertEqual(dict(mirror), {b"k": b"new"})
         self.assertEqual(self.javascript("reads"), [[["old", None, "eu", str(timestamp)]]] * 6)

@@ -57,3 +57,5 @@ await db.put('a', 5);
 await db.commit([absent('a')]);
 // @ts-expect-error A timestamp is a BigInt.
 await db.get('a', { at: 5 });
+for await (const { writers } of db.history('a', { before: new Date() })) await db.put('a', 'b', { note: writers[0]?.user });
+for await (const { writers } of db.watch('a', { writers: true, oldest: true })) await db.transact(() => {}, { note: writers[0]?.note });

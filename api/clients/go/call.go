@@ -38,6 +38,7 @@ type call struct {
 	inDoubt  bool          // an attempt may have been applied
 	conn     *conn         // of the latest attempt
 	txnID    TxnID         // of the latest attempt of a commit
+	note     string        // of a commit
 	failures int
 	telling  *Error // the most informative error since the last progress
 }
@@ -112,7 +113,7 @@ func (c *call) ask(method string, request, response proto.Message) *Error {
 }
 
 func (c *call) once(method string, request, response proto.Message) *Error {
-	if !strings.HasPrefix(method, "Admin/") && method != "Data/Hello" {
+	if !strings.HasPrefix(method, "Admin/") && method != "Data/Hello" || method == "Admin/KeyHistory" {
 		c.address(request)
 	}
 	data, err := encode(request)

@@ -52,14 +52,14 @@ func (id TxnID) String() string { return hex.EncodeToString(id[:]) }
 // Commit applies the mutations among ops atomically if all the conditions among them hold, and
 // returns the commit timestamp. Without ops it does nothing and returns 0.
 func (db *DB) Commit(ctx context.Context, ops ...Op) (Timestamp, error) {
-	response, err := db.newCall(ctx).commit(nil, ops, true)
+	response, err := db.newWrite(ctx).commit(nil, ops, true)
 	return Timestamp(response.GetTimestamp()), public(err)
 }
 
 // CommitWithID is Commit under an ID of your own. Repeating the call, even from another process,
 // returns the original outcome. After ErrUnknownOutcome, repeat it or call Settle.
 func (db *DB) CommitWithID(ctx context.Context, id TxnID, ops ...Op) (Timestamp, error) {
-	c := db.newCall(ctx)
+	c := db.newWrite(ctx)
 	c.noHome = needsFullName("a transaction ID")
 	response, err := c.commit(&id, ops, false)
 	return Timestamp(response.GetTimestamp()), public(err)
@@ -82,7 +82,7 @@ func (db *DB) Delete(ctx context.Context, key string) (Timestamp, error) {
 
 // Increment adds to a counter and returns its new value. If you do not need that, Add is cheaper.
 func (db *DB) Increment(ctx context.Context, key string, amount int64, options ...CounterOption) (int64, error) {
-	c := db.newCall(ctx)
+	c := db.newWrite(ctx)
 	response, err := c.commit(nil, []Op{increment(key, amount, true, options)}, true)
 	if err != nil {
 		return 0, err
@@ -108,7 +108,7 @@ func (db *DB) Settle(ctx context.Context, id TxnID, key string) (Timestamp, erro
 // commit applies ops once. Without an ID from the caller, it replaces an ID that the cluster has
 // aborted, as after the loss of a coordinator.
 func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
-	request, written := &pb.CommitRequest{InOrder: true}, ""
+	request, written := &pb.CommitRequest{InOrder: true, Note: c.note}, ""
 	for _, op := range ops {
 		if err := op.check(); err != nil {
 			return nil, err

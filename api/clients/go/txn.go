@@ -148,7 +148,7 @@ func (t *Txn) commit() (*pb.CommitResponse, *Error) {
 			return nil, err
 		}
 	}
-	commit := &pb.TransactCommit{Conditions: t.conditions}
+	commit := &pb.TransactCommit{Conditions: t.conditions, Note: noteOf(t.call.ctx)}
 	for _, page := range t.pages {
 		if page != nil {
 			commit.Used = append(commit.Used, page)

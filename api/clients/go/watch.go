@@ -17,6 +17,10 @@ type WatchOptions struct {
 	// Initial delivers the range's current rows first, as a batch with Reset. It does so again
 	// whenever the watch cannot resume. It cannot be combined with After.
 	Initial bool
+	// Oldest starts at the oldest retained change. It cannot be combined with After or Initial.
+	Oldest bool
+	// Writers sets Change.Writers.
+	Writers bool
 	// OldValues sets Change.OldValue.
 	OldValues bool
 	// AtomicRestores delivers an in-place restore as one batch, which must fit in MaxBatchBytes.
@@ -36,6 +40,7 @@ type Change struct {
 	ExpiresAt Timestamp // 0 = never
 	Expired   bool      // the deletion is an expiry
 	Others    []Other
+	Writers   []Writer
 }
 
 // Batch holds the changes of whole commits, in commit order.
@@ -53,14 +58,20 @@ func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Iterat
 	if r.empty {
 		err = invalid("the range to watch is empty")
 	}
-	if c.hold = heartbeat; options.After > 1 { // 1 asks for all retained changes.
+	if c.hold = heartbeat; options.After > 1 { // 1 asks for all changes.
 		c.noHome, err = needsFullName("a watch position (After)"), firstOf(err, options.After.check("After"))
+	}
+	if options.Oldest {
+		if options.After != 0 || options.Initial {
+			err = invalid("Oldest cannot be combined with After or Initial")
+		}
+		options.After = 1
 	}
 	if err != nil {
 		return nil, err
 	}
 	request := &pb.WatchRequest{Start: []byte(r.start), End: []byte(r.end), After: uint64(options.After), Initial: options.Initial, Cursors: true,
-		OldValues: options.OldValues, Expirations: true, AtomicRestores: options.AtomicRestores}
+		OldValues: options.OldValues, Expirations: true, AtomicRestores: options.AtomicRestores, Writers: options.Writers, Oldest: options.Oldest}
 	f, bytesMax := newFeed(c, "Data/Watch", request), firstOf(options.MaxBatchBytes, 256<<20)
 	batch, err := receiveBatch(f, request, bytesMax)
 	if err != nil {
@@ -105,6 +116,7 @@ func receiveBatch(f *feed, request *pb.WatchRequest, bytesMax int) (*Batch, *Err
 
 func toChange(c *pb.Change) Change {
 	change := Change{Key: string(c.Key), Timestamp: Timestamp(c.Timestamp), ExpiresAt: Timestamp(c.ExpiresAt), Expired: c.Expired, Others: toOthers(c.Others)}
+	change.Writers = toWriters(c.Writers)
 	if !c.Deleted {
 		change.Value = present(c.Value)
 	}

@@ -94,6 +94,10 @@ export interface WatchOptions extends CallOptions, RangeOptions {
   expirations?: boolean;
   /** Buffers an in-place restore in memory, and delivers it in one batch. */
   atomicRestores?: boolean;
+  /** Sets `Change.writers`. */
+  writers?: boolean;
+  /** Starts at the oldest retained change, instead of `after`. */
+  oldest?: boolean;
 }
 
 export interface ConsumeOptions extends CallOptions {
@@ -138,6 +142,8 @@ export interface CommitOptions extends CallOptions {
   when?: Iterable<Condition>;
   /** A 16-byte idempotency key. For 24 hours, retries return the original outcome. */
   txnId?: Uint8Array;
+  /** Up to 128 bytes, which are stored with the new versions; see `history`. */
+  note?: string;
 }
 
 /** When a key expires (default: the keyspace's TTL). `ttlMs: Infinity` or `expiresAt: 0n` disables expiry. */
@@ -300,7 +306,7 @@ export interface Database extends Resource {
    * The function is retried after a conflict or node failure, so it should have no side effects.
    * If it returns while a read is pending, the transaction rolls back with FailedPrecondition.
    */
-  transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition> }): Promise<Result>;
+  transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition>; note?: string }): Promise<Result>;
   /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
   settle(txnId: Uint8Array, key: Key, options?: CallOptions): Promise<bigint | undefined>;
   /** Yields a topic's outbox messages at least once. Acknowledge each one; `room` is the prefetch limit (default 16). */
@@ -320,6 +326,8 @@ export interface Database extends Resource {
   dropDeadLetters(topic: string, options: CallOptions): Promise<number>;
   /** Deletes a key's pending messages, including scheduled ones, and returns how many. It does not stop a running handler. */
   cancelMessages(topic: string, key: Key, options?: CallOptions): Promise<number>;
+  /** Yields a key's retained versions and their writers, newest first. With `before`, only those below that timestamp. */
+  history(key: Key, options?: CallOptions & { before?: bigint | Date }): AsyncGenerator<Version, void, undefined>;
   /** Streams changes to keys with a prefix, later than timestamp `after` (default: when the watch starts). */
   watch(prefix?: Key, options?: WatchOptions & { after?: bigint | Date }): Watch;
   /** Like `watch`, for exactly one key. */
@@ -445,6 +453,28 @@ export interface Change {
   readonly oldValue: Buffer | undefined;
   /** As in `Row`. */
   readonly others: readonly Other[];
+  /** With `writers`, those that were recorded. */
+  readonly writers: readonly Writer[];
+}
+
+/** A commit that wrote a version. */
+export interface Writer {
+  /** All zeros stands for further writers that were not recorded. */
+  readonly txnId: Buffer;
+  /** Authenticated; empty without TLS. */
+  readonly user: string;
+  /** The caller's own claim. Show it only as plain text. */
+  readonly note: string;
+}
+
+export interface Version {
+  /** Undefined for a deletion. */
+  readonly value: Buffer | undefined;
+  readonly timestamp: bigint;
+  /** A timestamp; 0n = never. */
+  readonly expiresAt: bigint;
+  /** Empty if the writer is unknown. */
+  readonly writers: readonly Writer[];
 }
 
 /** A read-only copy of a range. Reads throw once it is closed, and while it cannot follow the database. */

@@ -177,7 +177,7 @@ class Call {
   // Sends the same request until it has an answer.
   async ask(method, request) {
     for (;;) {
-      const encoded = wire.encode(method, wire.isAdmin(method) ? request : this.addressed(request));
+      const encoded = wire.encode(method, wire.isAdmin(method) && method !== 'KeyHistory' ? request : this.addressed(request));
       try {
         return await this.once(method, encoded);
       } catch (error) {

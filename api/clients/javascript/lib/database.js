@@ -5,6 +5,7 @@ const admin = require('./admin.js');
 const backlog = require('./backlog.js');
 const credentials = require('./credentials.js');
 const effects = require('./effects.js');
+const history = require('./history.js');
 const holder = require('./holder.js');
 const homes = require('./homes.js');
 const json = require('./json.js');
@@ -31,9 +32,9 @@ const { parse } = require('./url.js');
 const { toBytes, toKey, toKeys } = require('./values.js');
 const { Watch } = require('./watch.js');
 
-const COMMIT = ['when', 'txnId'];
+const COMMIT = ['when', 'txnId', 'note'];
 const CONSUME = ['room', 'keepaliveMs'];
-const WATCH = ['after', 'oldValues', 'expirations', 'atomicRestores'];
+const WATCH = ['after', 'oldValues', 'expirations', 'atomicRestores', 'writers', 'oldest'];
 const LOCK = ['ttlMs', 'waitMs'];
 const LOCK_METHODS = ['lock', 'campaign', 'leader', 'observe'];
 
@@ -46,6 +47,8 @@ function whyNoBareName(method, { txnId, atLeast, after }) {
 
 // Allows options in place of the optional first argument.
 const splitOptional = (args) => (isRecord(args[0]) ? [undefined, ...args] : args);
+
+const toNote = (note = '') => checkType(note, 'string', 'note');
 
 function watchedRange(prefix, options) {
   const range = rangeOf(prefix, options);
@@ -156,6 +159,11 @@ class Database {
     return Number(count);
   }
 
+  history(key, ...rest) {
+    const [call, { before }] = this.#call('history', rest, ['before']);
+    return history.versions(call, toKey(key), toTime(before, 'before'));
+  }
+
   // Commits the mutations that `build` makes from the options in `own`.
   #commit(name, rest, own, build, send = outcome.commit) {
     const [call, options] = this.#call(name, rest, [...own, ...COMMIT]);
@@ -165,6 +173,7 @@ class Database {
     const list = build(pick(options, own));
     const conditions = mutations.toConditions(when);
     const request = { keyspace: this.keyspace, hlc: this.#nodes.newest, txnId: id, mutations: list, conditions, inOrder: list.length > 1 };
+    if (options.note !== undefined) request.note = toNote(options.note);
     if (list.length + conditions.length > 0) return send(call, request, txnId === undefined);
     call.signal?.throwIfAborted();
     this.#nodes.checkOpen();
@@ -217,8 +226,8 @@ class Database {
   }
 
   async transact(fn, ...rest) {
-    const [call, { when }] = this.#call('transact', rest, ['when']);
-    return transaction.run(call, checkCallback(fn, 'the transaction'), mutations.toConditions(when));
+    const [call, { when, note }] = this.#call('transact', rest, ['when', 'note']);
+    return transaction.run(call, checkCallback(fn, 'the transaction'), mutations.toConditions(when), toNote(note));
   }
 
   async settle(txnId, key, ...rest) {
@@ -275,6 +284,11 @@ class Database {
     const { after, oldValues, expirations } = options;
     const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
     fields.atomicRestores = toFlag(options.atomicRestores, 'atomicRestores');
+    fields.writers = toFlag(options.writers, 'writers');
+    if (toFlag(options.oldest, 'oldest')) {
+      if (after) throw new InvalidArgument('a watch takes after or oldest, not both');
+      Object.assign(fields, { after: '1', oldest: true });
+    }
     return new Watch(call, { keyspace: this.keyspace, ...range, ...fields }, toFlag(expirations, 'expirations'));
   }
 

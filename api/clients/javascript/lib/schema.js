@@ -114,7 +114,9 @@ message WatchRequest {
   bool cursors = 13;
   bytes cursor = 14;
   bool initial = 15;
+  bool oldest = 17;
   bool raw = 21;
+  bool writers = 22;
 }
 message Change {
   bytes key = 1;
@@ -128,6 +130,12 @@ message Change {
   repeated OtherValue others = 9;
   bool stock = 10;
   bytes home_state = 11;
+  repeated Writer writers = 12;
+}
+message Writer {
+  bytes txn_id = 1;
+  string user = 2;
+  string note = 3;
 }
 message WatchResponse {
   repeated Change changes = 1;
@@ -151,6 +159,7 @@ message AcquireRequest {
   uint32 wait_ms = 7;
   bytes txn_id = 8;
   fixed64 hlc = 9;
+  string note = 22;
 }
 message AcquireResponse {
   ResponseHeader header = 1;
@@ -350,6 +359,7 @@ message CommitRequest {
   bool settle = 11;
   bool in_order = 12;
   bool raw = 21;
+  string note = 22;
 }
 enum CommitResult {
   COMMIT_RESULT_UNSPECIFIED = 0;
@@ -448,6 +458,7 @@ message TransactWrite {
 message TransactCommit {
   repeated Condition conditions = 1;
   repeated ScanUse used = 2;
+  string note = 22;
 }
 message ScanUse {
   uint32 scan = 1;
@@ -632,6 +643,7 @@ service Admin {
   rpc NodeLog(NodeLogRequest) returns (NodeLogResponse);
   rpc NodeInspect(NodeInspectRequest) returns (NodeInspectResponse);
   rpc NodeTrustClock(NodeTrustClockRequest) returns (NodeTrustClockResponse);
+  rpc NodePurge(NodePurgeRequest) returns (NodePurgeResponse);
   rpc NodeChange(NodeChangeRequest) returns (NodeChangeResponse);
   rpc OpList(OpListRequest) returns (OpListResponse);
   rpc KeyspaceAlter(KeyspaceAlterRequest) returns (KeyspaceAlterResponse);
@@ -671,6 +683,8 @@ service Admin {
   rpc TokenCreate(TokenCreateRequest) returns (TokenCreateResponse);
   rpc TokenRevoke(TokenRevokeRequest) returns (TokenRevokeResponse);
   rpc TokenList(TokenListRequest) returns (TokenListResponse);
+  rpc CertRevoke(CertRevokeRequest) returns (CertRevokeResponse);
+  rpc RevocationList(RevocationListRequest) returns (RevocationListResponse);
   rpc WhoAmI(WhoAmIRequest) returns (WhoAmIResponse);
   rpc DevBlock(DevBlockRequest) returns (DevBlockResponse);
   rpc DevClock(DevClockRequest) returns (DevClockResponse);
@@ -714,6 +728,18 @@ message Keyspace {
   fixed64 previously_named_at = 11;
   bool strict = 12;
   bool etcd = 13;
+  KeyspaceOptions options = 14;
+}
+message KeyspaceOptions {
+  bool provenance = 1;
+  uint64 max_size = 2;
+  uint64 max_ops = 3;
+  uint64 max_bandwidth = 4;
+  bool no_provenance = 5;
+  bool no_max_size = 6;
+  bool no_max_ops = 7;
+  bool no_max_bandwidth = 8;
+  uint64 used_size = 9;
 }
 message Home {
   string keyspace = 1;
@@ -888,6 +914,7 @@ message KeyspaceAlterRequest {
   bool force = 11;
   string heir = 12;
   repeated uint32 replaced_ids = 13;
+  KeyspaceOptions options = 14;
 }
 message KeyspaceAlterResponse {
   Keyspace keyspace = 1;
@@ -1036,6 +1063,18 @@ message NodeTrustClockRequest {
   uint32 node = 1;
 }
 message NodeTrustClockResponse {}
+message NodePurgeRequest {
+  repeated uint32 keyspace_ids = 1;
+  fixed64 before = 2;
+  uint64 removal_version = 3;
+  bool rewrite = 4;
+}
+message NodePurgeResponse {
+  bool done = 1;
+  string waiting_for = 2;
+  fixed64 now = 3;
+  uint64 removal_version = 4;
+}
 message NodeLogRequest {
   uint64 cursor = 1;
 }
@@ -1232,6 +1271,8 @@ message KeyHistoryRequest {
   bytes key = 3;
   uint32 limit = 4;
   uint32 value_size_max = 5;
+  fixed64 before = 6;
+  bool full = 7;
 }
 enum VersionKind {
   VERSION_KIND_UNSPECIFIED = 0;
@@ -1251,6 +1292,7 @@ message KeyVersion {
   bytes value = 5;
   fixed64 expires_at = 6;
   repeated string homes = 7;
+  repeated Writer writers = 12;
 }
 message KeyHistoryResponse {
   ResponseHeader header = 1;
@@ -1269,6 +1311,7 @@ message KeyspaceCreateRequest {
   bool text_keys = 9;
   bool strict = 10;
   bool etcd = 11;
+  KeyspaceOptions options = 12;
 }
 message KeyspaceCreateResponse {
   Keyspace keyspace = 1;
@@ -1776,6 +1819,31 @@ message TokenListRequest {
 message TokenListResponse {
   repeated Token tokens = 1;
   uint64 auth_version = 2;
+}
+message Revocation {
+  uint64 id = 1;
+  string subject = 2;
+  string key_sha256 = 3;
+  uint64 older_than_s = 4;
+  string by = 5;
+  fixed64 at = 6;
+}
+message CertRevokeRequest {
+  Revocation add = 1;
+  uint64 remove = 2;
+  bytes certificate = 3;
+  bool force = 4;
+}
+message CertRevokeResponse {
+  Revocation revocation = 1;
+  uint64 auth_version = 2;
+  repeated uint32 nodes_behind = 3;
+  uint32 tokens_created = 4;
+  uint32 grants_created = 5;
+}
+message RevocationListRequest {}
+message RevocationListResponse {
+  repeated Revocation revocations = 1;
 }
 message WhoAmIRequest {}
 message WhoAmIResponse {

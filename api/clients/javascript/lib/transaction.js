@@ -187,7 +187,7 @@ class Attempt {
   }
 
   // Commits the writes. Without writes and conditions there is nothing to do: what was read is one snapshot.
-  async commit(conditions) {
+  async commit(conditions, note) {
     this.#hasReturned = true;
     this.#isUnfinished = this.#readers > 0;
     await this.#queue.then(nextTick); // Callbacks that were about to use the transaction reveal themselves.
@@ -197,7 +197,7 @@ class Attempt {
       return undefined;
     }
     if (!this.#stream) await this.#ask(); // A node that was never reached shall leave no doubt.
-    const { committed } = await this.#ask({ commit: { conditions, used: Array.from(this.#used, ([scan, rows]) => ({ scan, rows })) } });
+    const { committed } = await this.#ask({ commit: { conditions, note, used: Array.from(this.#used, ([scan, rows]) => ({ scan, rows })) } });
     warn.fromNode(committed, [...this.firsts.values()]);
     return committed;
   }
@@ -303,7 +303,7 @@ class Transaction {
   }
 }
 
-async function run(call, fn, conditions) {
+async function run(call, fn, conditions, note) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. The node's token, `retry`, replaces it.
   const tries = { txnId: outcome.newTxnId(), begin: undefined, retry: undefined, mergesReads: true };
   for (;;) {
@@ -314,7 +314,7 @@ async function run(call, fn, conditions) {
     let error;
     try {
       result = await fn(txn);
-      const committed = await attempt.commit(conditions);
+      const committed = await attempt.commit(conditions, note);
       if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions });
       return result;
     } catch (thrown) {

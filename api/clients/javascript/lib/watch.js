@@ -5,16 +5,18 @@ const { onAbort } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
 const { DISPOSE } = require('./dispose.js');
 const { Cancelled, NotSupported } = require('./errors.js');
+const { writersOf } = require('./history.js');
 const { othersOf } = require('./homes.js');
 const { serializable } = require('./json.js');
 const { optionsOf } = require('./options.js');
 
 // Fields at their defaults are not enumerable, so a plain change compares and prints as its key, value and timestamp.
-function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, others }) {
+function toChange({ key, deleted, value, timestamp, expiresAt, expired, old, others, writers }) {
   return Object.defineProperties(serializable({ key, value: deleted ? undefined : value, timestamp }), {
     expiresAt: { value: expiresAt, enumerable: expiresAt !== 0n },
     expired: { value: expired, enumerable: expired },
     others: { value: othersOf(others), enumerable: others.length > 0 },
+    writers: { value: writersOf(writers), enumerable: writers.length > 0 },
     oldValue: { value: old?.found ? old.value : undefined, enumerable: Boolean(old?.found) },
   });
 }
@@ -30,6 +32,7 @@ async function* follow(call, request) {
       stream = await call.open('Watch', () => ({ ...request, after: String(resolved), cursors: true }));
       for (const held = []; ;) { // a part of one timestamp or restore; it comes again after a break
         const message = await stream.receive(call.patience() + HEARTBEAT_MS);
+        request.oldest = false;
         // Releases up to 0.3 resume by `after` alone.
         if (message.cursor.length > 0 || message.resolved > resolved) request.cursor = message.cursor;
         if (message.resolved > resolved) resolved = message.resolved;

@@ -8,6 +8,7 @@ from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, Deadl
                      LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated,
                      Unavailable, UnknownOutcome)
 from .expiry import time_of
+from .history import Version, Writer
 from .holder import Leader
 from .homes import Other
 from .lightcone_pb2 import Condition, Mutation
@@ -26,7 +27,7 @@ __all__ = [
     "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",
     "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "add_element", "remove_element", "emit", "consume",
     "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing", "Other", "elements",
-    "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter",
+    "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter", "Version", "Writer",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

@@ -215,20 +215,20 @@ class Database(_Closing, BaseDatabase):
         return self.__aenter__().__await__()
 
     @overload
-    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
-                       traceparent: str | None = None) -> T: ...
+    async def transact(self, function: Callable[[Transaction], Awaitable[T]], *, when: Iterable[pb.Condition] = (), note: str = "",
+                       timeout: Duration | None = None, traceparent: str | None = None) -> T: ...
 
     @overload
-    async def transact(self, function: Callable[[Transaction], None], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
-                       traceparent: str | None = None) -> None: ...
+    async def transact(self, function: Callable[[Transaction], None], *, when: Iterable[pb.Condition] = (), note: str = "",
+                       timeout: Duration | None = None, traceparent: str | None = None) -> None: ...
 
-    async def transact(self, function: Callable[[Transaction], Any], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
-                       traceparent: str | None = None) -> Any:
+    async def transact(self, function: Callable[[Transaction], Any], *, when: Iterable[pb.Condition] = (), note: str = "",
+                       timeout: Duration | None = None, traceparent: str | None = None) -> Any:
         """Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
 
         The function is retried after a conflict or node failure, so it should have no side effects.
         """
-        return await self._core.transact(Transaction, function, when, timeout, traceparent)
+        return await self._core.transact(Transaction, function, when, note, timeout, traceparent)
 
     close = awaitable(Client.close)
     home = awaitable(Client.home)
@@ -241,6 +241,7 @@ class Database(_Closing, BaseDatabase):
     get_partial = awaitable(Client.get_partial)
     scan_partial = _iterating(Client.scan_partial)
     count = awaitable(Client.count)
+    history = _iterating(Client.history)
     put = awaitable(Client.put)
     put_json = cast(AsyncPutJson, awaitable(Client.put_json))
     delete = awaitable(Client.delete)

@@ -143,7 +143,7 @@ class Attempt:
                 self._used[number] += 1
             yield row_of(row.key, row)
 
-    async def commit(self, when: list[pb.Condition]) -> pb.CommitResponse | None:
+    async def commit(self, when: list[pb.Condition], note: str) -> pb.CommitResponse | None:
         """A transaction without writes and conditions needs no commit: it has read a single snapshot."""
         with self._monitor:
             self._has_returned = True
@@ -157,7 +157,7 @@ class Attempt:
                 return None
         if self._stream is None or len(self._queue) > 1:  # An unreachable node or a rejected bulk write must not leave the outcome in doubt.
             await self._complete(self._queue[-1])
-        commit = pb.TransactCommit(conditions=when, used=[pb.ScanUse(scan=scan, rows=rows) for scan, rows in self._used.items()])
+        commit = pb.TransactCommit(conditions=when, note=note, used=[pb.ScanUse(scan=scan, rows=rows) for scan, rows in self._used.items()])
         committed = (await self._complete(self._enqueue(pb.TransactRequest(commit=commit)))).committed
         warn.from_node(committed.header.warning)
         return committed

@@ -17,6 +17,7 @@ from .cursor import Cursor
 from .effects import Effect
 from .errors import Cancelled, InvalidArgument
 from .expiry import Duration, Instant, to_ms, to_optional_ttl_ms, to_timestamp
+from .history import Version, Versions
 from .holder import Leader
 from .lock import Ownership, acquire
 from .mirror import Replica
@@ -180,31 +181,35 @@ class Client:
         self.nodes.observe(response.header.certificate.timestamp)
         return response.count
 
+    def history(self, key: Key, *, before: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Version]:
+        """Yields a key's retained versions and their writers, newest first. With `before`, only those below that timestamp."""
+        return Versions(self._call(timeout, traceparent), to_key(key), to_timestamp(before, "before"))
+
     # --- Writes ---
 
     async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None,
-                  timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                  note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
-        if ttl is None and expires_at is None:
+        if ttl is None and expires_at is None and note == "":
             request = encoding.put(to_key(key), to_bytes(value, "value"), new_txn_id(), self.nodes.newest)
             return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=True)).timestamp
-        return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), note=note, timeout=timeout, traceparent=traceparent)
 
     async def put_json(self, key: Key, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None,
-                       timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                       note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `put`, but encodes the value as JSON."""
-        return await self.put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at, timeout=timeout, traceparent=traceparent)
+        return await self.put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at, note=note, timeout=timeout, traceparent=traceparent)
 
-    async def delete(self, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
-        return await self.commit(mutations.delete(key), timeout=timeout, traceparent=traceparent)
+    async def delete(self, key: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
+        return await self.commit(mutations.delete(key), note=note, timeout=timeout, traceparent=traceparent)
 
-    async def delete_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+    async def delete_range(self, start: Key, end: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Atomically deletes the keys in [start, end). Fails if a shard has more than 10,000 of them; see `clear_range`."""
-        return await self.commit(mutations.delete_range(start, end), timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.delete_range(start, end), note=note, timeout=timeout, traceparent=traceparent)
 
-    async def delete_prefix(self, prefix: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+    async def delete_prefix(self, prefix: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `delete_range`, for the keys with a nonempty prefix."""
-        return await self.commit(mutations.delete_prefix(prefix), timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.delete_prefix(prefix), note=note, timeout=timeout, traceparent=traceparent)
 
     async def clear_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Deletes any number of keys in [start, end), and returns how many. Not atomic: it works in steps, each with its own timeout."""
@@ -215,35 +220,38 @@ class Client:
         return await clearing.clear(self._call(timeout, traceparent), mutations.delete_prefix(prefix).delete_range)
 
     async def add(self, key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
-                  timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                  note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `increment`, but returns the commit timestamp, not the sum."""
-        return await self.commit(mutations.add(key, amount, ttl=ttl, min=min, max=max), timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.add(key, amount, ttl=ttl, min=min, max=max), note=note, timeout=timeout, traceparent=traceparent)
 
     async def increment(self, key: Key, amount: int = 1, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
-                        timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                        note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Adds to a counter, which is read as decimal text, and returns its new value. Raises ConditionFailed beyond a bound.
 
         `ttl` counts from the increment that creates the counter. The keyspace's default TTL never applies to counters.
         """
         mutation = mutations.increment(key, amount, ttl, min, max)
         mutation.increment.returns_value = True
-        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id(), mutations=[mutation], hlc=self.nodes.newest)
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id(), mutations=[mutation], hlc=self.nodes.newest,
+                                   note=expect(note, str, "the note"))
         return await outcome.increment(self._call(timeout, traceparent), request)
 
-    async def set_counter(self, key: Key, value: int, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
+    async def set_counter(self, key: Key, value: int, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Replaces any value with a counter that does not expire."""
-        return await self.commit(mutations.set_counter(key, value), timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.set_counter(key, value), note=note, timeout=timeout, traceparent=traceparent)
 
     async def commit(self, *parts: pb.Mutation, when: Iterable[pb.Condition] = (), txn_id: bytes | None = None,
-                     timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                     note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Applies the mutations atomically, in order and once, if all conditions hold. Returns the commit timestamp.
 
         A 16-byte `txn_id` makes the call idempotent for 24 hours: retries return the original outcome.
+        A `note` of up to 128 bytes is stored with the new versions; see `history`.
         """
         for part in parts:
             expect(part, pb.Mutation, "each positional argument of commit")
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
-                                   conditions=mutations.to_conditions(when), hlc=self.nodes.newest, in_order=len(parts) > 1)
+                                   conditions=mutations.to_conditions(when), hlc=self.nodes.newest, in_order=len(parts) > 1,
+                                   note=expect(note, str, "the note"))
         call = self._call(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
         if not parts and not request.conditions:
             if self.nodes.closed.is_set():
@@ -252,8 +260,8 @@ class Client:
         return (await outcome.commit(call, request, may_settle=txn_id is None)).timestamp
 
     async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
-                       timeout: Duration | None, traceparent: str | None) -> Any:
-        return await transaction.run(self._call(timeout, traceparent), kind, function, mutations.to_conditions(when))
+                       note: str, timeout: Duration | None, traceparent: str | None) -> Any:
+        return await transaction.run(self._call(timeout, traceparent), kind, function, mutations.to_conditions(when), expect(note, str, "the note"))
 
     async def settle(self, txn_id: bytes, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int | None:
         """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted."""
@@ -286,27 +294,33 @@ class Client:
         await Worker(self.nodes.runtime, subscription, handler, on_error, stop).run(concurrency)
 
     def watch(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Instant = 0, old_values: bool = False,
-              expirations: bool | None = None, atomic_restores: bool = False, timeout: Duration | None = None,
-              traceparent: str | None = None) -> Feed:
+              expirations: bool | None = None, atomic_restores: bool = False, writers: bool = False, oldest: bool = False,
+              timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
         """Streams changes to the keys that have the prefix and lie in [start, end), later than timestamp `after` (default: when it starts).
 
         Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
         `atomic_restores` buffers an in-place restore in memory, and delivers it in one batch.
+        `writers` sets `Change.writers`. `oldest` starts at the oldest retained change, instead of `after`.
         """
         bounds = watched_range(prefix, start, end)
         request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
                                   old_values=expect(old_values, bool, "old_values"), atomic_restores=expect(atomic_restores, bool, "atomic_restores"),
-                                  expirations=expirations is None or expect(expirations, bool, "expirations"))
+                                  expirations=expirations is None or expect(expirations, bool, "expirations"),
+                                  writers=expect(writers, bool, "writers"), oldest=expect(oldest, bool, "oldest"))
+        if oldest:
+            if request.after:
+                raise InvalidArgument("a watch takes after or oldest, not both")
+            request.after = 1
         call = self._call(timeout, traceparent, homes.needs_full_name("a watch position (after)") if request.after > 1 else "")
         return Feed(call, request, needs_expirations=bool(expirations))
 
     def watch_key(self, key: Key, *, after: Instant = 0, old_values: bool = False, expirations: bool | None = None, atomic_restores: bool = False,
-                  timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+                  writers: bool = False, oldest: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
         """Like `watch`, for exactly one key."""
         if not (key := to_key(key)):
             raise InvalidArgument("the key must not be empty")
         return self.watch(start=key, end=key_after(key), after=after, old_values=old_values, expirations=expirations,
-                          atomic_restores=atomic_restores, timeout=timeout, traceparent=traceparent)
+                          atomic_restores=atomic_restores, writers=writers, oldest=oldest, timeout=timeout, traceparent=traceparent)
 
     async def mirror(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, timeout: Duration | None = None,
                      traceparent: str | None = None) -> Replica:

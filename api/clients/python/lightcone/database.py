@@ -98,13 +98,13 @@ class Database(BaseDatabase):
     def __exit__(self, *error: object) -> None:
         self.close()
 
-    def transact(self, function: Callable[[Transaction], T], *, when: Iterable[pb.Condition] = (), timeout: Duration | None = None,
+    def transact(self, function: Callable[[Transaction], T], *, when: Iterable[pb.Condition] = (), note: str = "", timeout: Duration | None = None,
                  traceparent: str | None = None) -> T:
         """Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
 
         The function is retried after a conflict or node failure, so it should have no side effects.
         """
-        result: T = run(self._core.transact(Transaction, function, when, timeout, traceparent))
+        result: T = run(self._core.transact(Transaction, function, when, note, timeout, traceparent))
         return result
 
     close = blocking(Client.close)
@@ -118,6 +118,7 @@ class Database(BaseDatabase):
     get_partial = blocking(Client.get_partial)
     scan_partial = iterating(Client.scan_partial)
     count = blocking(Client.count)
+    history = iterating(Client.history)
     put = blocking(Client.put)
     put_json = cast(PutJson, blocking(Client.put_json))
     delete = blocking(Client.delete)

@@ -153,11 +153,12 @@ VERSION_KIND_SET: VersionKind
 VERSION_KIND_UNSPECIFIED: VersionKind
 
 class AcquireRequest(_message.Message):
-    __slots__ = ["hlc", "key", "keyspace", "keyspace_id", "owner", "text", "ttl_ms", "txn_id", "wait_ms"]
+    __slots__ = ["hlc", "key", "keyspace", "keyspace_id", "note", "owner", "text", "ttl_ms", "txn_id", "wait_ms"]
     HLC_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     TEXT_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
@@ -167,12 +168,13 @@ class AcquireRequest(_message.Message):
     key: bytes
     keyspace: str
     keyspace_id: int
+    note: str
     owner: bytes
     text: bytes
     ttl_ms: int
     txn_id: bytes
     wait_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., owner: _Optional[bytes] = ..., text: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., wait_ms: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., hlc: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., owner: _Optional[bytes] = ..., text: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., wait_ms: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., hlc: _Optional[int] = ..., note: _Optional[str] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
     __slots__ = ["header", "holder", "token", "value"]
@@ -310,6 +312,32 @@ class BatchTransactReply(_message.Message):
     responses: _containers.RepeatedCompositeFieldContainer[TransactResponse]
     def __init__(self, responses: _Optional[_Iterable[_Union[TransactResponse, _Mapping]]] = ...) -> None: ...
 
+class CertRevokeRequest(_message.Message):
+    __slots__ = ["add", "certificate", "force", "remove"]
+    ADD_FIELD_NUMBER: _ClassVar[int]
+    CERTIFICATE_FIELD_NUMBER: _ClassVar[int]
+    FORCE_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_FIELD_NUMBER: _ClassVar[int]
+    add: Revocation
+    certificate: bytes
+    force: bool
+    remove: int
+    def __init__(self, add: _Optional[_Union[Revocation, _Mapping]] = ..., remove: _Optional[int] = ..., certificate: _Optional[bytes] = ..., force: bool = ...) -> None: ...
+
+class CertRevokeResponse(_message.Message):
+    __slots__ = ["auth_version", "grants_created", "nodes_behind", "revocation", "tokens_created"]
+    AUTH_VERSION_FIELD_NUMBER: _ClassVar[int]
+    GRANTS_CREATED_FIELD_NUMBER: _ClassVar[int]
+    NODES_BEHIND_FIELD_NUMBER: _ClassVar[int]
+    REVOCATION_FIELD_NUMBER: _ClassVar[int]
+    TOKENS_CREATED_FIELD_NUMBER: _ClassVar[int]
+    auth_version: int
+    grants_created: int
+    nodes_behind: _containers.RepeatedScalarFieldContainer[int]
+    revocation: Revocation
+    tokens_created: int
+    def __init__(self, revocation: _Optional[_Union[Revocation, _Mapping]] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ..., tokens_created: _Optional[int] = ..., grants_created: _Optional[int] = ...) -> None: ...
+
 class Certificate(_message.Message):
     __slots__ = ["age_us", "closed", "config_epoch", "index", "method", "shard", "term", "timestamp"]
     AGE_US_FIELD_NUMBER: _ClassVar[int]
@@ -331,7 +359,7 @@ class Certificate(_message.Message):
     def __init__(self, method: _Optional[_Union[CertificateMethod, str]] = ..., shard: _Optional[int] = ..., config_epoch: _Optional[int] = ..., term: _Optional[int] = ..., index: _Optional[int] = ..., timestamp: _Optional[int] = ..., closed: _Optional[int] = ..., age_us: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ["deleted", "expired", "expires_at", "home_state", "key", "old", "others", "stock", "timestamp", "type", "value"]
+    __slots__ = ["deleted", "expired", "expires_at", "home_state", "key", "old", "others", "stock", "timestamp", "type", "value", "writers"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
     EXPIRED_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
@@ -343,6 +371,7 @@ class Change(_message.Message):
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    WRITERS_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
     expired: bool
     expires_at: int
@@ -354,7 +383,8 @@ class Change(_message.Message):
     timestamp: int
     type: MergeType
     value: bytes
-    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ..., home_state: _Optional[bytes] = ...) -> None: ...
+    writers: _containers.RepeatedCompositeFieldContainer[Writer]
+    def __init__(self, key: _Optional[bytes] = ..., timestamp: _Optional[int] = ..., deleted: bool = ..., value: _Optional[bytes] = ..., old: _Optional[_Union[ReadRow, _Mapping]] = ..., expires_at: _Optional[int] = ..., type: _Optional[_Union[MergeType, str]] = ..., expired: bool = ..., others: _Optional[_Iterable[_Union[OtherValue, _Mapping]]] = ..., stock: bool = ..., home_state: _Optional[bytes] = ..., writers: _Optional[_Iterable[_Union[Writer, _Mapping]]] = ...) -> None: ...
 
 class ClusterInitRequest(_message.Message):
     __slots__ = ["replicas"]
@@ -481,13 +511,14 @@ class ClusterUpgradeResponse(_message.Message):
     def __init__(self, cluster_version: _Optional[int] = ...) -> None: ...
 
 class CommitRequest(_message.Message):
-    __slots__ = ["conditions", "hlc", "in_order", "keyspace", "keyspace_id", "mutations", "raw", "reads", "restore", "run", "settle", "snapshot", "txn_id"]
+    __slots__ = ["conditions", "hlc", "in_order", "keyspace", "keyspace_id", "mutations", "note", "raw", "reads", "restore", "run", "settle", "snapshot", "txn_id"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     HLC_FIELD_NUMBER: _ClassVar[int]
     IN_ORDER_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     MUTATIONS_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     RAW_FIELD_NUMBER: _ClassVar[int]
     READS_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
@@ -501,6 +532,7 @@ class CommitRequest(_message.Message):
     keyspace: str
     keyspace_id: int
     mutations: _containers.RepeatedCompositeFieldContainer[Mutation]
+    note: str
     raw: bool
     reads: _containers.RepeatedCompositeFieldContainer[ReadSpan]
     restore: int
@@ -508,7 +540,7 @@ class CommitRequest(_message.Message):
     settle: bool
     snapshot: int
     txn_id: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ..., raw: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., txn_id: _Optional[bytes] = ..., conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., mutations: _Optional[_Iterable[_Union[Mutation, _Mapping]]] = ..., hlc: _Optional[int] = ..., reads: _Optional[_Iterable[_Union[ReadSpan, _Mapping]]] = ..., snapshot: _Optional[int] = ..., restore: _Optional[int] = ..., run: _Optional[int] = ..., settle: bool = ..., in_order: bool = ..., raw: bool = ..., note: _Optional[str] = ...) -> None: ...
 
 class CommitResponse(_message.Message):
     __slots__ = ["counters", "failed_condition", "failed_key", "header", "result", "stock_elsewhere", "timestamp", "txn_id"]
@@ -952,18 +984,22 @@ class Increment(_message.Message):
     def __init__(self, key: _Optional[bytes] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., returns_value: bool = ...) -> None: ...
 
 class KeyHistoryRequest(_message.Message):
-    __slots__ = ["key", "keyspace", "keyspace_id", "limit", "value_size_max"]
+    __slots__ = ["before", "full", "key", "keyspace", "keyspace_id", "limit", "value_size_max"]
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    FULL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     VALUE_SIZE_MAX_FIELD_NUMBER: _ClassVar[int]
+    before: int
+    full: bool
     key: bytes
     keyspace: str
     keyspace_id: int
     limit: int
     value_size_max: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., limit: _Optional[int] = ..., value_size_max: _Optional[int] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., limit: _Optional[int] = ..., value_size_max: _Optional[int] = ..., before: _Optional[int] = ..., full: bool = ...) -> None: ...
 
 class KeyHistoryResponse(_message.Message):
     __slots__ = ["header", "more", "versions"]
@@ -976,7 +1012,7 @@ class KeyHistoryResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[ResponseHeader, _Mapping]] = ..., versions: _Optional[_Iterable[_Union[KeyVersion, _Mapping]]] = ..., more: bool = ...) -> None: ...
 
 class KeyVersion(_message.Message):
-    __slots__ = ["expires_at", "homes", "kind", "prepared", "size", "timestamp", "value"]
+    __slots__ = ["expires_at", "homes", "kind", "prepared", "size", "timestamp", "value", "writers"]
     EXPIRES_AT_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -984,6 +1020,7 @@ class KeyVersion(_message.Message):
     SIZE_FIELD_NUMBER: _ClassVar[int]
     TIMESTAMP_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
+    WRITERS_FIELD_NUMBER: _ClassVar[int]
     expires_at: int
     homes: _containers.RepeatedScalarFieldContainer[str]
     kind: VersionKind
@@ -991,16 +1028,18 @@ class KeyVersion(_message.Message):
     size: int
     timestamp: int
     value: bytes
-    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ...) -> None: ...
+    writers: _containers.RepeatedCompositeFieldContainer[Writer]
+    def __init__(self, kind: _Optional[_Union[VersionKind, str]] = ..., timestamp: _Optional[int] = ..., prepared: _Optional[int] = ..., size: _Optional[int] = ..., value: _Optional[bytes] = ..., expires_at: _Optional[int] = ..., homes: _Optional[_Iterable[str]] = ..., writers: _Optional[_Iterable[_Union[Writer, _Mapping]]] = ...) -> None: ...
 
 class Keyspace(_message.Message):
-    __slots__ = ["deletion", "etcd", "home", "id", "name", "named_at", "policy", "previously_named_at", "replicas", "retention_ms", "strict", "ttl_ms", "version"]
+    __slots__ = ["deletion", "etcd", "home", "id", "name", "named_at", "options", "policy", "previously_named_at", "replicas", "retention_ms", "strict", "ttl_ms", "version"]
     DELETION_FIELD_NUMBER: _ClassVar[int]
     ETCD_FIELD_NUMBER: _ClassVar[int]
     HOME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     PREVIOUSLY_NAMED_AT_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
@@ -1014,6 +1053,7 @@ class Keyspace(_message.Message):
     id: int
     name: str
     named_at: int
+    options: KeyspaceOptions
     policy: Policy
     previously_named_at: int
     replicas: int
@@ -1021,10 +1061,10 @@ class Keyspace(_message.Message):
     strict: bool
     ttl_ms: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ..., strict: bool = ..., etcd: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., replicas: _Optional[int] = ..., version: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., deletion: _Optional[_Union[Deletion, _Mapping]] = ..., retention_ms: _Optional[int] = ..., ttl_ms: _Optional[int] = ..., home: _Optional[_Union[Home, _Mapping]] = ..., named_at: _Optional[int] = ..., previously_named_at: _Optional[int] = ..., strict: bool = ..., etcd: bool = ..., options: _Optional[_Union[KeyspaceOptions, _Mapping]] = ...) -> None: ...
 
 class KeyspaceAlterRequest(_message.Message):
-    __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "policy", "replace", "replaced_ids", "retention_ms", "ttl_ms"]
+    __slots__ = ["by", "force", "heir", "homes", "keep_all", "keyspace", "name", "no_ttl", "options", "policy", "replace", "replaced_ids", "retention_ms", "ttl_ms"]
     BY_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
     HEIR_FIELD_NUMBER: _ClassVar[int]
@@ -1033,6 +1073,7 @@ class KeyspaceAlterRequest(_message.Message):
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     NO_TTL_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLACED_IDS_FIELD_NUMBER: _ClassVar[int]
     REPLACE_FIELD_NUMBER: _ClassVar[int]
@@ -1046,12 +1087,13 @@ class KeyspaceAlterRequest(_message.Message):
     keyspace: str
     name: str
     no_ttl: bool
+    options: KeyspaceOptions
     policy: Policy
     replace: bool
     replaced_ids: _containers.RepeatedScalarFieldContainer[int]
     retention_ms: int
     ttl_ms: int
-    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ..., heir: _Optional[str] = ..., replaced_ids: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., retention_ms: _Optional[int] = ..., keep_all: bool = ..., name: _Optional[str] = ..., replace: bool = ..., by: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., no_ttl: bool = ..., homes: _Optional[str] = ..., force: bool = ..., heir: _Optional[str] = ..., replaced_ids: _Optional[_Iterable[int]] = ..., options: _Optional[_Union[KeyspaceOptions, _Mapping]] = ...) -> None: ...
 
 class KeyspaceAlterResponse(_message.Message):
     __slots__ = ["catalog_version", "homes", "keyspace", "warnings"]
@@ -1066,11 +1108,12 @@ class KeyspaceAlterResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["etcd", "everywhere", "homes", "name", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
+    __slots__ = ["etcd", "everywhere", "homes", "name", "options", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
     ETCD_FIELD_NUMBER: _ClassVar[int]
     EVERYWHERE_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    OPTIONS_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
     SHARD_COUNT_FIELD_NUMBER: _ClassVar[int]
@@ -1082,6 +1125,7 @@ class KeyspaceCreateRequest(_message.Message):
     everywhere: bool
     homes: str
     name: str
+    options: KeyspaceOptions
     policy: Policy
     replicas: int
     shard_count: int
@@ -1089,7 +1133,7 @@ class KeyspaceCreateRequest(_message.Message):
     strict: bool
     text_keys: bool
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ..., strict: bool = ..., etcd: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ..., strict: bool = ..., etcd: bool = ..., options: _Optional[_Union[KeyspaceOptions, _Mapping]] = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
     __slots__ = ["homes", "keyspace", "warnings"]
@@ -1158,6 +1202,28 @@ class KeyspaceListResponse(_message.Message):
     KEYSPACES_FIELD_NUMBER: _ClassVar[int]
     keyspaces: _containers.RepeatedCompositeFieldContainer[Keyspace]
     def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
+
+class KeyspaceOptions(_message.Message):
+    __slots__ = ["max_bandwidth", "max_ops", "max_size", "no_max_bandwidth", "no_max_ops", "no_max_size", "no_provenance", "provenance", "used_size"]
+    MAX_BANDWIDTH_FIELD_NUMBER: _ClassVar[int]
+    MAX_OPS_FIELD_NUMBER: _ClassVar[int]
+    MAX_SIZE_FIELD_NUMBER: _ClassVar[int]
+    NO_MAX_BANDWIDTH_FIELD_NUMBER: _ClassVar[int]
+    NO_MAX_OPS_FIELD_NUMBER: _ClassVar[int]
+    NO_MAX_SIZE_FIELD_NUMBER: _ClassVar[int]
+    NO_PROVENANCE_FIELD_NUMBER: _ClassVar[int]
+    PROVENANCE_FIELD_NUMBER: _ClassVar[int]
+    USED_SIZE_FIELD_NUMBER: _ClassVar[int]
+    max_bandwidth: int
+    max_ops: int
+    max_size: int
+    no_max_bandwidth: bool
+    no_max_ops: bool
+    no_max_size: bool
+    no_provenance: bool
+    provenance: bool
+    used_size: int
+    def __init__(self, provenance: bool = ..., max_size: _Optional[int] = ..., max_ops: _Optional[int] = ..., max_bandwidth: _Optional[int] = ..., no_provenance: bool = ..., no_max_size: bool = ..., no_max_ops: bool = ..., no_max_bandwidth: bool = ..., used_size: _Optional[int] = ...) -> None: ...
 
 class KeyspaceRemains(_message.Message):
     __slots__ = ["complete_until", "detached", "lost_shards", "name", "other_homes", "ranges", "restore_cut", "shard_count"]
@@ -1402,6 +1468,30 @@ class NodeLogResponse(_message.Message):
     node: int
     skipped: bool
     def __init__(self, node: _Optional[int] = ..., lines: _Optional[bytes] = ..., next_cursor: _Optional[int] = ..., skipped: bool = ..., disk_error: _Optional[str] = ...) -> None: ...
+
+class NodePurgeRequest(_message.Message):
+    __slots__ = ["before", "keyspace_ids", "removal_version", "rewrite"]
+    BEFORE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_IDS_FIELD_NUMBER: _ClassVar[int]
+    REMOVAL_VERSION_FIELD_NUMBER: _ClassVar[int]
+    REWRITE_FIELD_NUMBER: _ClassVar[int]
+    before: int
+    keyspace_ids: _containers.RepeatedScalarFieldContainer[int]
+    removal_version: int
+    rewrite: bool
+    def __init__(self, keyspace_ids: _Optional[_Iterable[int]] = ..., before: _Optional[int] = ..., removal_version: _Optional[int] = ..., rewrite: bool = ...) -> None: ...
+
+class NodePurgeResponse(_message.Message):
+    __slots__ = ["done", "now", "removal_version", "waiting_for"]
+    DONE_FIELD_NUMBER: _ClassVar[int]
+    NOW_FIELD_NUMBER: _ClassVar[int]
+    REMOVAL_VERSION_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FOR_FIELD_NUMBER: _ClassVar[int]
+    done: bool
+    now: int
+    removal_version: int
+    waiting_for: str
+    def __init__(self, done: bool = ..., waiting_for: _Optional[str] = ..., now: _Optional[int] = ..., removal_version: _Optional[int] = ...) -> None: ...
 
 class NodeRescueRequest(_message.Message):
     __slots__ = ["end", "keyspace", "keyspace_id", "start"]
@@ -1976,6 +2066,32 @@ class ResponseHeader(_message.Message):
     served_by: int
     warning: str
     def __init__(self, hlc: _Optional[int] = ..., certificate: _Optional[_Union[Certificate, _Mapping]] = ..., served_by: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
+
+class Revocation(_message.Message):
+    __slots__ = ["at", "by", "id", "key_sha256", "older_than_s", "subject"]
+    AT_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KEY_SHA256_FIELD_NUMBER: _ClassVar[int]
+    OLDER_THAN_S_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    at: int
+    by: str
+    id: int
+    key_sha256: str
+    older_than_s: int
+    subject: str
+    def __init__(self, id: _Optional[int] = ..., subject: _Optional[str] = ..., key_sha256: _Optional[str] = ..., older_than_s: _Optional[int] = ..., by: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
+
+class RevocationListRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class RevocationListResponse(_message.Message):
+    __slots__ = ["revocations"]
+    REVOCATIONS_FIELD_NUMBER: _ClassVar[int]
+    revocations: _containers.RepeatedCompositeFieldContainer[Revocation]
+    def __init__(self, revocations: _Optional[_Iterable[_Union[Revocation, _Mapping]]] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
     __slots__ = ["at", "at_least", "consistency", "cursor", "end", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "raw", "reverse", "shard_timeout_ms", "start"]
@@ -2764,12 +2880,14 @@ class TransactBegun(_message.Message):
     def __init__(self, txn_id: _Optional[bytes] = ..., begin: _Optional[int] = ..., retry: _Optional[bytes] = ...) -> None: ...
 
 class TransactCommit(_message.Message):
-    __slots__ = ["conditions", "used"]
+    __slots__ = ["conditions", "note", "used"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[Condition]
+    note: str
     used: _containers.RepeatedCompositeFieldContainer[ScanUse]
-    def __init__(self, conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., used: _Optional[_Iterable[_Union[ScanUse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, conditions: _Optional[_Iterable[_Union[Condition, _Mapping]]] = ..., used: _Optional[_Iterable[_Union[ScanUse, _Mapping]]] = ..., note: _Optional[str] = ...) -> None: ...
 
 class TransactGet(_message.Message):
     __slots__ = ["for_update", "keys"]
@@ -3112,7 +3230,7 @@ class WaitingEffect(_message.Message):
     def __init__(self, effect: _Optional[_Union[Effect, _Mapping]] = ..., position: _Optional[str] = ..., id: _Optional[str] = ..., timestamp: _Optional[int] = ..., tries: _Optional[int] = ..., buried: _Optional[int] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "raw", "resolved_interval_ms", "start", "types"]
+    __slots__ = ["after", "allow_deleted", "atomic_restores", "cursor", "cursors", "end", "expirations", "home_state", "initial", "keyspace", "keyspace_id", "old_values", "oldest", "raw", "resolved_interval_ms", "start", "types", "writers"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     ALLOW_DELETED_FIELD_NUMBER: _ClassVar[int]
     ATOMIC_RESTORES_FIELD_NUMBER: _ClassVar[int]
@@ -3124,11 +3242,13 @@ class WatchRequest(_message.Message):
     INITIAL_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_FIELD_NUMBER: _ClassVar[int]
     OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
     RAW_FIELD_NUMBER: _ClassVar[int]
     RESOLVED_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
+    WRITERS_FIELD_NUMBER: _ClassVar[int]
     after: int
     allow_deleted: bool
     atomic_restores: bool
@@ -3141,11 +3261,13 @@ class WatchRequest(_message.Message):
     keyspace: str
     keyspace_id: int
     old_values: bool
+    oldest: bool
     raw: bool
     resolved_interval_ms: int
     start: bytes
     types: bool
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ..., raw: bool = ...) -> None: ...
+    writers: bool
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., after: _Optional[int] = ..., old_values: bool = ..., resolved_interval_ms: _Optional[int] = ..., types: bool = ..., expirations: bool = ..., atomic_restores: bool = ..., allow_deleted: bool = ..., home_state: bool = ..., cursors: bool = ..., cursor: _Optional[bytes] = ..., initial: bool = ..., oldest: bool = ..., raw: bool = ..., writers: bool = ...) -> None: ...
 
 class WatchResponse(_message.Message):
     __slots__ = ["changes", "cursor", "expirations", "reset", "resolved"]
@@ -3182,6 +3304,16 @@ class WhoAmIResponse(_message.Message):
     token: Token
     user: str
     def __init__(self, user: _Optional[str] = ..., proof: _Optional[str] = ..., token: _Optional[_Union[Token, _Mapping]] = ..., role: _Optional[_Union[Role, str]] = ..., grants: _Optional[_Iterable[_Union[Grant, _Mapping]]] = ..., auth: _Optional[str] = ..., auth_version: _Optional[int] = ...) -> None: ...
+
+class Writer(_message.Message):
+    __slots__ = ["note", "txn_id", "user"]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
+    TXN_ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    note: str
+    txn_id: bytes
+    user: str
+    def __init__(self, txn_id: _Optional[bytes] = ..., user: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
 
 class CertificateMethod(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

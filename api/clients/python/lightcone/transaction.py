@@ -81,7 +81,7 @@ class Transaction(BaseTransaction):
     count = blocking(Attempt.count)
 
 
-async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., Any], when: list[pb.Condition]) -> Any:
+async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., Any], when: list[pb.Condition], note: str) -> Any:
     call.nodes.runtime.check_callback(function, "a transaction function")
     tested, history = pb.CommitRequest(conditions=when), History()
     while True:
@@ -89,7 +89,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
         txn = kind(attempt)
         try:
             result = await call.nodes.runtime.invoke(function, txn)
-            if (committed := await attempt.commit(when)) is not None:
+            if (committed := await attempt.commit(when, note)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested)
             else:
                 await attempt.abandon()

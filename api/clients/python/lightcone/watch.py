@@ -9,6 +9,7 @@ from .call import HEARTBEAT, Call
 from .cursor import Resumable
 from .errors import Cancelled, LightconeError, NotSupported
 from .facade import blocking
+from .history import Writer, writers_of
 from .homes import Other, others_of
 from .runtime_threads import run
 
@@ -25,6 +26,7 @@ class Change(_Triple):
     expired = False  # the deletion is an expiry
     old_value: bytes | None = None  # with `old_values`, if the key existed
     others: tuple[Other, ...] = ()  # as in Row
+    writers: tuple[Writer, ...] = ()  # with `writers`, if any were recorded
 
 
 Batch = tuple[list[Change], int]
@@ -40,6 +42,8 @@ def _change_of(event: pb.Change) -> Change:
         change.old_value = event.old.value
     if event.others:
         change.others = others_of(event.others)
+    if event.writers:
+        change.writers = writers_of(event.writers)
     return change
 
 
@@ -81,7 +85,7 @@ class Feed(Resumable):
         changes = list(itertools.takewhile(lambda change: change.timestamp <= resolved, self._unresolved))
         del self._unresolved[:len(changes)]
         if self._start is None:
-            self._start = resolved
+            self._start, self._request.oldest = resolved, False
         return changes, resolved
 
     async def next(self) -> list[Change] | None:

@@ -23,7 +23,7 @@ _MESSAGE_MAX = 17 << 20  # A node's gRPC refuses more without a detail, which wo
 _SERVICES = {
     "Data": ["Read", "Scan", "Count", "Commit", "TxnStatus", "Transact", "Watch", "Hello", "Acquire", "Observe"],
     "Outbox": ["Subscribe", "Show", "Tally", "Amend"],
-    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "MapGet"],
+    "Admin": ["KeyspaceCreate", "KeyspaceList", "TopicCreate", "TopicAlter", "TopicDelete", "TopicList", "MapGet", "KeyHistory"],
 }
 _METHODS = {method: (f"/lightcone.v1.{service}/{method}",
                      getattr(pb, pb.DESCRIPTOR.services_by_name[service].methods_by_name[method].output_type.name).FromString)
@@ -37,7 +37,7 @@ finalizing.protect(getattr(pb, name) for name in pb.DESCRIPTOR.message_types_by_
 
 
 def is_admin(method: str) -> bool:
-    return method in _SERVICES["Admin"]
+    return method in _SERVICES["Admin"] and method != "KeyHistory"  # That one reads data, so it goes to a home.
 
 
 def encode(request: Any) -> bytes:

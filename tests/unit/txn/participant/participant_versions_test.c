@@ -137,12 +137,45 @@ static void test_versions_wait_for_what_is_prepared(void **state) {
     world_call_deinit(&read);
 }
 
+static void assert_before(struct hlc_ts before, const char *expected) {
+    struct world_call call;
+    world_history(
+        world_node(world, 2), &call,
+        &(struct command_versions){.key = KEY("a"), .limit = 2, .before = before, .full = true});
+    run_until(&call, 100);
+    const struct versions versions = decode(&call);
+    char values[ROWS_MAX] = "";
+    for (uint32_t i = 0; i < versions.count; i++) {
+        values[i] = (char)versions.rows[i].value.data[0];
+    }
+    if (versions.more) { values[versions.count] = '+'; }
+    assert_string_equal(values, expected);
+    world_call_deinit(&call);
+}
+
+static void test_pages_hold_only_retained_versions(void **state) {
+    (void)state;
+    const struct hlc_ts first = put(1, "1");
+    const struct hlc_ts second = put(2, "2");
+    const struct hlc_ts third = put(3, "3");
+    const struct hlc_ts fourth = put(4, "4");
+    assert_before(HLC_MAX, "43+");
+    assert_before(fourth, "32+");
+    assert_before(third, "21");
+    assert_before(first, "");
+    world_frontier(world, WORLD_LEFT, third);
+    assert_before(fourth, "3");
+    assert_before(third, "");
+    assert_before((struct hlc_ts){second.v + 1}, "");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_versions_come_newest_first_through_any_node),
         TEST(test_versions_wait_for_what_is_prepared),
+        TEST(test_pages_hold_only_retained_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -528,10 +528,15 @@ void world_read(struct world_node *node, struct world_call *call, struct slice k
 
 void world_versions(struct world_node *node, struct world_call *call, struct slice key,
                     uint32_t limit) {
-    struct codec_writer w = prepare(node, call, COMMAND_VERSIONS, DEADLINE_MS);
     const struct command_versions versions = {.key = key, .limit = limit, .value_size_max = 5};
-    command_versions_encode(&w, &versions);
-    call->call.key = key;
+    world_history(node, call, &versions);
+}
+
+void world_history(struct world_node *node, struct world_call *call,
+                   const struct command_versions *versions) {
+    struct codec_writer w = prepare(node, call, COMMAND_VERSIONS, DEADLINE_MS);
+    command_versions_encode(&w, versions);
+    call->call.key = versions->key;
     start(node, call);
 }
 

@@ -134,6 +134,9 @@ void world_read_within(struct world_node *node, struct world_call *call, struct 
 // All versions of the key, up to `limit`, five bytes of each value.
 void world_versions(struct world_node *node, struct world_call *call, struct slice key,
                     uint32_t limit);
+struct command_versions;
+void world_history(struct world_node *node, struct world_call *call,
+                   const struct command_versions *versions);
 void world_scan(struct world_node *node, struct world_call *call, const struct command_scan *scan);
 void world_outbox(struct world_node *node, struct world_call *call,
                   const struct command_outbox *request);

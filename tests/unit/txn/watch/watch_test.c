@@ -276,6 +276,64 @@ static void test_a_watch_from_below_the_frontier_cannot_go_on(void **state) {
     assert_true(watch_is_too_old(watch) && mark_count("changes.too_old") > 0);
 }
 
+static bool silence_right(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    struct command_watch request;
+    return letter->type == PEER_WATCH &&
+           command_watch_decode(bytes_slice(letter->body), &request) == STATUS_OK &&
+           request.shard.v == WORLD_RIGHT.v;
+}
+
+static void open_oldest(void) {
+    watch = watch_open(&world_node(world, 2)->watches,
+                       &(struct watch_config){
+                           KEY("b"), KEY("y"), {1}, true, UINT64_MAX / 2, wake, .oldest = true});
+    resolved = HLC_ZERO;
+}
+
+static void test_the_oldest_start_suits_all_shards(void **state) {
+    (void)state;
+    const uint64_t first = put(KEY("c"), "1");
+    (void)put(KEY("c"), "2");
+    const uint64_t third = put(KEY("x"), "3");
+    (void)put(KEY("c"), "4");
+    open_oldest();
+    assert_string_equal(within(500), "1234");
+    assert_int_equal(watch_origin(watch).v, 1);
+    watch_close(watch);
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){first});
+    world_frontier(world, WORLD_RIGHT, (struct hlc_ts){third});
+    world->lose = silence_right;
+    open_oldest();
+    assert_string_equal(within(500), "");
+    assert_int_equal(watch_origin(watch).v, 0);
+    world->lose = NULL;
+    assert_string_equal(within(3000), "4");
+    assert_int_equal(watch_origin(watch).v, third);
+}
+
+static void test_the_oldest_start_never_moves(void **state) {
+    (void)state;
+    (void)put(KEY("c"), "1");
+    open_oldest();
+    world_run(world, 500);
+    const uint64_t second = put(KEY("c"), "2");
+    (void)put(KEY("c"), "3");
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){second});
+    assert_string_equal(within(500), "1");
+    assert_true(watch_is_too_old(watch));
+}
+
+static void test_the_oldest_start_needs_version_12(void **state) {
+    (void)state;
+    static const uint32_t before = CLUSTER_VERSION_11;
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){put(KEY("c"), "1")});
+    world_node(world, 2)->env.cluster_version = &before;
+    open_oldest();
+    assert_string_equal(within(500), "");
+    assert_true(watch_is_too_old(watch));
+}
+
 // --- Expirations ---
 
 static void open_range(uint32_t node, uint64_t after, struct slice start, struct slice end) {
@@ -622,6 +680,9 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_notes_end_with_the_state_that_they_are_of, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_the_oldest_start_suits_all_shards, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_oldest_start_never_moves, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_oldest_start_needs_version_12, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_watch_from_below_the_frontier_cannot_go_on, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_expirations_arrive_in_order_on_idle_shards, setup,

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The versions of a key, and who wrote them."""
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from . import lightcone_pb2 as pb
+from .call import Call
+from .errors import NotSupported
+
+
+class Writer(NamedTuple):
+    txn_id: bytes  # all zeros: further writers that were not recorded
+    user: str  # authenticated; empty without TLS
+    note: str  # the caller's own claim, which may contain control characters
+
+
+class Version(NamedTuple):
+    value: bytes | None  # None: a deletion
+    timestamp: int
+    expires_at: int  # a timestamp; 0 = never
+    writers: tuple[Writer, ...]  # empty: unknown
+
+
+def writers_of(writers: Iterable[pb.Writer]) -> tuple[Writer, ...]:
+    return tuple(Writer(it.txn_id, it.user, it.note) for it in writers)
+
+
+class Versions:
+    def __init__(self, call: Call, key: bytes, before: int) -> None:
+        self._call, self._is_closed = call, False
+        self._request = pb.KeyHistoryRequest(keyspace=call.keyspace, key=key, limit=1000, before=before or 2**64 - 1, full=True)
+
+    async def next(self) -> list[Version] | None:
+        if self._is_closed:
+            return None
+        self._call.renew()
+        page: pb.KeyHistoryResponse = await self._call.ask("KeyHistory", self._request)
+        if any(it.timestamp >= self._request.before or len(it.value) < it.size for it in page.versions):  # from a release up to 0.3
+            raise NotSupported("history requires cluster version 12; see `lightcone cluster upgrade`")
+        if page.more:
+            self._request.before = page.versions[-1].timestamp
+        else:
+            self.close()
+        return [Version(None if it.kind == pb.VERSION_KIND_DELETE else it.value, it.timestamp, it.expires_at, writers_of(it.writers))
+                for it in page.versions]
+
+    def close(self) -> None:
+        self._is_closed = True
