@@ -8,6 +8,7 @@
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_retain.h"
+#include "txn/command/command_stamp.h"
 #include "txn/command/command_take.h"
 #include "txn/command/command_topic.h"
 #include "txn/command/command_txn.h"
@@ -92,6 +93,11 @@ static void put_commit(struct codec_writer *w) {
 static void seed_commit(const struct fuzz_seeds *seeds) {
     struct buf buf;
     struct codec_writer w = writer(&buf);
+    put_commit(&w);
+    fuzz_seed_buf(seeds, &buf);
+    struct command_stamp stamp;
+    command_stamp_init(&stamp, SLICE_LITERAL("user"), SLICE_LITERAL("note"));
+    command_stamp_encode(&w, &stamp);
     put_commit(&w);
     fuzz_seed_buf(seeds, &buf);
     buf_deinit(&buf);
@@ -267,6 +273,9 @@ static void seed_read(const struct fuzz_seeds *seeds) {
     fuzz_seed_buf(seeds, &buf);
     const struct command_row row = {true, KEY(key_a), SLICE_LITERAL("value"), {5}, .type = 0};
     command_read_row_encode(&w, &row);
+    fuzz_seed_buf(seeds, &buf);
+    command_read_row_encode(
+        &w, &(struct command_row){.writers = SLICE_LITERAL("a transaction id\1u\1n")});
     fuzz_seed_buf(seeds, &buf);
     command_scan_row_encode(&w, &row);
     command_scan_end_encode(&w, true, KEY(key_b));

@@ -215,6 +215,7 @@ lightcone_cc_library(
         "wall_clocks.c",
         "workers.c",
         "world.c",
+        "writers.c",
     ],
     hdrs = [
         "actor.h",
@@ -275,6 +276,7 @@ lightcone_cc_library(
         "wall_clocks.h",
         "workers.h",
         "world.h",
+        "writers.h",
     ],
     deps = [
         ":audit",

@@ -57,6 +57,7 @@ static void on_done(struct router_call *call, const struct router_result *result
     struct sim_call *self = (struct sim_call *)call;
     if (!self->active || !self->started) { return; }
     if (is_strict(self)) { check_real_time(self, result); }
+    sim_writers_end(self, result);
     finish(self, result);
 }
 
@@ -93,6 +94,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key = buf_slice(&self->key);
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
+    sim_writers_begin(self);
     // Without splits, older plans send the expiry workload's cross-shard calls to one shard.
     const bool may_span = world->plan.id >= SIM_PLAN_V12_STRICT ||
                           world->plan.split_every_ns != 0 || shard_key_is_in_home(self->call.key);

@@ -18,7 +18,8 @@ static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
 // A delete that has been collected has no timestamp any more.
 static uint64_t hash_change(const struct sim_world *world, struct command_change change) {
     if (sim_plan_collects(&world->plan) && !change.old.found) { change.old.version = HLC_ZERO; }
-    return hash_row(&change.old, hash_row(&change.now, hash64(change.key, change.expired)));
+    const uint64_t seed = hash64(change.now.writers, hash64(change.key, change.expired));
+    return hash_row(&change.old, hash_row(&change.now, seed));
 }
 
 // --- Watchers ---
@@ -149,7 +150,7 @@ static struct command_row row_at(struct apply *state, struct slice key, struct h
     struct mvcc_version version = {0};
     const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
     return (struct command_row){found, .value = version.value, .version = version.ts,
-                                .expires = version.expires};
+                                .expires = version.expires, .writers = version.writers};
 }
 
 // Returns the hash of the change at a timestamp, or 0 if that is outside the spell.

@@ -60,6 +60,7 @@ static const struct {
     [SIM_PLAN_V12_SWAPS] = {"v12-swaps", CLUSTER_VERSION_12},
     [SIM_PLAN_V12_SHARES] = {"v12-shares", CLUSTER_VERSION_12},
     [SIM_PLAN_V12_STRICT] = {"v12-strict", CLUSTER_VERSION_12},
+    [SIM_PLAN_V12_WRITERS] = {"v12-writers", CLUSTER_VERSION_12},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {
@@ -555,6 +556,7 @@ void sim_plan_ordinary(struct sim_plan *self) {
 
 static void print_scenarios(const struct sim_plan *self) {
     if (self->strict) { (void)printf(" strict"); }
+    if (self->stamps) { (void)printf(" stamps"); }
     if (self->size_shift != 0) { (void)printf(" size_splits"); }
     if (self->cold_ms != 0) { (void)printf(" auto_merges"); }
     if (self->read_age_ms != 0) { (void)printf(" read_age"); }

@@ -115,6 +115,7 @@ enum sim_plan_id {
     SIM_PLAN_V12_SWAPS,
     SIM_PLAN_V12_SHARES,
     SIM_PLAN_V12_STRICT,
+    SIM_PLAN_V12_WRITERS,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
@@ -225,6 +226,7 @@ struct sim_plan {
     uint32_t swap_every_ms;     // likewise for swaps
     bool read_regions;          // they change at random; `regions` is set even without homes
     bool strict;                // the mode of the main keyspace, and of those that are swapped
+    bool stamps;                // on all commits, from cluster version 12 on
     bool partial_reads;
     bool backup_log;
     bool store_rebuilds;  // any fault may come with the loss of a data store

@@ -238,6 +238,7 @@ static void draw_scenarios(struct sim_plan *self) {
     // The keyspace is created before any upgrade. Runs with all features come in both modes.
     self->strict =
         self->id >= SIM_PLAN_V12_STRICT && self->old_version == 0 && chance(self, "strict", 40);
+    self->stamps = self->id >= SIM_PLAN_V12_WRITERS && feature(self, "stamps", 50);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
     // Only the controller's heartbeats tell a node that its peers are healthy.

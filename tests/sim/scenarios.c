@@ -30,6 +30,7 @@ void sim_scenarios_deinit(struct sim_world *world) {
     struct sim_scenarios *self = &world->scenarios;
     sim_world_cancel(world, &self->start);
     real_time_deinit(&self->real_time);
+    sim_writers_deinit(&self->writers);
     if (!self->started) { return; }
     sim_actor_deinit(&self->resharding);
     sim_actor_deinit(&self->read_policy);
@@ -47,6 +48,7 @@ void sim_scenarios_settle(struct sim_world *world) {
 }
 
 void sim_scenarios_audit(struct sim_world *world) {
+    sim_writers_audit(world);
     if (!world->scenarios.started) { return; }
     sim_reads_audit(world);
     sim_restores_audit(world);

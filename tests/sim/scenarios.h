@@ -13,6 +13,7 @@
 #include "tests/sim/resharding.h"
 #include "tests/sim/restores.h"
 #include "tests/sim/swaps.h"
+#include "tests/sim/writers.h"
 
 struct sim_scenarios {
     struct sim_event start;
@@ -23,6 +24,7 @@ struct sim_scenarios {
     struct sim_restores restores;
     struct sim_swaps swaps;
     struct real_time real_time;
+    struct sim_writers writers;
     struct sim_backup_log backup_log;
 };
 

@@ -48,6 +48,7 @@ lightcone_cc_library(
     "apply_touched_test",
     "apply_txn_replay_test",
     "apply_txn_test",
+    "apply_writers_test",
 ]]
 
 lightcone_cc_test(
@@ -89,4 +90,10 @@ lightcone_cc_test(
         "//tests/unit/storage/engine:scratch_dir",
         "//txn/outbox",
     ],
+)
+
+lightcone_cc_test(
+    name = "apply_purge_test",
+    srcs = ["apply_purge_test.c"],
+    deps = [":apply_fixture"],
 )

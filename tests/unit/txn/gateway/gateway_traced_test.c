@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a gateway does with the trace in front of a commit.
+// What a gateway does with the trace and the stamp in front of a commit.
 #include "tests/unit/txn/gateway/gateway_world.h"
+#include "txn/command/command_stamp.h"
 #include "txn/command/command_trace.h"
 
 #include <setjmp.h>
@@ -43,9 +44,50 @@ static void test_gateway_leaves_the_trace_out_before_version_5(void **state) {
     client_deinit(&client);
 }
 
+static void test_gateway_stamps_each_part_from_version_12(void **state) {
+    struct world *world = world_create(4, 4);
+    struct client client;
+    struct command_stamp stamp;
+    (void)state;
+    client_init(&client);
+    command_stamp_init(&stamp, SLICE_LITERAL("ann"), SLICE_LITERAL("why"));
+    const struct command_mutation writes[] = {
+        {COMMAND_EMIT, KEY("a"), .value = SLICE_LITERAL("\0\0\1\0\0\0\0\0")},
+        {COMMAND_DELETE, .key = KEY("h")}};
+    struct command_commit commit = {.txn = {{1}}, .mutation_count = 1, .mutations = writes};
+    client_commit(world, &client, 1, 100, &commit);
+    world_silence(world, &client.call, STATUS_UNKNOWN_OUTCOME);
+    commit.mutation_count = 2;
+    struct codec_writer w = codec_rewrite(&client.payload);
+    command_trace_encode(&w, &(struct command_trace){true, .id = {1}, .parent = {2}}, &commit);
+    command_stamp_encode(&w, &stamp);
+    command_commit_encode(&w, &commit);
+    client.call.key = writes[0].key;
+    client.call.key_high = writes[1].key;
+    client.call.payload = buf_slice(&client.payload);
+    uint32_t version = CLUSTER_VERSION_11;
+    world->env.cluster_version = &version;
+    client.ended = 0;
+    gateway_start(world->gateway, &client.call);
+    assert_int_equal(client.result.status, STATUS_INVALID_ARGUMENT);
+    version = CLUSTER_VERSION_PROVENANCE;
+    client.ended = 0;
+    gateway_start(world->gateway, &client.call);
+    for (int i = 0; i < 2; i++) {
+        struct command_prepare_view prepare;
+        assert_non_null(world_prepare(world, i == 0 ? WORLD_A : WORLD_B, &prepare));
+        assert_true(
+            slice_equal(command_stamp_of(prepare.part), slice_make(stamp.bytes, stamp.size)));
+        assert_int_equal(command_trace_of(prepare.part).present, i == 0);
+    }
+    world_destroy(world);
+    client_deinit(&client);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_gateway_leaves_the_trace_out_before_version_5),
+        cmocka_unit_test(test_gateway_stamps_each_part_from_version_12),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
