@@ -62,6 +62,7 @@ const struct commands_noun commands_nouns[] = {
     {"keyspace", "create and manage keyspaces"},
     {"shard", "inspect, move and split shards"},
     {"backup", "back up and restore keyspaces"},
+    {"ledger", "keep and verify a tamper-evident history"},
     {"etcd", "migrate from etcd"},
     {"pin", "manage pins that delay garbage collection"},
     {"cert", "manage TLS certificates for nodes and clients"},

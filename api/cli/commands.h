@@ -62,6 +62,7 @@ bool commands_stands_alone(const char *noun);
     X(cluster_status)        \
     X(cluster_settings)      \
     X(cluster_upgrade)       \
+    X(cluster_purge)         \
     X(cluster_recover)       \
     X(node_list)             \
     X(node_show)             \
@@ -96,6 +97,11 @@ bool commands_stands_alone(const char *noun);
     X(backup_verify)         \
     X(backup_prune)          \
     X(backup_restore)        \
+    X(ledger_keygen)         \
+    X(ledger_follow)         \
+    X(ledger_verify)         \
+    X(ledger_prove)          \
+    X(ledger_erase)          \
     X(etcd_import)           \
     X(pin_list)              \
     X(pin_release)           \

@@ -110,6 +110,7 @@ lightcone_cc_library(
         "lightcone_url.h",
         "lightcone_warning.h",
         "lock_value.h",
+        "watch_early.h",
     ],
     alwayslink = True,
     visibility = ["//visibility:public"],

@@ -5,6 +5,7 @@
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
 #include "api/client/warning.h"
+#include "api/client/watch_early.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>
@@ -20,6 +21,8 @@ struct lc_watch {
     struct buf writers;      // of lc_writer, for all items
     struct buf writer_ends;  // of uint32_t: where those of each item end
     enum status broken;
+    uint64_t newest;  // the timestamp of the last change that was delivered
+    bool delivers_early;
     bool wants_writers;
     bool has_expirations;
     bool is_home;
@@ -42,6 +45,7 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     buf_init(&self->options, LC_MESSAGE_SIZE_MAX);
     buf_init(&self->held, BYTES_SIZE_MAX);
     self->given = self->items = self->writers = self->writer_ends = self->held;
+    self->delivers_early = (flags & LC_WATCH_EARLY) != 0;
     self->wants_writers = (flags & LC_WATCH_WRITERS) != 0;
     proto_writer_init(&w, &self->options);
     proto_put_uint(&w, 2, options->keyspace);
@@ -163,6 +167,7 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
             proto_put_bytes(&w, 1, field.bytes);
             continue;
         }
+        self->newest = item.row.version;
         const enum status st = add_item(self, &item, field.bytes);
         if (st != STATUS_OK) { return st; }
     }
@@ -172,11 +177,18 @@ static enum status release(struct lc_watch *self, uint64_t resolved) {
 static enum status take(struct lc_watch *self, struct slice message) {
     struct proto_fields fields;
     if (!proto_fields_of(message, &fields)) { return STATUS_CORRUPT; }
-    if (self->call != self->follow.calls) { buf_reset(&self->held); }
+    if (self->call != self->follow.calls) {
+        if (self->newest > self->resolved) { return STATUS_ABORTED_RETRY; }
+        buf_reset(&self->held);
+    }
     self->call = self->follow.calls;
     const uint64_t resolved = fields.values[2];
     enum status st = fields.bytes[1].size > 0 ? buf_append(&self->held, message) : STATUS_OK;
-    if (st != STATUS_OK || resolved <= self->resolved) { return st; }
+    if (st != STATUS_OK) { return st; }
+    if (resolved <= self->resolved) {
+        const bool is_full = self->delivers_early && self->held.size > LC_WATCH_EARLY_SIZE;
+        return is_full ? release(self, UINT64_MAX) : STATUS_OK;
+    }
     self->has_expirations = fields.values[3] != 0;
     st = release(self, resolved);
     if (st == STATUS_OK) { st = resume_from(self, resolved, false); }
@@ -191,7 +203,7 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
     buf_reset(&self->items);
     buf_reset(&self->writers);
     buf_reset(&self->writer_ends);
-    while (self->broken == STATUS_OK && self->resolved == out->resolved) {
+    while (self->broken == STATUS_OK && self->resolved == out->resolved && self->items.size == 0) {
         struct slice message;
         const enum status st = lc__follow_next(&self->follow, until_ns, &message, err);
         if (message.size == 0) { return st; }
@@ -199,6 +211,9 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
     }
     if (self->broken == STATUS_INVALID_ARGUMENT) {
         return err_set(err, self->broken, LC_NEEDS_HOME("a watch position"));
+    }
+    if (self->broken == STATUS_ABORTED_RETRY) {
+        return err_set(err, self->broken, "the watch broke within the changes of one timestamp");
     }
     if (self->broken != STATUS_OK) {
         return err_set(err, self->broken, "the changes of one timestamp or restore %s",

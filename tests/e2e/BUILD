@@ -45,6 +45,7 @@ DATA = {
     "counter_test": ["//:docs/how-to/counters.md"],
     "distance_test": ["//tests/bench:load"],
     "drill_test": ["//:docs/how-to/disaster-drill.md"],
+    "erasure_test": ["//:docs/how-to/erase-personal-data.md"],
     "everyday_test": ["//:docs/how-to/use-the-cli.md"],
     "expiry_command_test": ["//:docs/how-to/ttl.md"],
     "found_test": [
@@ -94,6 +95,7 @@ TAGS = {
     "report_test": ["cpu:3"],  # a starved node is a fault too
     "drill_test": ["full"],
     "entry_memory_test": ["full"],
+    "erasure_test": ["full"],
     "examples_test": ["full"],
     "hostile_test": ["full"],
     "load_balancers_test": ["full"],
@@ -130,6 +132,11 @@ SLOW = {
         "SharedDirectoryTest",
         "UnobservedTest",
         "Version11Test",
+    ],
+    "ledger_test": [
+        "EventTest",
+        "HomeTest",
+        "RecoveryTest",
     ],
     "backup_follow_test": [
         "ChainTest",
@@ -272,6 +279,7 @@ exports_files(
         "homes_admin_test.py",
         "homes_restore_test.py",
         "keyspace_modes_test.py",
+        "ledger_test.py",
         "partial_test.py",
         "probes_test.py",
         "queue_test.py",

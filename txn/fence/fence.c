@@ -198,7 +198,8 @@ static void check_pins(struct fence_job *self, const struct command_held *held) 
         (void)err_set(&self->result.err, STATUS_FAILED_PRECONDITION,
                       "pin %016" PRIx64 " (%s) holds history that must be discarded; %s", pin->id,
                       pin->owner,
-                      follows ? "stop that process and run `backup stop`" : "see `pin release`");
+                      follows && pin->effects ? "stop that process and run `backup stop`"
+                                              : "see `pin release`");
         return;
     }
 }

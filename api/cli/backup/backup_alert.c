@@ -159,8 +159,10 @@ static void add_item(json_t *list, const Lightcone__V1__BackupStatus *status) {
     (void)json_array_append_new(list, item);
 }
 
+// A ledger's pin has the same prefix, but no effects.
 static bool is_follower_pin(const Lightcone__V1__Pin *pin) {
-    return slice_has_prefix(slice_from_string(pin->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
+    return pin->effects &&
+           slice_has_prefix(slice_from_string(pin->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
 }
 
 // Below cluster version 12, a continuous backup has only its pin.

@@ -77,3 +77,12 @@ lightcone_cc_test(
     "dev_cluster_test",
     "dev_process_test",
 ]]
+
+lightcone_cc_test(
+    name = "ledger_test",
+    srcs = ["ledger_test.c"],
+    deps = [
+        "//api/cli/base",
+        "//api/cli/ledger:files",
+    ],
+)

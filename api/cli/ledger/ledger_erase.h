@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// ledger_erase.h - erases all records of a deleted key.
+// Invariants: the erasure is sealed before the first line is removed.
+// Ownership:  arguments are borrowed.
+// Thread:     one.
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
+#pragma once
+
+#include "api/cli/ledger/ledger_writer.h"
+
+// `reason` is UTF-8. FAILED_PRECONDITION: the key still exists. NOT_FOUND: it has no records, and
+// this is no rerun, because no earlier erasure has the same reason.
+NODISCARD enum status ledger_erase(struct ledger_writer *writer, struct slice key,
+                                   const char *reason, uint64_t *out_count, struct err *err);

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+// The directory is the only state. Every attempt starts from its checkpoint, so a retry, a restart
+// after a crash and the return from an erasure all take the same path.
+#include "api/cli/ledger/ledger_follow.h"
+
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
+#include "api/cli/ledger/ledger_pin.h"
+#include "api/client/watch_early.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+
+#include <inttypes.h>
+
+enum {
+    WAIT_MS = 100,
+    RESOLVED_MS = 1000,
+    RESOLVED_ONCE_MS = 200,
+    PATIENCE_MS = 60000,  // with a stalled watch, while someone waits for the last seal
+    PAUSE_S_MAX = 10,
+    LAST_ATTEMPTS = 3,  // with --once, or after a signal
+};
+
+struct follower {
+    const struct ledger_follow *options;
+    struct session *session;
+    struct ledger_writer writer;
+    struct err gap;     // unless it is OK, the next attempt takes a snapshot for this reason
+    uint64_t failures;  // since the last seal
+    // Of one attempt.
+    uint64_t resolved;
+    uint64_t newest;  // the timestamp of the last change; above `resolved` within a huge one
+    uint64_t last;    // the timestamp at which to stop or yield; 0 = none yet
+    bool stops;       // `last` was chosen after the request to stop
+    bool is_renamed;  // the keyspace has lost its name
+};
+
+static void report(const struct follower *self) {
+    struct cli *cli = self->options->cli;
+    char time[TEXT_SIZE];
+    cli_note(cli, "%" PRIu64 " records, sealed up to %s", self->writer.head.count,
+             text_format_timestamp(self->writer.sealed_until, time));
+    if (cli->format != CLI_JSON) { return; }
+    json_t *line = json_pack("{s:s}", "keyspace", self->options->keyspace);
+    cli_json_u64(line, "records", self->writer.head.count);
+    cli_json_timestamp(line, "sealed_until", self->writer.sealed_until);
+    (void)json_dumpf(line, cli->out, JSON_COMPACT);
+    (void)fputc('\n', cli->out);
+    cli_flush(cli);
+    json_decref(line);
+}
+
+static enum status seal(struct follower *self, struct ledger_source source, struct err *err) {
+    struct ledger_writer *writer = &self->writer;
+    struct ledger_target now;
+    enum status st = ledger_cluster_ask(self->session, self->options->keyspace, &source, &now, err);
+    if (st != STATUS_OK) { return st; }
+    if (now.gap != NULL) { return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap); }
+    self->is_renamed = now.source.keyspace_id != source.keyspace_id;
+    st = ledger_pin_check(self->session, writer, err);
+    if (st == STATUS_OK && MUTANT(LEDGER_PINS_EARLY)) {
+        st = ledger_pin_set(self->session, writer, self->resolved, NULL, err);
+    }
+    if (st == STATUS_OK) { st = ledger_writer_seal(writer, source, self->resolved, err); }
+    if (st != STATUS_OK) { return st; }
+    self->gap.status = STATUS_OK;
+    self->failures = 0;
+    st = ledger_pin_set(self->session, writer, writer->sealed_until, NULL, err);
+    report(self);
+    return st;
+}
+
+// --- A snapshot
+
+static enum status add_row(void *writer, const struct lc_row *row, struct err *err) {
+    json_t *members =
+        ledger_cluster_members(&(struct lc_change){.row = *row}, (struct lc_writers){0});
+    return ledger_writer_add(writer, (struct ledger_entry){LEDGER_ROW, row->version}, members, err);
+}
+
+static enum status start(struct follower *self, struct ledger_source source, struct err *err) {
+    struct ledger_writer *writer = &self->writer;
+    enum status st = ledger_pin_snapshot(self->session, writer, &source.started_at, err);
+    if (st != STATUS_OK) { return st; }
+    self->resolved = source.started_at;
+    json_t *members = ledger_source_json(&source);
+    cli_json_string(members, "keyspace", self->options->keyspace);
+    cli_json_string(members, "reason", writer->head.count > 0 ? self->gap.message : "new ledger");
+    st = ledger_writer_add(writer, (struct ledger_entry){LEDGER_START, self->resolved}, members,
+                           err);
+    if (st == STATUS_OK) {
+        st = ledger_cluster_scan(self->session, self->resolved, add_row, writer, err);
+    }
+    return st == STATUS_OK ? seal(self, source, err) : st;
+}
+
+// --- Changes
+
+static bool can_seal(const struct follower *self) {
+    return self->resolved > self->writer.sealed_until && self->resolved >= self->newest;
+}
+
+static enum status history_gone(enum status st, struct err *err) {
+    return st != STATUS_SNAPSHOT_TOO_OLD
+               ? st
+               : err_set(err, st, "the cluster no longer has the changes after the last seal");
+}
+
+static enum status add_changes(struct follower *self, struct lc_watch *watch, struct err *err) {
+    struct lc_changes changes;
+    enum status st = history_gone(lc_watch_next(watch, WAIT_MS, &changes, err), err);
+    if (st != STATUS_OK) {
+        // The cluster may never deliver these changes again.
+        if (can_seal(self)) { (void)!seal(self, self->writer.source, &(struct err){0}); }
+        return st;
+    }
+    if (changes.resolved > self->resolved && !lc_watch_has_expirations(watch)) {
+        return err_set(err, STATUS_NOT_SUPPORTED,
+                       "a ledger requires cluster version 11: run `lightcone cluster upgrade`");
+    }
+    for (uint32_t i = 0; i < changes.count && st == STATUS_OK; i++) {
+        const struct lc_change *it = &changes.items[i];
+        const struct ledger_entry entry = {it->row.found ? LEDGER_PUT : LEDGER_DELETE,
+                                           it->row.version};
+        if (entry.timestamp <= self->resolved || entry.timestamp < self->newest) {
+            return err_set(err, STATUS_CORRUPT, "the cluster sent changes out of order");
+        }
+        self->newest = entry.timestamp;
+        st = ledger_writer_add(&self->writer, entry,
+                               ledger_cluster_members(it, lc_watch_writers(watch, i)), err);
+    }
+    self->resolved = max_u64(self->resolved, changes.resolved);
+    return st;
+}
+
+static enum status choose_last(struct follower *self, struct err *err) {
+    if (self->last != 0) { return STATUS_OK; }
+    self->stops = self->options->once || interrupt_came();
+    if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
+        return STATUS_OK;
+    }
+    const uint64_t at = self->writer.sealed_until;
+    return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
+}
+
+static enum status fill_interval(struct follower *self, struct lc_watch *watch, struct err *err) {
+    const struct wait interval = wait_start(self->options->interval_ms, 0);
+    const uint64_t patience_ms = max_u64(PATIENCE_MS, self->options->cli->timeout_ms);
+    struct wait patience = wait_start(patience_ms, 0);
+    do {
+        const uint64_t progress = self->resolved + self->writer.tree->count;
+        enum status st = choose_last(self, err);
+        if (st == STATUS_OK) { st = add_changes(self, watch, err); }
+        if (st != STATUS_OK) { return st; }
+        if (self->last == 0 || self->resolved + self->writer.tree->count != progress) {
+            patience = wait_start(patience_ms, 0);
+        } else if (wait_is_over(&patience)) {
+            return err_set(err, STATUS_DEADLINE_EXCEEDED,
+                           "the watch is stalled: see `cluster status` and `txn list`");
+        }
+    } while (!can_seal(self) ||
+             !(wait_is_over(&interval) || (self->last != 0 && self->resolved >= self->last)));
+    return seal(self, self->writer.source, err);
+}
+
+static enum status follow_changes(struct follower *self, struct err *err) {
+    const struct lc_watch_options options = {
+        .keyspace = self->session->keyspace,
+        .after = self->writer.sealed_until,
+        .resolved_interval_ms = self->options->once ? RESOLVED_ONCE_MS : RESOLVED_MS};
+    struct lc_watch *watch = lc_watch_open_with(self->session->client, &options,
+                                                LC_WATCH_EXPIRATIONS | LC_WATCH_ALLOW_DELETED |
+                                                    LC_WATCH_WRITERS | LC_WATCH_EARLY);
+    enum status st =
+        history_gone(ledger_pin_set(self->session, &self->writer, options.after, NULL, err), err);
+    self->resolved = self->newest = options.after;
+    self->last = 0;
+    while (st == STATUS_OK && (self->last == 0 || self->writer.sealed_until < self->last)) {
+        st = fill_interval(self, watch, err);
+    }
+    lc_watch_close(watch);
+    return st;
+}
+
+// --- Attempts
+
+// Nothing is removed before the pin is checked, because `checkpoint` alone may be an old copy.
+static enum status attempt(struct follower *self, struct err *err) {
+    struct ledger_writer *writer = &self->writer;
+    const char *name = self->options->keyspace;
+    const bool starts = writer->head.count == 0 || self->gap.status != STATUS_OK;
+    struct ledger_target now;
+    self->stops = self->options->once;
+    self->is_renamed = false;
+    enum status st = ledger_cluster_ask(self->session, name, &writer->source, &now, err);
+    if (st != STATUS_OK) { return st; }
+    if (now.source.keyspace_id == 0) {
+        return err_set(err, STATUS_NOT_FOUND, "keyspace %s was deleted or renamed", name);
+    }
+    if (now.gap == NULL && now.source.keyspace_id != writer->source.keyspace_id &&
+        !MUTANT(LEDGER_HIDES_GAP)) {
+        now.gap = "the ledger has followed another keyspace";
+    }
+    self->session->keyspace = now.source.keyspace_id;
+    st = ledger_pin_check(self->session, writer, err);
+    if (st == STATUS_OK && !starts && now.gap != NULL) {
+        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
+    }
+    if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
+    if (st == STATUS_OK && starts) { st = start(self, now.source, err); }
+    return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, err);
+}
+
+static bool retries(struct follower *self, const struct err *err) {
+    const struct ledger_follow *options = self->options;
+    const bool is_gap = err->status == STATUS_SNAPSHOT_TOO_OLD && options->accepts_gap;
+    if (((options->once || interrupt_came()) && self->failures + 1 >= LAST_ATTEMPTS) ||
+        !(is_gap || status_is_retryable(err->status) || err->status == STATUS_DEADLINE_EXCEEDED)) {
+        return false;
+    }
+    if (is_gap && self->gap.status == STATUS_OK) { self->gap = *err; }
+    cli_warn_always(options->cli, "%s: %s", is_gap ? "recording a gap" : "retrying", err->message);
+    struct wait pause = wait_start(min_u64(self->failures++, PAUSE_S_MAX) * 1000, WAIT_MS);
+    while (!interrupt_came() && wait_again(&pause)) {}
+    return true;
+}
+
+enum status ledger_follow(const struct ledger_follow *options, struct err *err) {
+    struct follower self = {.options = options, .session = options->cli->session};
+    enum status st = STATUS_OK;
+    interrupt_catch();
+    do {
+        st = ledger_writer_open(&self.writer, options->dir, options->key, err);
+        if (st == STATUS_OK) { st = attempt(&self, err); }
+        ledger_writer_close(&self.writer);
+    } while (st == STATUS_OK ? !self.stops : retries(&self, err));
+    interrupt_release();
+    return st;
+}

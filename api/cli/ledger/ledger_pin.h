@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// ledger_pin.h - the pin that retains a ledger's unsealed changes, and remembers its checkpoint.
+// Invariants: the pin names only a durable checkpoint, so the ledger always extends it.
+// Ownership:  arguments are borrowed.
+// Thread:     one.
+// See:        api/cli/ledger/README.md; tests/e2e/ledger_test.py
+#pragma once
+
+#include "api/cli/ledger/ledger_cluster.h"
+#include "api/cli/ledger/ledger_writer.h"
+
+uint64_t ledger_pin_id(const struct ledger_key *key);
+// FAILED_PRECONDITION: the directory is an old copy, a fork, or a second ledger with the same key.
+NODISCARD enum status ledger_pin_check(const struct session *session,
+                                       const struct ledger_writer *writer, struct err *err);
+// Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
+// raised above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
+NODISCARD enum status ledger_pin_set(const struct session *session,
+                                     const struct ledger_writer *writer, uint64_t at,
+                                     uint64_t *out_present, struct err *err);
+// Pins all shards, and returns a current timestamp outside any in-place restore.
+NODISCARD enum status ledger_pin_snapshot(const struct session *session,
+                                          const struct ledger_writer *writer, uint64_t *out_at,
+                                          struct err *err);

@@ -1,0 +1,289 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The `ledger` commands against real clusters. tests/ledger has power cuts and an independent verifier."""
+import base64
+import json
+import pathlib
+import resource
+import shutil
+import signal
+import subprocess
+import tempfile
+from typing import Any
+
+from active_case import ActiveCase
+from cluster import Cluster, cli, wait
+from stubs import pb
+from topic_case import TopicCase, put
+
+
+class LedgerCase(TopicCase):
+    nodes = 1
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(Cluster(cls.nodes)).found(cls.nodes)
+
+    def setUp(self) -> None:
+        self.name = self._testMethodName[:40]
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.book = self.folder / "book"
+        self.signed = "--signing-key", self.folder / "k.key"
+        self.public = "--public-key", self.folder / "k.pub"
+        self.cluster.create(self.name, shards=3, replicas=self.nodes, splits=self.splits)
+        self.cli("ledger", "keygen", "example.com/test", "--out", self.folder / "k")
+
+    def ask(self, *words: Any) -> Any:
+        return json.loads(self.cli("--format", "json", *words).stdout)
+
+    def refused(self, says: str, *words: Any) -> None:
+        done = self.cli(*words, check=False)
+        self.assertRegex(done.stderr, says)
+        self.assertEqual(done.returncode, 1)
+
+    def following(self, *words: Any) -> list[Any]:
+        return ["ledger", "follow", self.name, "--to", self.book, *self.signed, *words]
+
+    def once(self, *words: Any) -> None:
+        self.cli(*self.following("--once", *words))
+
+    def follow(self, interval: str) -> Any:
+        """Returns the follower after its first seal."""
+        follower = self.command("--format", "json", *self.following("--interval", interval), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.assertIn("sealed_until", follower.stdout.readline())
+        return follower
+
+    def ends(self, follower: Any, code: int, says: str = "") -> None:
+        self.assertIn(says, follower.communicate(timeout=90)[1])
+        self.assertEqual(follower.returncode, code)
+
+    def verify(self) -> Any:
+        return self.ask("ledger", "verify", self.book, *self.public, "--live", self.name)
+
+    def records(self, *kinds: str) -> list[Any]:
+        found = (json.loads(line) for path in sorted(self.book.glob("records/*.jsonl")) for line in path.read_bytes().splitlines())
+        return [record for record in found if record and record["kind"] in kinds]
+
+    def keys(self, kind: str = "put") -> list[str]:
+        return [record["key"] for record in self.records(kind)]
+
+    def pins(self) -> Any:
+        return self.ask("pin", "list", self.name)["pins"]
+
+    def fence(self, action: str, **more: Any) -> Any:
+        keyspace = next(it.id for it in self.node().admin.KeyspaceList(pb.KeyspaceListRequest()).keyspaces if it.name == self.name)
+        return self.node().admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace, action="FENCE_ACTION_" + action, **more), timeout=30)
+
+
+class LedgerTest(LedgerCase):
+    def test_every_kind_of_change_is_recorded_and_can_be_erased_while_following(self) -> None:
+        self.commit(put(b"a\0\n", b""))
+        follower = self.follow("1h")
+        self.refused("another `ledger follow`", *self.following("--once"))
+        self.cli("kv", "put", self.name, "session", "s", "--ttl", "1ms", "--note", "ticket 7")
+        self.cli("kv", "incr", self.name, "count")
+        self.cli("kv", "add", self.name, "set", "x")
+        self.commit(put(b"\xfe\0", b"\xffsecret"))
+        self.cli("kv", "delete", self.name, r"\xfe\x00")
+        self.assertEqual(self.ask("ledger", "erase", self.book, r"\xfe\x00", *self.signed, "--reason", "request"), {"erased": 2})
+        version = self.commit(put(b"\xfe\0", b"\xffreused")).timestamp
+        self.refused("sealed only up to", "ledger", "prove", self.book, r"\xfe\x00", "--at", version)
+        follower.terminate()
+        self.ends(follower, 0)
+
+        report = self.verify()
+        self.assertEqual((report["erased"], report["live_rows"], report["gaps"]), (2, 4, []))
+        self.assertEqual(self.keys("row"), ["a\0\n"])
+        session, count, _, reused = self.records("put")
+        self.assertEqual((session["writers"][0]["note"], count["type"]), ("ticket 7", "counter"))
+        self.assertEqual(base64.b64decode(reused["value_base64"]), b"\xffreused")
+        self.assertEqual([(it["key"], it["expired"]) for it in self.records("delete")], [("session", True)])
+        (self.folder / "proof").write_text(self.cli("ledger", "prove", self.book, r"\xfe\x00").stdout)
+        self.assertEqual(self.ask("ledger", "verify", self.folder / "proof", *self.public)["record"], reused)
+
+    def test_a_copy_or_another_key_cannot_continue(self) -> None:
+        self.commit(put(b"a"))
+        self.once()
+        old = shutil.copytree(self.book, self.folder / "old")
+        self.commit(put(b"b"))
+        self.once()
+        self.cli("backup", "stop", self.name, check=False)
+        for directory in old, self.folder / "empty":
+            self.refused("would fork", *self.following("--once", "--accept-gap", "--to", directory))
+        self.refused("has only 3", "ledger", "verify", old, *self.public, "--since", self.book / "checkpoint")
+        self.refused("k.key: File exists", "ledger", "keygen", "x", "--out", self.folder / "k")
+        self.cli("ledger", "keygen", "example.com/test", "--out", self.folder / "other")
+        self.refused("checkpoint: not signed by this key", *self.following("--once", "--signing-key", self.folder / "other.key"))
+        (self.book / "checkpoint").unlink()
+        self.refused("checkpoint: the file is missing", *self.following("--once"))
+        shutil.copy(old / "checkpoint", self.book)
+        self.refused("would fork", *self.following("--once"))
+        self.assertEqual(self.keys(), ["b"])
+
+    def test_a_full_disk_loses_nothing(self) -> None:
+        def fail() -> None:
+            self.ends(self.command(*self.following("--once"), stderr=subprocess.PIPE,
+                                   preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (4096, 4096))), 1, "0.jsonl: File too large")
+        self.commit(put(b"a", b"v" * 5000))
+        fail()
+        self.once()
+        self.commit(put(b"b"))
+        fail()
+        self.assertEqual([pin["at"] for pin in self.pins()], [self.verify()["sealed_until"]])
+        self.once()
+        self.assertEqual((self.keys("row"), self.keys(), self.verify()["gaps"]), (["a"], ["b"], []))
+
+    def test_another_keyspace_needs_a_gap(self) -> None:
+        self.cli("keyspace", "create", "other")
+        self.commit(put(b"a"))
+        self.once()
+        self.name = "other"
+        self.refused("(?s)another keyspace.*--accept-gap", *self.following("--once"))
+        self.refused("another keyspace", "ledger", "verify", self.book, *self.public, "--live", self.name)
+        self.once("--accept-gap")
+        self.assertEqual([gap["index"] for gap in self.verify()["gaps"]], [3])
+
+
+class EventTest(LedgerCase):
+    def test_strict_and_etcd_keyspaces(self) -> None:
+        for self.name in "strict", "etcd":
+            self.book = self.folder / self.name
+            self.cli("keyspace", "create", self.name, "--" + self.name)
+            self.cli("kv", "put", self.name, "a", "1")
+            self.once()
+            self.cli("kv", "put", self.name, "b", "2")
+            self.once()
+            self.assertEqual(self.verify()["live_rows"], 2)
+            self.assertEqual([it["value"] for it in self.records("row", "put")], ["1", "2"])
+
+    def test_a_lost_pin_is_a_gap_once_history_is_gone(self) -> None:
+        self.once()
+        self.cli("pin", "release", self.name, self.pins()[0]["id"])
+        self.once()
+        self.cli("pin", "release", self.name, self.pins()[0]["id"])
+        self.commit(put(b"a"))
+        self.fence("FLOOR")
+        self.refused("no longer has the changes", *self.following("--once"))
+        self.refused("wait for the next", "ledger", "verify", self.book, *self.public, "--live", self.name)
+        self.once("--accept-gap")
+        self.assertEqual((len(self.verify()["gaps"]), self.keys("row")), (1, ["a"]))
+
+    def test_a_swap_and_a_deletion_stop_the_follower(self) -> None:
+        follower = self.follow("1s")
+        at = self.commit(put(b"a")).timestamp
+        self.cli("backup", "restore", self.name, "--from", "live", "--at", at, "--into", self.name, "--replace", "--swap")
+        self.ends(follower, 1, "--accept-gap")
+        self.once("--accept-gap")
+        self.assertEqual(len(self.verify()["gaps"]), 1)
+        follower = self.follow("1s")
+        self.commit(put(b"last"))
+        self.cli("keyspace", "delete", self.name)
+        self.ends(follower, 1, "deleted or renamed")
+        self.assertEqual(self.keys()[-1], "last")
+
+    def test_a_seal_inside_a_restore(self) -> None:
+        self.once()
+        run = self.fence("FENCE", restore=99).run
+        self.once()
+        self.refused("inside a restore", "ledger", "verify", self.book, *self.public, "--live", self.name)
+        self.fence("ABORT", restore=99, run=run)
+        self.once()
+        self.assertEqual(self.verify()["gaps"], [])
+
+    def test_another_cluster(self) -> None:
+        self.once()
+        with Cluster(1) as other:
+            other.found(1).create(self.name, replicas=1)
+            words = list(map(str, self.following("--once")))
+            self.assertIn("another cluster", cli(*words, address=other.addresses, check=False).stderr)
+            cli(*words, "--accept-gap", address=other.addresses)
+        self.assertRegex(self.cli("ledger", "verify", self.book, *self.public).stdout, "1 gap\ngap from .*another cluster")
+
+    def test_live_finds_what_the_nodes_have_lost(self) -> None:
+        """The node gets its old files back, without each of the changes that these ledgers have."""
+        node, names = self.node(), {"from the keyspace": ("put", "b", "v"), "different value": ("put", "a", "w"), "from the ledger": ("delete", "a")}
+        for number in range(len(names)):
+            self.cli("keyspace", "create", f"lost{number}")
+            self.cli("kv", "put", f"lost{number}", "a", "v")
+        node.stop()
+        subprocess.run(["cp", "-a", node.data, self.folder / "data"], check=True)
+        node.start()
+        self.cluster.wait_until_whole()
+        for number, (verb, *words) in enumerate(names.values()):
+            self.name, self.book = f"lost{number}", self.folder / str(number)
+            self.cli("kv", verb, self.name, *words)
+            self.once()
+        node.stop()
+        shutil.rmtree(node.data)
+        shutil.move(self.folder / "data", node.data)
+        node.start()
+        self.cluster.wait_until_whole()
+        for number, says in enumerate(names):
+            self.refused(says, "ledger", "verify", self.folder / str(number), *self.public, "--live", f"lost{number}")
+
+    def test_a_huge_timestamp_is_recorded_once_although_its_stream_breaks(self) -> None:
+        keys = [b"%c%05d" % (first, number) + b"." * 2000 for first in b"aiq" for number in range(8000)]
+        for start in range(0, len(keys), 1000):
+            self.commit(*map(put, keys[start:start + 1000]))
+        follower = self.follow("1h")
+        files = len(list(self.book.glob("tile/0/*")))
+        self.commit(pb.Mutation(delete_range=pb.DeleteRange(start=b"a", end=b"z")))
+        wait(lambda: len(list(self.book.glob("tile/0/*"))) > files)
+        follower.send_signal(signal.SIGSTOP)
+        node = self.node()
+        node.kill()
+        node.start()
+        self.cluster.wait_until_whole()
+        follower.send_signal(signal.SIGCONT)
+        follower.terminate()
+        self.ends(follower, 0)
+        self.assertTrue(sorted(key.encode() for key in self.keys("delete")) == keys)
+        self.assertEqual(self.verify()["live_rows"], 0)
+
+
+class HomeTest(ActiveCase):
+    def test_each_home_has_its_own_ledger_with_concurrent_values(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def follow(book: str, name: str, code: int = 0) -> str:
+            return self.cli("ledger", "follow", name, "--to", folder / book, "--signing-key", folder / f"{book}.key", "--once", code=code)
+        books = {"eu": self.in_eu, "us": self.in_us, "late": self.in_eu}
+        for book in books:
+            self.cli("ledger", "keygen", book, "--out", folder / book)
+        self.assertIn("full name", follow("eu", self.name, 1))
+        follow("eu", self.in_eu)
+        follow("us", self.in_us)
+        for home in self.in_eu, self.in_us:
+            self.cli("kv", "incr", home, "count")
+            self.cli("kv", "incr", home, "gone")
+            self.cli("kv", "add", home, "set", "x")
+        self.conflict()
+        self.eu.delete("gone")
+        self.converge()
+        for book, name in books.items():
+            follow(book, name)
+            self.assertEqual(self.json("ledger", "verify", folder / book, "--public-key", folder / f"{book}.pub", "--live", name)["live_rows"], 3)
+            self.assertIn('"others":[{"value":"old"', next((folder / book).glob("records/*")).read_text())
+
+
+class RecoveryTest(LedgerCase):
+    nodes = 3
+
+    def test_a_failover_is_hidden_and_an_unsafe_recovery_is_a_gap(self) -> None:
+        survivor, *others = self.cluster.nodes
+        gone = ",".join(str(number) for number, node in self.cluster.node_ids().items() if node in others)
+        follower = self.follow("1s")
+        survivor.stop()
+        lost = self.commit(put(b"lost")).timestamp
+        while int(json.loads(follower.stdout.readline())["sealed_until"]) < lost:
+            pass
+        for node in others:
+            node.kill()
+        survivor.start()
+        words = "cluster", "unsafe-recover", "--gone", gone
+        wait(lambda: self.cli(*words, check=False).returncode == 0, 60)
+        self.cli(*words, "--confirm", self.ask(*words)["token"], "--force", "--reason", "test")
+        self.ends(follower, 1, "--accept-gap")
+        self.once("--accept-gap")
+        report = self.verify()
+        self.assertEqual((self.keys(), report["live_rows"]), (["lost"], 0))
+        self.assertEqual([gap["reason"] for gap in report["gaps"]], ["an unsafe recovery may have lost commits"])
