@@ -155,6 +155,7 @@ static const struct args_option revoked_options[] = {
 const struct cli_command commands_cert_revoked = {
     .noun = "cert",
     .verb = "revoked",
+    .operands = "",
     .summary = "list or remove certificate revocations",
     .details = "A cluster holds up to 1,024 revocations, and keeps each until you remove it.",
     .examples = "  lightcone cert revoked\n"
