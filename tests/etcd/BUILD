@@ -42,6 +42,10 @@ SLOW = {
         "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",
         "RealEtcdTest",
     ],
+    "revocation_test": [
+        "BackupTest",
+        "FaultTest",
+    ],
     "server_test": [
         "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
         "NodeTest.test_members_quorum_loss_and_shutdown",

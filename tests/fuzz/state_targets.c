@@ -389,9 +389,9 @@ static void seed_catalog(const struct fuzz_seeds *seeds) {
                 CLUSTER_VERSION_MAX, 8, {{1}, {2}, {3}, {4}, {5}, {6}, {7}, {8}}});
     put_command(&buf, &command);
     for (uint32_t step = 0; step < CATALOG_ACCESS_STEP_COUNT; step++) {
-        const struct catalog_access_change change = {(enum catalog_access_step)step, step,
-                                                     .grant = {.user = "a", CATALOG_ROLE_READER, 1},
-                                                     .token = {1, .user = "b"}};
+        const struct catalog_access_change change = {
+            (enum catalog_access_step)step, step, .grant = {.user = "a", CATALOG_ROLE_READER, 1},
+            .token = {1, .user = "b"}, .revocation = {1, .rule.subject = "user/a"}};
         catalog_access_change_encode(&w, &change);
         put_command(&buf, &command);
     }

@@ -189,6 +189,7 @@ def admin(side: Side, method: str) -> str:
         "GrantRemove": {"user": "ann"},
         "TokenCreate": {"user": "bob"},
         "TokenRevoke": {"id": side.token},
+        "CertRevoke": {"add": {"subject": "user/bob", "key_sha256": "0" * 64}},
     }
     try:
         side.call("Admin", method, **fields.get(method, {}))

@@ -63,9 +63,12 @@ static int teardown(void **state) {
 
 static struct catalog_access_change change(enum catalog_access_step step, const char *user,
                                            uint64_t id) {
-    struct catalog_access_change command = {step, ++nonces, catalog_version(catalog),
+    struct catalog_access_change command = {step,
+                                            ++nonces,
+                                            catalog_version(catalog),
                                             .grant = {.id = id, .role = CATALOG_ROLE_READER},
-                                            .token = {.id = id}};
+                                            .token = {.id = id},
+                                            .revocation.rule.subject = "user/app"};
     (void)snprintf(command.grant.user, CATALOG_USER_SIZE, "%s", user);
     (void)snprintf(command.token.user, CATALOG_USER_SIZE, "%s", user);
     return command;
@@ -421,6 +424,55 @@ static void test_damaged_deltas(void **state) {
     }
 }
 
+static enum status revoke_as(const char *subject, uint32_t key, uint64_t cutoff_s) {
+    struct catalog_access_change command = change(CATALOG_REVOCATION_ADD, "", 0);
+    (void)snprintf(command.revocation.rule.subject, TLS_SUBJECT_SIZE, "%s", subject);
+    memcpy(command.revocation.rule.key, &key, sizeof(key));
+    memset(command.revocation.by, 'b', CATALOG_BY_SIZE - 1);
+    command.revocation.rule.cutoff_s = cutoff_s;
+    return send(command);
+}
+
+static void test_a_cutoff_spares_only_its_own_key_within_its_second(void **state) {
+    (void)state;
+    const struct tls_revocation cutoff = {"user/ann", {1}, 100};
+    assert_true(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {1}, 99}));
+    assert_true(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {2}, 100}));
+    assert_false(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {1}, 100}));
+    assert_false(tls_revocation_covers(&cutoff, &(struct tls_identity){"user/ann", {2}, 101}));
+    assert_false(tls_revocation_covers(&cutoff, &(struct tls_identity){"node/ann", {2}, 99}));
+    const struct tls_revocation key = {"user/ann", {1}, 0};
+    assert_true(tls_revocation_covers(&key, &(struct tls_identity){"cn/bob", {1}, 500}));
+    assert_false(tls_revocation_covers(&key, &(struct tls_identity){"user/ann", {2}, 1}));
+}
+
+static void test_a_full_list_of_revocations_has_room_for_root(void **state) {
+    (void)state;
+    begin(CLUSTER_VERSION_11);
+    assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_FAILED_PRECONDITION);
+    begin(CLUSTER_VERSION_REVOCATION);
+    assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_OK);
+    for (uint32_t i = 1; i < CATALOG_REVOCATIONS_MAX; i++) {
+        assert_int_equal(revoke_as(CATALOG_ROOT_SUBJECT, i, 0), STATUS_OK);
+    }
+    assert_int_equal(revoke_as(CATALOG_ROOT_SUBJECT, 0, 0), STATUS_RESOURCE_EXHAUSTED);
+    assert_int_equal(revoke_as("user/ann", 0, 99), STATUS_RESOURCE_EXHAUSTED);
+    assert_int_equal(revoke_as("user/ann", 0, 100), STATUS_OK);
+    assert_int_equal(receipt.id, 1);
+    assert_int_equal(revoke_as("user/ann", 0, 101), STATUS_OK);
+    assert_null(catalog_revocation(catalog, 1));
+    assert_int_equal(revoke_as(CATALOG_ROOT_SUBJECT, 0, 100), STATUS_OK);
+    assert_int_equal(revoke_as(CATALOG_ROOT_SUBJECT, 0, 101), STATUS_OK);
+
+    struct catalog *follower = catalog_create();
+    struct codec_writer w = writer();
+    catalog_encode_delta(catalog, 0, &w);
+    assert_int_equal(catalog_apply_delta(follower, buf_slice(&bytes)), STATUS_OK);
+    assert_int_equal(catalog_revocations(follower)->count, CATALOG_REVOCATIONS_MAX + 1);
+    assert_int_equal(catalog_revocation(follower, receipt.id)->rule.cutoff_s, 101);
+    catalog_destroy(follower);
+}
+
 int main(void) {
 #define ACCESS_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -435,6 +487,8 @@ int main(void) {
         ACCESS_TEST(test_a_node_keeps_its_first_name),
         ACCESS_TEST(test_followers_agree),
         ACCESS_TEST(test_damaged_deltas),
+        ACCESS_TEST(test_a_cutoff_spares_only_its_own_key_within_its_second),
+        ACCESS_TEST(test_a_full_list_of_revocations_has_room_for_root),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
