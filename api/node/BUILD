@@ -114,6 +114,7 @@ lightcone_cc_library(
         "node_rebuild_store.c",
         "node_repair.c",
         "node_revoked.c",
+        "node_rewrite.c",
         "node_space.c",
         "node_sweep.c",
         "node_verdict.c",
@@ -121,6 +122,7 @@ lightcone_cc_library(
     hdrs = [
         "node.h",
         "node_metrics.h",
+        "node_rewrite.h",
         "node_verdict.h",
     ],
     visibility = ["//visibility:public"],

@@ -429,7 +429,7 @@ static enum status open_threads(struct node *self, struct err *err) {
     struct worker_config repair = {.name = "repair", .jobs_max = 1};
     st = worker_create(&repair, &self->repair.worker, err);
     if (st != STATUS_OK) { return st; }
-    struct worker_config sweeper = {.name = "sweeper", .jobs_max = 1};
+    struct worker_config sweeper = {.name = "sweeper", .jobs_max = 1 + NODE_REWRITES_MAX};
     return worker_create(&sweeper, &self->sweeper, err);
 }
 
@@ -571,6 +571,7 @@ void node_destroy(struct node *self) {
     worker_destroy(self->flusher);
     worker_destroy(self->metadata_writer);
     worker_destroy(self->sweeper);
+    node__rewrites_destroy(self);
     worker_destroy(self->repair.worker);
     transport_destroy(self->transport);
     loop_destroy(self->loop);

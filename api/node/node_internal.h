@@ -338,6 +338,7 @@ void node__sweep_on_time(struct node *self, uint64_t now_ns);
 void node__sweep_end(struct node *self);
 
 // node_rewrite.c
+enum { NODE_REWRITES_MAX = 8 };
 void node__rewrites_destroy(struct node *self);
 
 // node_flush.c

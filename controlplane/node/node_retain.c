@@ -2,6 +2,7 @@
 // Proposes FRONTIER for the shards that this node leads. It is the one place where a clock decides
 // what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_expunge.h"
 #include "controlplane/node/node_readers.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -108,6 +109,24 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
     } else if (needs_renewal(self, shard, wall_us, retention_us) && may_propose(self, shard->id)) {
         propose(self, replica, HLC_ZERO);
     }
+}
+
+uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica,
+                                 struct hlc_ts want) {
+    const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    const uint64_t retention_us = node_core__retention_us(self, start);
+    if (retention_us == 0) { return UINT64_MAX; }
+    const uint64_t jump_us = shard_key_is_in_home(start) ? recent_jump_us(self, retention_us) : 0;
+    const uint64_t due_us = hlc_wall_us(want) + 1 + retention_us + jump_us;
+    const uint64_t wall_us = node_core_wall_us(self);
+    char why[NODE_SKEW_TEXT_SIZE];
+    if (wall_us < due_us) { return due_us - wall_us; }
+    if (!replica_is_ready(replica) || !may_propose(self, replica_shard(replica))) { return 0; }
+    node_core__skew_turn(self, true);
+    if (self->time.confirmed && node_core_may_coordinate(self, why) && node_core_is_current(self)) {
+        propose(self, replica, want);
+    }
+    return 0;
 }
 
 // The catalogue that a start finds may show a retention that has been made longer since.

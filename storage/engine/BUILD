@@ -79,11 +79,15 @@ lightcone_cc_library(
         "rocksdb_io.h",
         "rocksdb_open.c",
         "rocksdb_ranges.c",
+        "rocksdb_rewrite.c",
         "rocksdb_space.c",
         "rocksdb_space.h",
         "rocksdb_wal.c",
     ],
-    hdrs = ["rocksdb_engine.h"],
+    hdrs = [
+        "rocksdb_engine.h",
+        "rocksdb_rewrite.h",
+    ],
     visibility = ["//visibility:public"],
     deps = [
         ":ballast",

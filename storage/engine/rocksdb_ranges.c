@@ -188,19 +188,25 @@ bool rocksdb_ranges__sweep(struct rocksdb_engine *self) {
     return rocksdb_ranges__clean(ranges) != 0;
 }
 
+bool rocksdb_ranges__compact_keys(struct rocksdb_engine *self, struct slice low,
+                                  struct slice high) {
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
+    const struct stretch read = read_with(files, (struct stretch){low, high}, 1);
+    const bool readable = is_readable(self, read.low, read.high);
+    if (readable) { compact(self, low, high); }
+    rocksdb_livefiles_destroy(files);
+    atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed);
+    return readable && !atomic_load(&self->ranges.stopping);
+}
+
 void rocksdb_ranges__compact(struct engine *base, enum engine_family family, struct slice first,
                              struct slice last) {
     struct rocksdb_engine *self = (struct rocksdb_engine *)(void *)base;
     struct rocksdb_scratch keys[2] = {{0}};
-    const struct stretch asked = {rocksdb_scratch__key(&keys[0], family, first),
-                                  rocksdb_scratch__key(&keys[1], family, last)};
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
-    const struct stretch read = read_with(files, asked, 1);
-    if (is_readable(self, read.low, read.high)) { compact(self, asked.low, asked.high); }
-    rocksdb_livefiles_destroy(files);
+    (void)rocksdb_ranges__compact_keys(self, rocksdb_scratch__key(&keys[0], family, first),
+                                       rocksdb_scratch__key(&keys[1], family, last));
     rocksdb_scratch__deinit(&keys[0]);
     rocksdb_scratch__deinit(&keys[1]);
-    atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed);
 }
 
 void rocksdb_engine_stop_compacting(struct engine *engine) {

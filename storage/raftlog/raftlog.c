@@ -321,6 +321,15 @@ void raftlog_turn(struct raftlog *self) {
     }
 }
 
+// A ticket is the number of the first group that it does not cover.
+uint64_t raftlog_ticket(const struct raftlog *self) {
+    return self->gathering->number + has_work(self->gathering);
+}
+
+bool raftlog_is_durable(const struct raftlog *self, uint64_t ticket) {
+    return (self->writing != NULL ? self->writing : self->gathering)->number >= ticket;
+}
+
 static enum status write_group(struct raftlog_group *group) {
     // A write that changes nothing still completes, in its turn.
     if (engine_batch_count(group->batch) == 0) { return STATUS_OK; }

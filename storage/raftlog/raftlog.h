@@ -56,6 +56,9 @@ NODISCARD enum status raftlog_group_try_write(struct raftlog_group *group);
 // On the loop after raftlog_group_write: completions. The next group starts in raftlog_turn, so
 // that it includes what they and the rest of the turn submit.
 void raftlog_group_done(struct raftlog *self, struct raftlog_group *group);
+// Returns a ticket for all changes so far, including trims and removals, which have no completion.
+uint64_t raftlog_ticket(const struct raftlog *self);
+bool raftlog_is_durable(const struct raftlog *self, uint64_t ticket);
 // Every shard that has a log, for checks; calls visit for each, in the order of their ids after
 // an open. Of a removed shard only the tombstone is left: it is not visited.
 void raftlog_each(struct raftlog *self,

@@ -13,6 +13,7 @@ lightcone_cc_library(
         "seglog_internal.h",
         "seglog_invariants.c",
         "seglog_manifest.c",
+        "seglog_purge.c",
         "seglog_reclaim.c",
         "seglog_recover.c",
         "seglog_repair.c",

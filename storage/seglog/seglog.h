@@ -66,3 +66,9 @@ bool seglog_wants_maintain(const struct seglog *self);
 // Runs one step of formatting the next segment or of deleting files.
 void seglog_prepare(struct seglog *self);
 bool seglog_wants_prepare(const struct seglog *self);
+
+// Has those steps replace every present file, so that no removed record remains. Returns a ticket.
+// A restart forgets the request. The log must be converted.
+uint32_t seglog_purge(struct seglog *self);
+// Returns whether those files are durably gone. It waits for the disk.
+bool seglog_is_purged(struct seglog *self, uint32_t ticket);

@@ -105,6 +105,7 @@ struct seglog {
     struct seglog_segment *retired;  // no longer in the manifest
     uint32_t retired_count;
     uint32_t retired_capacity;
+    uint32_t purge_id;  // files up to this id are to be deleted
     uint64_t free_size;
     bool is_space_low;
     bool converting;
@@ -118,7 +119,7 @@ struct seglog {
     struct seglog_segment spare;  // id 0 = none; ready once `end` is not 0
     uint32_t spare_formatted;     // sectors, out of spare_target
     uint32_t spare_target;
-    uint32_t last_id;
+    _Atomic uint32_t last_id;  // seglog_purge reads it without spare_mu
 };
 
 static inline uint64_t seglog__bytes(uint32_t sectors) {

@@ -6,7 +6,8 @@
 #include "dataplane/base/mutant.h"
 #include "storage/seglog/seglog_internal.h"
 
-// Returns the length of the prefix whose garbage most exceeds its live data.
+// Returns the length of the prefix whose garbage most exceeds its live data. It includes every
+// sealed segment that a purge has condemned.
 static uint32_t best_prefix(const struct seglog *self) {
     int64_t gain = 0;
     int64_t best_gain = 0;
@@ -15,7 +16,7 @@ static uint32_t best_prefix(const struct seglog *self) {
         const struct seglog_segment *segment = &self->segments[i];
         // The header and the summary do not count, since a copy needs them too.
         gain += (int64_t)seglog__bytes(segment->summary - 1) - 2 * (int64_t)segment->live_size;
-        if (gain > best_gain) {
+        if (gain > best_gain || segment->id <= self->purge_id) {
             best_gain = gain;
             best = i + 1;
         }

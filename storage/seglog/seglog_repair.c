@@ -67,12 +67,13 @@ static bool can_append(const struct seglog *self) {
     return self->legacy == NULL && !self->is_space_low && self->free_size > 0;
 }
 
-static bool has_bad_sector(const struct seglog *self) {
-    return seglog__active_sequence(self) < self->seal_sequence;
+static bool needs_seal(const struct seglog *self) {
+    return seglog__active_sequence(self) < self->seal_sequence ||
+           (self->purge_id != 0 && seglog__active(self)->id <= self->purge_id);
 }
 
 bool seglog__wants_protection(const struct seglog *self) {
-    return can_append(self) && (self->wants_summary || has_bad_sector(self));
+    return can_append(self) && (self->wants_summary || needs_seal(self));
 }
 
 // Appends an ordinary batch that removes its value again, so no crash case is new. Its key is in
@@ -135,7 +136,7 @@ void seglog_request_summary(struct seglog *self) {
 
 enum status seglog__protect(struct seglog *self) {
     seglog__lock(self);
-    const bool seals = has_bad_sector(self);
+    const bool seals = needs_seal(self);
     self->wants_summary = false;
     seglog__unlock_changed(self);
     return seals ? seglog_seal(self) : append_interim_summary(self);

@@ -6,6 +6,7 @@
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
+#include "storage/engine/rocksdb_rewrite.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <rocksdb/c.h>
@@ -583,8 +584,47 @@ static void test_view_ends_with_its_allowance(void **state) {
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
+// --- Rewriting all files ---
+
+static void test_rocksdb_rewrite_drops_removed_rows_and_waits_for_cursors(void **state) {
+    struct fixture *f = *state;
+    make_store(f, ROCKSDB_ENGINE_DATA);
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOCAL);
+    remove_rows(engine, ENGINE_LOCAL, 10, 20);
+    struct rocksdb_rewrite rewrite = {0};
+    struct err err;
+    int steps = 0;
+    while (rocksdb_rewrite_step(&rewrite, engine, 1, &err) == STATUS_OK) {
+        assert_false(rewrite.done);
+        assert_in_range(++steps, 1, 2 * FILES_MAX);
+    }
+    assert_true(steps > 2);
+    assert_int_equal(err.status, STATUS_UNAVAILABLE);
+    engine_cursor_destroy(cursor);
+    for (int i = 0; rocksdb_rewrite_step(&rewrite, engine, 1, &err) != STATUS_OK; i++) {
+        assert_in_range(i, 0, 6000);
+        (void)usleep(10000);
+    }
+    assert_true(rewrite.done);
+    for (int i = 0; i < f->file_count; i++) {
+        assert_int_not_equal(access(f->files[i], F_OK), 0);
+    }
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(((struct rocksdb_engine *)engine)->db);
+    uint64_t entries = 0;
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        entries += rocksdb_livefiles_entries(files, i);
+    }
+    rocksdb_livefiles_destroy(files);
+    assert_int_equal(entries, ROWS - 10 + 1);  // with the format record
+    assert_rows(engine, ENGINE_LOCAL, ROWS - 10);
+    rocksdb_rewrite_deinit(&rewrite);
+    engine_close(engine);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(test_rocksdb_rewrite_drops_removed_rows_and_waits_for_cursors),
         TEST(test_rocksdb_cursor_damaged_first_block_of_a_file_is_told),
         TEST(test_rocksdb_log_cursor_damaged_first_block_of_a_file_is_told),
         TEST(test_rocksdb_cursor_damage_beside_range_deletions_is_told),

@@ -413,8 +413,26 @@ static void test_raftlog_failed_write_stops_the_process(void **state) {
 #define IMMEDIATE(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 #define DELAYED(function)   cmocka_unit_test_setup_teardown(function, setup_delayed, teardown)
 
+static void test_raftlog_ticket_covers_a_gathered_trim(void **state) {
+    struct fixture *f = *state;
+    assert_true(raftlog_is_durable(f->log, raftlog_ticket(f->log)));
+    submit(f, A, 1, 3, 1);
+    raftlog_turn(f->log);
+    const uint64_t appended = raftlog_ticket(f->log);
+    const struct log_store *store = raftlog_store(f->log);
+    store->trim(store->ctx, A, 2, 1);
+    const uint64_t trimmed = raftlog_ticket(f->log);
+    assert_false(raftlog_is_durable(f->log, appended));
+    finish(f);
+    assert_true(raftlog_is_durable(f->log, appended));
+    assert_false(raftlog_is_durable(f->log, trimmed));
+    finish(f);
+    assert_true(raftlog_is_durable(f->log, trimmed));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        DELAYED(test_raftlog_ticket_covers_a_gathered_trim),
         IMMEDIATE(test_raftlog_write_completes_and_survives),
         IMMEDIATE(test_raftlog_turn_without_work_writes_nothing),
         DELAYED(test_raftlog_gathers_while_a_group_is_written),

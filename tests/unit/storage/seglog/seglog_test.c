@@ -588,8 +588,39 @@ static void test_seglog_starts_small_and_takes_the_largest_entry(void **state) {
     deinit(&f);
 }
 
+// --- Purges ---
+
+static void test_seglog_purge_replaces_every_file_and_survives_crashes(void **state) {
+    (void)state;
+    for (uint64_t seed = 1; seed <= 12; seed++) {
+        struct fixture f;
+        init_converted(&f, SEGMENT_SIZE, seed);
+        write_one(&f, QUIET, 1, 7000);
+        for (uint64_t i = 0; i < 7 * seed; i++) {
+            write_random(&f);
+            finish_background_work(&f);
+        }
+        settle(&f);
+        struct seglog *log = f.sim.log;
+        const uint32_t ticket = seglog_purge(log);
+        assert_false(seglog_is_purged(log, ticket));
+        for (uint32_t i = 0; !seglog_is_purged(log, ticket); i++) {
+            assert_in_range(i, 0, 300);
+            assert_int_equal(seglog_maintain(log), STATUS_OK);
+            seglog_prepare(log);
+            if (seed % 2 == 0) { write_random(&f); }
+            crash_at_each_step(&f);
+            settle(&f);
+        }
+        finish_background_work(&f);
+        assert_intact(&f);
+        deinit(&f);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_seglog_purge_replaces_every_file_and_survives_crashes),
         cmocka_unit_test(test_seglog_crash_at_any_step_keeps_acknowledged_batches),
         cmocka_unit_test(test_seglog_two_torn_groups_do_not_combine),
         cmocka_unit_test(test_seglog_recovery_makes_what_it_found_durable),

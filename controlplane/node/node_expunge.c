@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// A GC threshold is closed, so the entry that set it follows every commit up to that timestamp.
+// A log that is truncated to its last entry afterward holds none of them.
+#include "controlplane/node/node_expunge.h"
+
+#include "controlplane/node/node_core_internal.h"
+#include "dataplane/base/array.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
+#include "dataplane/base/units.h"
+
+#include <inttypes.h>
+
+enum { FLUSH_PAUSE_NS = 250000000, FLUSH_DOUBLINGS_MAX = 7 };
+
+struct node_expunge_log {
+    struct shard_id shard;
+    uint64_t last_index;
+};
+
+void node_expunge_flush(struct node_expunge *self, struct node_core *core) {
+    const uint64_t now_ns = env_now(core->config.env);
+    if (now_ns < self->flush_due_ns) { return; }
+    self->flush_due_ns =
+        now_ns + ((uint64_t)FLUSH_PAUSE_NS << min_u64(self->flushes++, FLUSH_DOUBLINGS_MAX));
+    core->wants_flush = true;
+}
+
+static enum status wait_for(struct err *err, struct shard_id shard, const char *reason) {
+    return err_set(err, STATUS_UNAVAILABLE, "shard %" PRIu64 " %s", shard.v, reason);
+}
+
+// Returns NULL for a key outside the scope.
+static const struct catalog_keyspace *keyspace_of(const struct node_expunge *self,
+                                                  const struct node_core *core, struct slice key) {
+    for (uint32_t i = 0; i < self->scope.count && key.size >= SHARD_KEYSPACE_PREFIX_SIZE; i++) {
+        const uint32_t id = self->scope.keyspaces[i];
+        if (id == shard_keyspace_of(key)) { return catalog_keyspace_by_id(core->catalog, id); }
+    }
+    return NULL;
+}
+
+static enum status raise_threshold(struct node_core *core, struct replica *replica,
+                                   const struct catalog_keyspace *keyspace, struct hlc_ts want,
+                                   struct err *err) {
+    const struct shard_id id = replica_shard(replica);
+    const struct apply_purge_shard shard = apply_purge_shard(core->apply, id);
+    const struct command_held *held = shard.held;
+    if (shard.has_snapshot) { return wait_for(err, id, "is receiving a snapshot"); }
+    if (!hlc_before(held->gc, want)) { return STATUS_OK; }
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        const struct command_pin *pin = &held->pins[i];
+        if (hlc_before(pin->at, want) && hlc_wall_us(pin->until) >= node_core_wall_us(core)) {
+            return err_set(err, STATUS_UNAVAILABLE,
+                           "pin %016" PRIx64 " (%s) keeps the history of %s; let its owner catch "
+                           "up, or use `lightcone pin release`",
+                           pin->id, pin->owner, keyspace->name);
+        }
+    }
+    if (held->fence.raised && hlc_before(held->fence.since, want)) {
+        return wait_for(err, id, "is being restored; finish or abort the restore");
+    }
+    const uint64_t left_us = node_core__retain_up_to(core, replica, want);
+    if (left_us == 0) {
+        return wait_for(err, id,
+                        "has yet to advance its GC threshold; if this lasts, see `lightcone "
+                        "cluster status`");
+    }
+    char text[UNITS_TEXT_SIZE];
+    return err_set(
+        err, STATUS_UNAVAILABLE,
+        "the retention period of %s (%s) has not passed; `lightcone keyspace alter` can shorten it",
+        keyspace->name,
+        left_us == UINT64_MAX ? "forever" : units_format(keyspace->retention_ms, UNITS_MS, text));
+}
+
+static enum status check_leftovers(const struct node_expunge *self, struct node_core *core,
+                                   struct err *err) {
+    if (core->erase.version < self->removal_version) {
+        return err_set(err, STATUS_UNAVAILABLE, "its copy of the catalog is out of date");
+    }
+    if (node_core_is_erasing(core)) {
+        return err_set(err, STATUS_UNAVAILABLE, "removing the replicas of erased keyspaces");
+    }
+    struct shard_id id;
+    for (uint32_t i = 0; (id = apply_ranged_at(core->apply, i)).v != 0; i++) {
+        if (replica_table_find(core->table, id) == NULL &&
+            keyspace_of(self, core, apply_range(core->apply, id).start) != NULL) {
+            return wait_for(err, id,
+                            "has left a copy of its rows; if this lasts, replace the node");
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status node_expunge_shards(struct node_expunge *self, struct node_core *core,
+                                struct err *err) {
+    enum status st = check_leftovers(self, core, err);
+    bool is_flushed = true;
+    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
+        struct replica *replica = replica_table_at(core->table, i);
+        const struct catalog_keyspace *keyspace =
+            keyspace_of(self, core, bytes_slice(replica_descriptor(replica)->start));
+        if (keyspace == NULL) { continue; }
+        if (raise_threshold(core, replica, keyspace, self->scope.before, err) != STATUS_OK) {
+            st = STATUS_UNAVAILABLE;
+        }
+        const struct apply_purge_shard shard =
+            apply_purge_shard(core->apply, replica_shard(replica));
+        is_flushed &= !hlc_before(shard.filter_gc, self->scope.before);
+        if (shard.has_snapshot) { node_expunge_flush(self, core); }  // drops an abandoned one
+    }
+    if (st != STATUS_OK || is_flushed) { return st; }
+    node_expunge_flush(self, core);
+    return err_set(err, STATUS_UNAVAILABLE, "flushing the store");
+}
+
+static void add_log(void *ctx, struct shard_id shard, const struct log_bounds *bounds) {
+    struct node_expunge *self = ctx;
+    ARRAY_RESERVE(self->logs, self->log_count, self->log_capacity, 16);
+    self->logs[self->log_count++] = (struct node_expunge_log){shard, bounds->last_index};
+}
+
+// All logs count: a prepare names keys of other keyspaces, and a closed log has no known keyspace.
+enum status node_expunge_logs(struct node_expunge *self, struct node_core *core, struct err *err) {
+    if (!self->has_listed && !MUTANT(PURGE_KEEPS_LOGS)) {
+        raftlog_each(core->config.log, add_log, self);
+    }
+    self->has_listed = true;
+    for (; self->log_count > 0; self->log_count--) {
+        const struct node_expunge_log *log = &self->logs[self->log_count - 1];
+        const struct log_bounds bounds = node_core__bounds(core, log->shard);
+        const bool is_open = replica_table_find(core->table, log->shard) != NULL;
+        if (bounds.trim_index + is_open >= min_u64(log->last_index, bounds.last_index)) {
+            continue;
+        }
+        node_expunge_flush(self, core);
+        return wait_for(err, log->shard,
+                        is_open ? "keeps its Raft log until all its replicas have caught up"
+                                : "has left its Raft log; if this lasts, replace the node");
+    }
+    return STATUS_OK;
+}
+
+void node_expunge_deinit(struct node_expunge *self) {
+    mem_free(self->logs);
+}
