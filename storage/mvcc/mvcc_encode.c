@@ -196,7 +196,12 @@ enum status mvcc_version_decode(struct slice stored, struct hlc_ts ts,
     struct codec_reader r;
     if (stored.size == 0) { return STATUS_CORRUPT; }
     const uint8_t first = stored.data[0];
-    codec_reader_init(&r, slice_make(stored.data + 1, stored.size - 1));
+    const struct slice rest = slice_make(stored.data + 1, stored.size - 1);
+    if (first == MVCC_PUT) {  // the most common version, and so most of the rows of a scan
+        *out_version = (struct mvcc_version){rest, ts, ts, .kind = MVCC_PUT};
+        return STATUS_OK;
+    }
+    codec_reader_init(&r, rest);
     const uint8_t kind = first & VALUE_KIND_MASK;
     const uint64_t delta = (first & VALUE_HAS_DELTA) != 0 ? codec_get_varint(&r) : 0;
     const bool expires = (first & VALUE_EXPIRES) != 0;

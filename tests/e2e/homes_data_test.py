@@ -61,6 +61,15 @@ def data_calls(channel: grpc.Channel, name: str) -> dict[str, Callable[[], Any]]
 
 
 class WireTest(ActiveCase):
+    def test_a_home_records_only_its_own_writers(self) -> None:
+        self.cli("keyspace", "alter", self.name, "--provenance", "on")
+        self.eu.put("k", "first")
+        self.converge()
+        self.us.put("k", "second")
+        self.converge()
+        for home, counts in ((self.in_eu, [0, 1]), (self.in_us, [1, 0])):
+            self.assertEqual([len(it.get("writers", [])) for it in self.json("history", home, "k")["versions"]], counts)
+
     def test_a_bare_name_is_refused_with_the_local_home_first(self) -> None:
         for region, expected in (("eu", [self.in_eu, self.in_us]), ("us", [self.in_us, self.in_eu])):
             for method, call in data_calls(self.nodes[region].channel, self.name).items():

@@ -117,7 +117,7 @@ class WritersTest(unittest.TestCase):
         self.cluster.lightcone("backup", "restore", folder, "--into", "copy")
         self.assertEqual(take(self.watch("copy", initial=True), 2), [(b"a", [("root", "")]), (b"z", [("root", "")])])
         self.ann.Commit(request("saved", put(b"a", b"mistake")))
-        self.cluster.lightcone("backup", "restore", folder, "--into", "saved", "--replace", "--yes")
+        self.cluster.lightcone("backup", "restore", folder, "--into", "saved", "--replace")
         self.assertEqual(take(self.watch("saved", initial=True), 2), [(b"a", [("root", "")]), (b"z", [("ann", "")])])
 
     def test_etcd_ports(self) -> None:

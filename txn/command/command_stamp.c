@@ -52,11 +52,15 @@ struct slice command_stamp_of(struct slice commit) {
     return slice_make(rest.data, r.status == STATUS_OK ? rest.size - codec_remaining(&r) : 0);
 }
 
-struct slice command_commit_bare(struct slice commit) {
-    if (!may_have_prefix(commit)) { return commit; }
+// Not inlined, so that a commit without a prefix needs no stack frame.
+__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
     const struct slice rest = command_trace_skip(commit);
     const size_t size = command_stamp_of(commit).size;
     return slice_make(rest.data + size, rest.size - size);
+}
+
+struct slice command_commit_bare(struct slice commit) {
+    return may_have_prefix(commit) ? skip_prefix(commit) : commit;
 }
 
 // --- Writers ---

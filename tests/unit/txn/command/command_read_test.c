@@ -174,7 +174,7 @@ static void test_command_scan_decodes_to_what_was_encoded(void **state) {
     assert_int_equal(got.row_limit, 77);
     assert_true(got.reverse && got.keys_only);
     // A flag of a later release must be refused, not ignored.
-    buf.data[11] = 16;
+    buf.data[11] = 32;
     assert_int_equal(command_scan_decode(buf_slice(&buf), &got), STATUS_CORRUPT);
 }
 
