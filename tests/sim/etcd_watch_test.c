@@ -510,6 +510,29 @@ static void test_resumed_watches_search_in_several_turns(void **state) {
     assert_true(has_yielded);
 }
 
+static void test_resumed_native_watches_search_in_several_turns(void **state) {
+    (void)state;
+    enum { WATCHES = 100, COMMITS = 1500 };
+    static bool is_awake;
+    const struct seen *live = watch(open_client(1), "g", 0, 0);
+    const struct watch_config config = {
+        key_of('g'), key_of('h'), etcd_timestamp(write_keys("g")), .interval_ns = MS * SECOND,
+        set_flag,    &is_awake};
+    for (uint32_t i = 0; i < COMMITS; i++) {
+        (void)commit("abcdef", 1, false);
+    }
+    (void)write_keys("g");
+    expect(live, "gg");
+    struct watch *last = NULL;
+    for (uint32_t i = 0; i < WATCHES; i++) {
+        last = watch_open(etcds[1]->config.watches, &config);
+    }
+    fleet_run(fleet, FLEET_STEP_MS);
+    struct command_change change;
+    assert_false(watch_next(last, &change));
+    AWAIT(watch_next(last, &change))
+}
+
 // Regression: a real clock advances during a turn, so any wakeup ended the pause.
 static void test_a_source_yields_until_the_next_turn(void **state) {
     (void)state;
@@ -657,6 +680,7 @@ int main(void) {
         WATCH_TEST(test_a_slow_client_loses_nothing_and_delays_nobody),
         WATCH_TEST(test_a_huge_revision_needs_fragments),
         WATCH_TEST(test_resumed_watches_search_in_several_turns),
+        WATCH_TEST(test_resumed_native_watches_search_in_several_turns),
         WATCH_TEST(test_a_source_yields_until_the_next_turn),
         WATCH_TEST(test_quiet_watches_follow_writes_of_other_nodes),
         WATCH_TEST(test_progress_waits_for_the_slowest_watch),

@@ -164,10 +164,10 @@ static enum status add_change(const struct changes_reader *reader, struct comman
     return st == STATUS_OK ? w->status : st;
 }
 
-// Returns how many positions of other ranges a page may skip. Clients of on-demand watches resume
-// from their last event, so a reconnect leaves many readers far behind at once.
+// Returns how many positions of other ranges a page may skip. A reconnect can leave many readers
+// far behind at once.
 static uint64_t skip_limit(const struct changes_reader *reader) {
-    if (!reader->request.on_demand || MUTANT(WATCH_SKIPS_UNLIMITED)) { return UINT64_MAX; }
+    if (MUTANT(WATCH_SKIPS_UNLIMITED)) { return UINT64_MAX; }
     const uint64_t slice = reader->shard->changes->config.limits.slice;
     return slice + slice * SHARED_SLICES / (HASH_COUNT(reader->shard->readers) + 1);
 }
@@ -257,8 +257,8 @@ static bool fetch(struct changes_reader *reader, struct command_changes *page, b
         if (!needed && command_place_compare(page->next, request->after) == 0) { return false; }
     }
     // A gateway on this node would ask for page after page within one turn.
-    reader->has_yielded = request->on_demand && command_place_compare(page->next, sources.to) < 0 &&
-                          !MUTANT(WATCH_PAGES_IN_ONE_TURN);
+    reader->has_yielded =
+        command_place_compare(page->next, sources.to) < 0 && !MUTANT(WATCH_PAGES_IN_ONE_TURN);
     reader->scanning = sources.scanning;
     if (sources.scanning) { page->state = COMMAND_CHANGES_WALKING; }
     page->next_expiry = next_expiry(request, sources.expiries, page->next);
