@@ -33,6 +33,7 @@ static void serve(uint32_t node) {
         .gateway = node_core_gateway(core),
         .watches = node_core_watches(core),
         .table = node_core_table(core),
+        .apply = node_core_apply(core),
         .map = catalog_shard_map(node_core_catalog(core)),
         .memory_size = 64 << 20,
         .progress_ns = 5000 * MS,

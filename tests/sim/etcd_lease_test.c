@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -343,14 +344,14 @@ static void expect_ok(struct etcd_op *op) {
     assert_int_equal(op->status, STATUS_OK);
 }
 
-// Deletes the reserved rows of some kinds, and makes the last repair look outdated.
+// Deletes the reserved rows of some kinds. The repair marker, if not among them, becomes outdated.
 static void lose(const char *kinds) {
     enum { KINDS_MAX = 5 };
     uint8_t keys[1 + KINDS_MAX][2][ETCD_RESERVED_KEY_SIZE];
     struct command_mutation writes[1 + KINDS_MAX] = {
         {COMMAND_PUT, etcd_reserved_key(keyspace, ETCD_KEY_REPAIRED, keys[0][0]),
          .value = SLICE_LITERAL("outdated")}};
-    uint32_t count = 1;
+    uint32_t count = strchr(kinds, ETCD_KEY_REPAIRED) == NULL ? 1 : 0;
     for (; *kinds != 0; kinds++, count++) {
         writes[count] = (struct command_mutation){
             COMMAND_DELETE_RANGE, etcd_reserved_key(keyspace, (uint8_t)*kinds, keys[count][0]),
@@ -399,6 +400,22 @@ static void test_damaged_leases_are_repaired(void **state) {
     assert_non_null(get(1, "k0599"));
 }
 
+// Regression: a backup from before the first repair has no marker, and its copy has no recovery.
+static void test_restored_leases_are_repaired(void **state) {
+    (void)state;
+    grant(1, 12);
+    (void)put(1, "z", "", 1);
+    lose("mnqr");
+    const struct hlc_ts now = hlc_from_wall(fleet_true_time_us(fleet));
+    struct codec_writer w = fleet_writer(fleet);
+    command_fence_order_encode(&w, &(struct command_fence_order){COMMAND_FENCE_CREATED, .at = now});
+    uint8_t key[SHARD_KEYSPACE_PREFIX_SIZE];
+    assert_int_equal(
+        fleet_call(fleet, 1, COMMAND_RETAIN, etcd_full_key(keyspace, SLICE_EMPTY, key)), STATUS_OK);
+    fleet_run(fleet, 10 * SECOND);
+    assert_null(get(1, "z"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         LEASE_TEST(test_a_lease_lasts_for_its_ttl_after_each_renewal),
@@ -419,6 +436,7 @@ int main(void) {
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
         LEASE_TEST(test_damaged_leases_are_repaired),
+        LEASE_TEST(test_restored_leases_are_repaired),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -83,6 +83,7 @@ lightcone_cc_library(
         "//dataplane/replica",
         "//dataplane/shard",
         "//deploy/bazel/sys:uthash",
+        "//txn/apply",
         "//txn/command",
         "//txn/gateway",
         "//txn/router",

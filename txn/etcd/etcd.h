@@ -19,6 +19,7 @@ struct etcd_config {
     struct gateway *gateway;
     struct watches *watches;
     struct replica_table *table;
+    struct apply *apply;
     struct shard_map *map;
     uint64_t memory_size;  // for rows, commits and responses in progress
     uint64_t progress_ns;  // the interval of progress_notify

@@ -5,6 +5,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/shard/shard_recovery.h"
+#include "txn/apply/apply.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
 #define REST_NS (5000 * ETCD_MS)
@@ -185,11 +186,26 @@ static void next_row(struct etcd_repair *self) {
     etcd_op_commit(op, &(struct command_commit){.mutation_count = 1, .mutations = &put}, on_marked);
 }
 
+// A restore counts too, because its backup may have been taken before a repair ended.
+// Returns false if this node no longer leads the first shard, which records the restore.
+static bool last_recovery(const struct etcd_repair *self, int64_t *out) {
+    const struct etcd_config *config = &self->scan.etcd->config;
+    uint8_t key[SHARD_KEYSPACE_PREFIX_SIZE];
+    const struct shard_descriptor *first =
+        shard_map_at_or_after(config->map, etcd_full_key(self->scan.keyspace, SLICE_EMPTY, key));
+    const struct replica *replica =
+        first != NULL ? replica_table_find(config->table, first->id) : NULL;
+    if (replica == NULL || !replica_is_leader(replica)) { return false; }
+    const struct hlc_ts restored =
+        MUTANT(ETCD_TRUSTS_RESTORED) ? HLC_ZERO : apply_fence(config->apply, first->id)->created;
+    *out = (int64_t)hlc_larger(restored, etcd_recovered_at(config->map, self->scan.keyspace)).v;
+    return true;
+}
+
 static void on_timer(void *ctx) {
     struct etcd_repair *self = ctx;
-    const int64_t recovery =
-        (int64_t)etcd_recovered_at(self->scan.etcd->config.map, self->scan.keyspace).v;
-    if (recovery != self->recovery) {
+    int64_t recovery = 0;
+    if (last_recovery(self, &recovery) && recovery != self->recovery) {
         self->recovery = recovery;
         self->is_done = false;
         bytes_unref(self->resume);
