@@ -17,7 +17,7 @@ from cluster import LIGHTCONE, cli, pb, put, rpc, serves, wait
 from etcd_client import DEADLINE, Client
 from etcd_servers import SecureEtcdCluster
 from json_client import JsonClient, b64, next_chunk
-from log_lines import line, lines
+from log_lines import line
 from secure import Pki, credentials, install, reload, tls_dir
 
 REVOKED = "the certificate was revoked"
@@ -35,8 +35,7 @@ class Case(unittest.TestCase):
 
     def refused(self, words: str, text: str, certs: Optional[pathlib.Path] = None) -> None:
         done = self.run_cli(words, certs, check=False)
-        self.assertIn(text, done.stderr)
-        self.assertNotEqual(done.returncode, 0)
+        self.assertEqual((done.returncode > 0, text in done.stderr), (True, True), done.stderr)
 
     def is_revoked(self, certs: pathlib.Path, node: int = 0) -> bool:
         with self.cluster.channel(certs, node) as channel:
@@ -96,7 +95,7 @@ class ClientTest(Case):
             try:
                 for message in stream:
                     seen += str(message)
-                    self.assertNotIn("confidential", seen)
+                    self.assertEqual(seen.count("confidential"), 0)
                 self.assertIn(REVOKED, seen)
             except grpc.RpcError as error:
                 self.assert_ended(error)
@@ -203,7 +202,8 @@ class FaultTest(Case):
             (third.data / "data" / name).touch()
         third.start()
         self.assertFalse(self.is_revoked(self.cluster.root, 2))
-        self.assertTrue(lines(third, "store.quarantined") and self.is_revoked(lost, 2))
+        line(third, "store.quarantined")
+        self.assertEqual(self.is_revoked(lost, 2), True)
         third.kill()
 
         (first.data / "revoked").write_bytes(b"damaged")

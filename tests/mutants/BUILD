@@ -139,6 +139,7 @@ TABLE = [
     "//tests/unit/dataplane/replica:replica_test",
     "//tests/unit/dataplane/support:support_duration_test",
     "//tests/unit/dataplane/support:support_test",
+    "//tests/unit/dataplane/transport:transport_tls_test",
     "//tests/unit/storage/engine:id_bounds_test",
     "//tests/unit/storage/engine:rocksdb_io_test",
     "//tests/unit/storage/engine:rocksdb_ranges_test",

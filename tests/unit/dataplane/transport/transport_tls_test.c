@@ -3,6 +3,7 @@
 #include "dataplane/transport/transport_tls.h"
 
 #include "api/cert/cert.h"
+#include "dataplane/base/mem.h"
 #include "tests/unit/dataplane/transport/mesh.h"
 
 #include <setjmp.h>
@@ -253,6 +254,49 @@ static void test_tls_holds_a_node_to_its_name(void **state) {
     mesh_deinit(&mesh);
 }
 
+// The other node revokes the key of this one.
+static void revoke_key(size_t node) {
+    struct tls_identity identity;
+    struct tls_set *set = tls_keeper_get(keepers[node], &(uint64_t){0});
+    assert_true(tls_identity_parse(slice_from_string(set->certificate_pem), &identity));
+    tls_set_unref(set);
+    struct tls_revocation *rule = mem_alloc(sizeof(*rule));
+    memcpy(rule->key, identity.key, sizeof(rule->key));
+    tls_revoked_take(tls_keeper_revoked(keepers[1 - node]), rule, 1);
+}
+
+static void test_tls_refuses_a_revoked_node_at_either_end(void **state) {
+    (void)state;
+    for (size_t node = 0; node < 2; node++) {
+        struct end ends[2];
+        char text[TRANSPORT_TLS_TEXT_SIZE];
+        revoke_key(node);
+        ends_init(ends, 0, 0);
+        say(&ends[0], SLICE_LITERAL("hello"));
+        assert_int_equal(carry(ends, ROOM), STATUS_CORRUPT);
+        assert_int_equal(transport_tls_failure(ends[1 - node].filter, text),
+                         TRANSPORT_REFUSAL_REVOKED);
+        assert_int_equal(ends[1].plain.size, 0);
+        ends_deinit(ends);
+        tls_revoked_take(tls_keeper_revoked(keepers[1 - node]), NULL, 0);
+    }
+}
+
+static void test_tls_closes_the_connections_of_a_revoked_node(void **state) {
+    (void)state;
+    struct mesh mesh;
+    start_two(&mesh, true, false);
+    mesh_run(&mesh, both_up, NULL);
+    transport_close_revoked(mesh.nodes[0].transport);
+    assert_true(both_up(&mesh, NULL));
+    revoke_key(1);
+    transport_close_revoked(mesh.nodes[0].transport);
+    assert_false(mesh_is_up(&mesh, 0, 1));
+    tls_revoked_take(tls_keeper_revoked(keepers[0]), NULL, 0);
+    mesh_run(&mesh, both_up, NULL);
+    mesh_deinit(&mesh);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tls_passes_bytes_in_any_pieces),
@@ -263,6 +307,8 @@ int main(void) {
         cmocka_unit_test(test_transport_filter_is_transparent),
         cmocka_unit_test(test_transport_filter_refuses_plain_peer),
         cmocka_unit_test(test_tls_holds_a_node_to_its_name),
+        cmocka_unit_test(test_tls_refuses_a_revoked_node_at_either_end),
+        cmocka_unit_test(test_tls_closes_the_connections_of_a_revoked_node),
     };
     return cmocka_run_group_tests(tests, make_keepers, destroy_keepers);
 }
