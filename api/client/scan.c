@@ -26,6 +26,7 @@ enum {
     LC_SCAN_TOKEN_MAX = 4 << 20
 };
 static const uint64_t LC_SCAN_RETRY_NS = UINT64_C(20000000);
+static const uint64_t LC_COUNT_RETRY_NS = UINT64_C(250000000);
 
 // The tags of the three kinds of batches.
 enum lc_scan_tag { LC_SCAN_SENT, LC_SCAN_READ, LC_SCAN_ENDED, LC_SCAN_TAG_COUNT };
@@ -307,6 +308,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     }
     // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
     const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
+    const bool is_limited = slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_RATE_LIMITED));
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
@@ -314,8 +316,9 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
         return err_set(err, self->refusal.status, "%s", self->refusal.message);
     }
     if (err != NULL) { self->refusal = *err; }
-    if (!may_retry || self->failures++ >= LC_SCAN_RETRIES_MAX) { return st; }
-    uint64_t pause_ns = LC_SCAN_RETRY_NS << self->failures;
+    if (!may_retry || (!is_limited && self->failures++ >= LC_SCAN_RETRIES_MAX)) { return st; }
+    const uint64_t pause_ns =
+        is_limited ? error.retry_after_ms * UINT64_C(1000000) : LC_SCAN_RETRY_NS << self->failures;
     const uint64_t retry_ns = lc__now_ns() + pause_ns;
     if (retry_ns >= self->deadline_ns || retry_ns >= self->page_deadline_ns) { return st; }
     (void)pthread_mutex_lock(&self->client->mu);
@@ -495,6 +498,21 @@ static enum status lc_take_count(struct lc_client *self,
     return STATUS_OK;
 }
 
+// Retries while the node is overloaded, and there is time for an answer.
+static enum status lc_ask_count(struct lc_client *self, uint32_t timeout_ms, struct slice request,
+                                ProtobufCMessage **out_response, struct err *err) {
+    struct lc_admin_call call = {"Data/Count",
+                                 .timeout_ms = timeout_ms != 0 ? timeout_ms : self->timeout_ms};
+    const uint64_t until_ns = lc__now_ns() + call.timeout_ms * UINT64_C(1000000);
+    for (;;) {
+        const enum status st = lc__call_packed(self, &call, request, out_response, err);
+        const uint64_t retry_ns = lc__now_ns() + LC_COUNT_RETRY_NS;
+        if (st != STATUS_OVERLOADED || retry_ns + LC_COUNT_RETRY_NS > until_ns) { return st; }
+        system_sleep_ns(LC_COUNT_RETRY_NS);
+        call.timeout_ms = (uint32_t)((until_ns - retry_ns) / 1000000);
+    }
+}
+
 enum status lc_count(struct lc_client *self, const struct lc_scan_options *options,
                      uint64_t *out_count, struct lc_certificate *out_certificate, struct err *err) {
     enum status st = lc_check_options(self, options, err);
@@ -515,9 +533,8 @@ enum status lc_count(struct lc_client *self, const struct lc_scan_options *optio
     proto_put_uint(&w, PROTO_IGNORE_FENCE, self->run != 0);
     (void)pthread_mutex_unlock(&self->mu);
     ASSERT(w.status == STATUS_OK);
-    const struct lc_admin_call call = {.method = "Data/Count", .timeout_ms = options->timeout_ms};
     ProtobufCMessage *response = NULL;
-    st = lc__call_packed(self, &call, buf_slice(&request), &response, err);
+    st = lc_ask_count(self, options->timeout_ms, buf_slice(&request), &response, err);
     buf_deinit(&request);
     if (st != STATUS_OK) { return st; }
     st = lc_take_count(self, (const void *)response, out_count, out_certificate);

@@ -22,8 +22,11 @@
 #include "api/data/scan_cursor.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
 #include "txn/gateway/gateway_partial.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -67,6 +70,7 @@ struct data_scan {
     bool writing;    // the job has `out`, `page`, `status`, `rows`, `kept`, `bound` and `left`
     bool wanted;     // the next page, while it does
     bool observed;
+    bool has_answer;
     bool running;
     bool cancelled;
     bool finished;
@@ -261,7 +265,8 @@ static void data_scan_send_notice(struct data_scan *state) {
 // probed together: when a region fails, a wait for each in turn would use up the deadline.
 static bool data_scan_skip(struct data_scan *state, const struct router_result *result) {
     struct data_scan_request *request = &state->request;
-    if (request->partial_ms == 0 || request->pins || !gateway_partial_tolerates(result)) {
+    if (request->partial_ms == 0 || request->pins || !gateway_partial_tolerates(result) ||
+        (gateway_rate_is_refusal(result) && !MUTANT(RATE_MAKES_GAP))) {
         return false;
     }
     struct codec_writer w;
@@ -353,6 +358,7 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         data_scan_fail(state, &error);
     } else {
         state->far = data__now(state->data) - state->asked_ns >= DATA_SCAN_FAR_NS;
+        state->has_answer = true;
         state->certificate = result->certificate;
         codec_reader_init(&state->rows, result->payload);
         state->offered = result->rows;
@@ -381,6 +387,9 @@ static void data_scan_page(struct data_scan *state) {
     if (state->rows_max > 0 && scan.row_limit > state->rows_max) {
         scan.row_limit = state->rows_max;
     }
+    scan.row_limit =
+        (uint32_t)min_u64(scan.row_limit, gateway_rate_page_rows(data->config.gateway,
+                                                                 shard_keyspace_of(scan.start)));
     state->asked_ns = data__now(data);
     data__timer_begin(&state->timer, state->asked_ns);
     if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }
@@ -404,6 +413,10 @@ static void data_scan_page(struct data_scan *state) {
     }
     state->running = true;
     data__count(data, COMMAND_SCAN);
+    // A refused scan resumes at its last row, and would cross the same empty shards again.
+    const enum gateway_rate_mode mode =
+        state->has_answer && state->page.rows == 0 ? GATEWAY_RATE_ONGOING : GATEWAY_RATE_NEW;
+    if (gateway_rate_takes(data->config.gateway, &state->call, mode)) { return; }
     gateway_start(data->config.gateway, &state->call);
 }
 

@@ -157,6 +157,13 @@ uint64_t data__transact_deadline(const struct data_transact *state) {
     return data__answer_deadline(data__now(state->data), state->deadline_ns);
 }
 
+// Only a transaction's first call can be refused.
+static enum gateway_rate_mode rate_mode(const struct data_transact *state) {
+    if (state->first_read_ns == 0) { return GATEWAY_RATE_NEW; }
+    return state->call.kind == COMMAND_COMMIT || state->call.holds_claims ? GATEWAY_RATE_URGENT
+                                                                          : GATEWAY_RATE_ONGOING;
+}
+
 void data__transact_start(struct data_transact *state, enum command_kind kind, struct slice key,
                           struct slice key_high) {
     state->call.kind = kind;
@@ -173,6 +180,10 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     }
     state->running = true;
     data__count(state->data, kind);
+    if (!state->is_catching_up &&
+        gateway_rate_takes(state->data->config.gateway, &state->call, rate_mode(state))) {
+        return;
+    }
     gateway_share_start(state->data->config.gateway, &state->call);
 }
 

@@ -29,6 +29,7 @@ lightcone_cc_library(
         "etcd_errors.c",
         "etcd_job.c",
         "etcd_methods.c",
+        "etcd_rate.c",
         "etcd_server.c",
         "etcd_server_internal.h",
         "etcd_streams.c",

@@ -77,6 +77,7 @@ static void on_done(struct etcd_call *call, ProtobufCMessage *response,
     struct etcd_job *self = etcd__job_of(call);
     struct rpc_call *rpc = rpc_call_of(self);
     struct buf packed;
+    etcd__rate_settle(self, error == NULL ? response : NULL);
     if (error != NULL || !etcd__job_pack(self, response, &packed)) {
         etcd__job_end(self, error != NULL ? error : &etcd_error_timeout);
         return;
@@ -169,7 +170,7 @@ static void begin(struct etcd_job *self) {
     DL_APPEND(self->server->jobs, self);
     if (self->method->stream != NULL) {
         etcd__stream_open(self);
-    } else {
+    } else if (!etcd__rate_takes(self)) {
         self->method->call(self->server->etcd, &self->call);
     }
 }

@@ -12,6 +12,7 @@
 #include "dataplane/loop/mailbox.h"
 #include "txn/etcd/etcd.h"
 #include "txn/etcd/etcd_error.h"
+#include "txn/gateway/gateway_rate.h"
 
 #define ETCD_TOKEN_HEADER  "token"
 #define ETCD_LEADER_HEADER "hasleader"
@@ -77,6 +78,7 @@ struct etcd_job {
     struct etcd_call call;
     // The loop's.
     struct etcd_stream stream;
+    struct gateway_toll toll;
     struct etcd_job *prev, *next;
     struct timer timer;
     struct rpc_error failure;  // why it is being ended; the message is static
@@ -114,6 +116,12 @@ void etcd__job_abort(struct etcd_job *self, struct rpc_error failure);
 void etcd__job_end(struct etcd_job *self, const struct etcd_error *error);
 // Completes the header and encodes the response. Returns false if there is no memory.
 bool etcd__job_pack(const struct etcd_job *self, ProtobufCMessage *response, struct buf *out);
+
+// etcd_rate.c
+// Returns false if the call is free. Otherwise starts or refuses it, possibly after a wait.
+bool etcd__rate_takes(struct etcd_job *self);
+// Pays for a service's response, which is NULL after an error.
+void etcd__rate_settle(const struct etcd_job *self, const ProtobufCMessage *response);
 
 // etcd_streams.c
 void etcd__stream_open(struct etcd_job *self);

@@ -41,6 +41,7 @@ lightcone_cc_library(
         "//api/rpc",
         "//dataplane/base",
         "//txn/command",
+        "//txn/gateway",
         "//txn/watch:watch_batch",
     ],
 )

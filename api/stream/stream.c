@@ -7,6 +7,7 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/tables.h"
+#include "txn/gateway/gateway_rate.h"
 
 enum { REQUEST = 1, HALF_CLOSED = 2, WRITABLE = 4, END = 8, CANCELED = 16 };
 enum {
@@ -194,6 +195,11 @@ void stream__end(struct stream *self, enum status st, const char *text) {
 void stream__call(struct stream *self, struct router_call *call) {
     call->deadline_ns = data_step_deadline_ns(loop_monotonic_ns(), rpc_call_of(self));
     call->privileged = rpc_call_is_privileged(rpc_call_of(self));
+    // Every Acquire ends with a commit. Watching and waiting are free.
+    if (call->kind == COMMAND_COMMIT &&
+        gateway_rate_takes(node_core_gateway(self->core), call, GATEWAY_RATE_NEW)) {
+        return;
+    }
     gateway_start(node_core_gateway(self->core), call);
 }
 

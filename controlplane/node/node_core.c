@@ -15,6 +15,7 @@
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_quota.h"
 #include "controlplane/node/node_readers.h"
+#include "controlplane/node/node_share.h"
 #include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
@@ -416,6 +417,7 @@ static void take_catalog(struct node_core *self) {
                         !catalog_node_takes_name(me, self->config.self.certificate));
     if (!self->registered && !self->registering) { node_core__resume(self, NODE_TASK_REGISTER); }
     node_core__stamps_refresh(self);
+    node_core__set_rates(self);
     if (self->config.catalog_changed != NULL) { self->config.catalog_changed(self->config.ctx); }
 }
 

@@ -37,3 +37,13 @@ void node_core__share_note(struct node_core *self, const struct operations *oper
         }
     }
 }
+
+void node_core__set_rates(struct node_core *self) {
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(self->catalog, i);
+        if (keyspace->options.max_ops != 0 || keyspace->options.max_bandwidth != 0) {
+            gateway_rate_set(self->gateway, keyspace->id, keyspace->name, &keyspace->options);
+        }
+    }
+    gateway_rate_sweep(self->gateway);
+}

@@ -10,6 +10,7 @@
 //   gateway_admit.c  what waits for a verdict about the clock
 //   gateway_queue.c  commits that take turns on the same keys
 //   gateway_share.c  commits that wait for their keyspace's fair share
+//   gateway_rate.c   calls that wait for their keyspace's rate limit
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
 //   gateway_forget.c records that never got their FORGET
@@ -47,6 +48,7 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
     heap_init(&self->share.timers);
+    self->share.rate.queue.capacity = GATEWAY_RATE_QUEUE_SIZE;
     gateway__queue_init(self);
     gateway__ticks_init(self);
     self->strict.pool.capacity = 2 * (uint64_t)config->txns_max;  // commits and reads
@@ -66,6 +68,7 @@ void gateway_destroy(struct gateway *self) {
     if (self == NULL) { return; }
     ASSERT(!self->closing);
     self->closing = true;  // calls that a callback starts now end at once
+    gateway__rate_close(self);
     gateway__strict_close(self);
     gateway__sales_close(self);
     gateway__queue_close(self);

@@ -10,6 +10,7 @@
 
 #include "dataplane/base/heap.h"
 #include "txn/gateway/gateway.h"
+#include "txn/gateway/gateway_rate.h"
 
 enum {
     GATEWAY_SHARE_COST_MIN = 8 << 10,  // smaller commits count as this many bytes
@@ -35,7 +36,8 @@ void gateway_share_note(struct gateway *self, uint32_t keyspace);
 
 struct gateway_share {
     struct gateway_share_config config;
-    struct heap timers;
+    struct gateway_rate rate;
+    struct heap timers;  // also those of `rate`
     struct gateway_lane *lanes;
     struct gateway_pass *passes;  // by call
     uint32_t latest;              // serial number of the keyspace that was noted last

@@ -2,6 +2,7 @@
 #include "api/cli/backup/backup_keys.h"
 
 #include "api/cli/base/progress.h"
+#include "api/cli/base/reason.h"
 #include "dataplane/base/mem.h"
 
 #include <uthash.h>
@@ -66,7 +67,7 @@ struct reader {
 static enum status read_batch(struct reader *self, struct err *err) {
     struct slice keys[READ_KEYS_MAX];
     struct lc_read read = self->read;
-    const uint64_t begin_ns = progress_now_ns();
+    uint64_t begin_ns = progress_now_ns();
     read.keys = keys;
     for (const struct backup_keys_item *it = self->next;
          it != NULL && read.key_count < self->keys_max; it = it->hh.next) {
@@ -82,6 +83,7 @@ static enum status read_batch(struct reader *self, struct err *err) {
                        ? STATUS_OK
                        : err_set(err, STATUS_CORRUPT, "a read returned the wrong number of rows");
         }
+        if (reason_is_rate_limit(st, result->message)) { begin_ns = progress_now_ns(); }
         if (st == STATUS_RESOURCE_EXHAUSTED && read.key_count > 1) {
             read.key_count /= 2;
             self->keys_max = read.key_count;

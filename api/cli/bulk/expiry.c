@@ -2,6 +2,7 @@
 #include "api/cli/bulk/expiry.h"
 
 #include "api/cli/base/progress.h"
+#include "api/cli/base/reason.h"
 #include "dataplane/hlc/hlc.h"
 
 enum { REFRESH_NS = 1000000000 };
@@ -40,7 +41,10 @@ static enum status commit_nothing(struct expiry *self, struct slice key, struct 
 }
 
 static enum status read_time(struct expiry *self, struct slice key, struct err *err) {
-    const enum status st = commit_nothing(self, key, err);
+    enum status st = commit_nothing(self, key, err);
+    while (st != STATUS_OK && reason_is_rate_limit(st, slice_from_string(err->message))) {
+        st = commit_nothing(self, key, err);
+    }
     if (st != STATUS_INVALID_ARGUMENT && st != STATUS_FAILED_PRECONDITION) { return st; }
     self->lacks_deadlines = true;
     return commit_nothing(self, key, err);

@@ -6,6 +6,7 @@
 #include "api/cli/bulk/pipeline.h"
 
 #include "api/cli/base/progress.h"
+#include "api/cli/base/reason.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/batch.h"
 #include "api/cli/bulk/throttle.h"
@@ -50,7 +51,8 @@ struct commit {
     struct batch batch;
     uint8_t txn[LC_TXN_ID_SIZE];
     uint64_t due_ns;
-    uint64_t begin_ns;  // of its first attempt; 0 = not in the window yet
+    uint64_t begin_ns;    // of its first attempt; 0 = not in the window yet
+    uint64_t limited_ns;  // when a rate limit last refused it, which restarts its retry period
     bool flying;
     bool maybe_applied;
 };
@@ -212,6 +214,11 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     self->attempts_ended++;
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
+    const bool is_limited =
+        reason_is_rate_limit(result->status, result->message) && !MUTANT(RATE_STOPS_IMPORT);
+    if (is_limited) { commit->limited_ns = commit->due_ns; }
+    const uint64_t until_ns =
+        max_u64(commit->begin_ns, commit->limited_ns) + self->options.retry_ms * UINT64_C(1000000);
     if (result->outcome == LC_COMMITTED) {
         if (self->stats.yields) {
             throttle_observe(&self->throttle, load_of(commit), progress_now_ns());
@@ -221,8 +228,7 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     } else if (result->status == STATUS_CONDITION_FAILED &&
                batch_deadline(&commit->batch).timestamp != 0) {
         skip_overdue(self, commit, result->timestamp);
-    } else if (passes &&
-               commit->due_ns < commit->begin_ns + self->options.retry_ms * UINT64_C(1000000)) {
+    } else if (is_limited || (passes && commit->due_ns < until_ns)) {
         self->stats.retries++;
     } else if ((result->status == STATUS_INVALID_ARGUMENT || is_refused_delete(self, result)) &&
                commit->batch.count > 1 && !commit->maybe_applied) {

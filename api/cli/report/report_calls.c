@@ -20,6 +20,7 @@ static const struct wait {
     {"peer", "another node", REPORT_DOWN, REPORT_DISK, false},
     {"disk", "the disk", REPORT_DISK, REPORT_DISK, false},
     {"overload", "capacity at the leader", REPORT_DISK, REPORT_DISK, false},
+    {"limit", "its keyspace's rate limit", REPORT_DISK, REPORT_DOWN, false},  // no fault
     {"clock", "a clock check", REPORT_CLOCK, REPORT_CLOCK, false},
     {"node", "its own node", REPORT_FROZEN, REPORT_FROZEN, false},
     {NULL, "an unknown cause", REPORT_FROZEN, REPORT_FROZEN, false},

@@ -26,7 +26,8 @@ static struct {
     size_t applied_count;
     size_t calls;
     uint8_t first_keys[3];  // of the first calls
-    const char *script;     // a letter a call: the Request is lost, the Answer is, Unavailable
+    const char *script;     // a letter a call: the Request is lost, the Answer is, Unavailable,
+                            // Limited
     uint32_t rows_max;
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
@@ -67,6 +68,10 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
     struct lc_result result = {LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME};
     if (fate == '.') { result = (struct lc_result){LC_COMMITTED, .status = STATUS_OK}; }
     if (fate == 'U') { result = (struct lc_result){LC_ABORTED, .status = STATUS_UNAVAILABLE}; }
+    if (fate == 'L') {
+        result = (struct lc_result){LC_ABORTED, .status = STATUS_OVERLOADED,
+                                    .message = SLICE_LITERAL("rate limit reached")};
+    }
     call->done(call->ctx, &result);
     return STATUS_OK;
 }
@@ -131,6 +136,16 @@ static void test_pipeline_follows_a_split_and_keeps_the_order(void **state) {
     assert_int_equal(store.values[60], 2);
     assert_int_equal(store.across_count, 0);
     assert_int_equal(pipeline_stats(pipeline).rows, 31);
+    pipeline_destroy(pipeline);
+}
+
+static void test_pipeline_outlasts_a_rate_limit(void **state) {
+    (void)state;
+    struct pipeline *pipeline = make("LL", 100, 0);
+    struct pipeline_failure failure;
+    assert_true(put(pipeline, 60, 1, false));
+    assert_true(pipeline_finish(pipeline, &failure));
+    assert_int_equal(store.values[60], 1);
     pipeline_destroy(pipeline);
 }
 
@@ -265,6 +280,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_follows_a_split_and_keeps_the_order),
         cmocka_unit_test(test_pipeline_repeats_under_one_id_while_the_caller_is_quiet),
         cmocka_unit_test(test_pipeline_drains_a_commit_that_is_retried),
+        cmocka_unit_test(test_pipeline_outlasts_a_rate_limit),
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),

@@ -1,7 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fake node has no fair sharing.
+// The fake node has no fair sharing and no rate limits.
 #include "txn/gateway/gateway_share.h"
 
 void gateway_share_start(struct gateway *self, struct router_call *call) {
     gateway_start(self, call);
+}
+
+bool gateway_rate_takes(struct gateway *self, struct router_call *call,
+                        enum gateway_rate_mode mode) {
+    (void)self;
+    (void)call;
+    (void)mode;
+    return false;
+}
+
+uint32_t gateway_rate_page_rows(const struct gateway *self, uint32_t keyspace) {
+    (void)self;
+    (void)keyspace;
+    return UINT32_MAX;
 }

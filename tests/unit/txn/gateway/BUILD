@@ -38,6 +38,7 @@ lightcone_cc_library(
     "gateway_partial_test",
     "gateway_queue_test",
     "gateway_range_test",
+    "gateway_rate_test",
     "gateway_read_test",
     "gateway_settle_test",
     "gateway_share_test",
