@@ -53,8 +53,9 @@ class LedgerCase(TopicCase):
         return follower
 
     def ends(self, follower: Any, code: int, says: str = "") -> None:
-        self.assertIn(says, follower.communicate(timeout=90)[1])
-        self.assertEqual(follower.returncode, code)
+        said = follower.communicate(timeout=90)[1]
+        self.assertIn(says, said)
+        self.assertEqual(follower.returncode, code, said)
 
     def verify(self) -> Any:
         return self.ask("ledger", "verify", self.book, *self.public, "--live", self.name)
@@ -168,10 +169,13 @@ class EventTest(LedgerCase):
         self.assertEqual((len(self.verify()["gaps"]), self.keys("row")), (1, ["a"]))
 
     def test_a_swap_and_a_deletion_stop_the_follower(self) -> None:
-        follower = self.follow("1s")
+        follower = self.follow("1h")
         at = self.commit(put(b"a")).timestamp
         self.cli("backup", "restore", self.name, "--from", "live", "--at", at, "--into", self.name, "--replace", "--swap")
-        self.ends(follower, 1, "--accept-gap")
+        follower.terminate()
+        follower.wait(90)
+        self.assertEqual(self.keys(), ["a"])
+        self.refused("--accept-gap", *self.following("--once"))
         self.once("--accept-gap")
         self.assertEqual(len(self.verify()["gaps"]), 1)
         follower = self.follow("1s")
@@ -182,10 +186,11 @@ class EventTest(LedgerCase):
 
     def test_a_seal_inside_a_restore(self) -> None:
         self.once()
-        run = self.fence("FENCE", restore=99).run
+        staging = self.node().admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="staging"), timeout=30).keyspace.id
+        run = self.fence("FENCE", restore=staging).run
         self.once()
         self.refused("inside a restore", "ledger", "verify", self.book, *self.public, "--live", self.name)
-        self.fence("ABORT", restore=99, run=run)
+        self.fence("ABORT", restore=staging, run=run)
         self.once()
         self.assertEqual(self.verify()["gaps"], [])
 

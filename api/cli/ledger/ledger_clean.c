@@ -70,17 +70,52 @@ static enum status cut_file(const struct ledger_reader *at, struct err *err) {
     return st;
 }
 
-static enum status cut_records(struct ledger_tree *tree, uint64_t *out_last_file, struct err *err) {
+static bool continues_after_seal(struct slice text) {
+    for (struct slice line; ledger_take_field(&text, '\n', &line);) {
+        if (ledger_take_prefix(&line, "{\"kind\":\"seal\"") &&
+            ledger_take_prefix(&text, "{\"kind\"")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A record is written after a seal only once that seal is signed. So a crash cannot leave both.
+static enum status check_unsigned(const struct ledger_reader *at, struct err *err) {
+    char path[LEDGER_PATH_SIZE];
+    struct buf text;
+    bool was_signed = continues_after_seal(at->rest);
+    buf_init(&text, LEDGER_FILE_SIZE_MAX);
+    for (size_t i = at->next_file; i < at->file_count && !was_signed; i++) {
+        (void)!ledger_file_read(at->tree->dir, ledger_records_path(at->files[i], path), &text,
+                                NULL);
+        was_signed = continues_after_seal(buf_slice(&text));
+    }
+    buf_deinit(&text);
+    if (!was_signed) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   LEDGER_CHECKPOINT
+                   ": later records were already sealed, so writing would fork the "
+                   "ledger; use the latest checkpoint, or start a new ledger with a new key");
+}
+
+static enum status cut_records(const struct ledger_dir *dir, struct ledger_tree *tree,
+                               uint64_t *out_last_file, struct err *err) {
     char path[LEDGER_PATH_SIZE];
     struct ledger_reader at;
     enum status st = ledger_reader_open(&at, tree, err);
     if (st == STATUS_OK && tree->count > 0) { st = ledger_reader_seek(&at, tree->count - 1, err); }
+    if (st == STATUS_OK) { st = check_unsigned(&at, err); }
     if (st == STATUS_OK && at.rest.size > 0 && !MUTANT(LEDGER_KEEPS_TAIL)) {
         st = cut_file(&at, err);
     }
     *out_last_file = at.next_file > 0 ? at.files[at.next_file - 1] : 0;
     for (size_t i = at.next_file; i < at.file_count && st == STATUS_OK; i++) {
         st = remove_file(tree->dir, ledger_records_path(at.files[i], path), err);
+    }
+    // Otherwise a power cut could mix the removed lines with new ones.
+    if (st == STATUS_OK && (at.rest.size > 0 || at.next_file < at.file_count)) {
+        st = ledger_dir_sync(dir, err);
     }
     ledger_reader_close(&at);
     return st == STATUS_OK ? remove_file(tree->dir, NEXT_RECORDS, err) : st;
@@ -122,6 +157,9 @@ static enum status erase_lines(struct rewrite *self, const struct ledger_reader 
         enum status st = index >= at->file_end ? replace_file(self, err) : STATUS_OK;
         if (st == STATUS_OK) { st = ledger_reader_seek(at, index, err); }
         if (st != STATUS_OK) { return st; }
+        if (!ledger_kind_has_key(at->entry.kind)) {
+            return ledger_reader_fail(order, "lists an invalid index", err);
+        }
         if (at->is_erased) { continue; }
         const size_t offset = (size_t)(at->line.data - at->text.data);
         text_add(&self->text, slice_make(at->text.data + self->consumed, offset - self->consumed));
@@ -169,7 +207,7 @@ static enum status finish_erasure(struct ledger_tree *tree, struct err *err) {
 
 enum status ledger_clean(const struct ledger_dir *dir, struct ledger_tree *tree,
                          uint64_t *out_last_file, struct err *err) {
-    const enum status st = cut_records(tree, out_last_file, err);
+    const enum status st = cut_records(dir, tree, out_last_file, err);
     if (st != STATUS_OK) { return st; }
     const enum status tiles = ledger_clean_tiles(dir, "tile", tree->count, err);
     return tiles == STATUS_OK ? finish_erasure(tree, err) : tiles;

@@ -6,7 +6,9 @@
 #include "api/cli/ledger/ledger_reader.h"
 
 #include <errno.h>
+#include <linux/magic.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define LOCK "lock"
@@ -39,6 +41,7 @@ static enum status create(const struct ledger_dir *self, struct err *err) {
 enum status ledger_dir_open(struct ledger_dir *self, const char *path, bool follows,
                             struct err *err) {
     struct stat records;
+    struct statfs volume;
     *self = (struct ledger_dir){path, -1, -1};
     if (!follows || mkdir(path, 0755) == 0 || errno == EEXIST) {
         self->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -46,6 +49,11 @@ enum status ledger_dir_open(struct ledger_dir *self, const char *path, bool foll
     if (self->fd < 0) { return ledger_file_failed(path, err); }
     if (!follows && !ledger_dir_has(self, LEDGER_CHECKPOINT)) {
         return ledger_file_failed(LEDGER_CHECKPOINT, err);
+    }
+    if (fstatfs(self->fd, &volume) == 0 && volume.f_type == FUSE_SUPER_MAGIC) {
+        return err_set(
+            err, STATUS_NOT_SUPPORTED,
+            "a FUSE mount may ignore syncs: keep the ledger on a local file system, and copy it from there");
     }
     // The owner could not read the files that root leaves behind.
     if (fstatat(self->fd, LEDGER_RECORDS, &records, 0) == 0 && records.st_uid != geteuid()) {

@@ -50,6 +50,7 @@ enum status ledger_file_write(int dir, const char *path, struct slice bytes, uin
     }
     const bool written = bytes.size == 0 && ((flags & LEDGER_FILE_SYNC) == 0 || fsync(fd) == 0);
     const enum status st = written ? STATUS_OK : ledger_file_failed(path, err);
+    if (!written && how == O_EXCL) { (void)unlinkat(dir, path, 0); }
     return close(fd) == 0 || !written ? st : ledger_file_failed(path, err);
 }
 

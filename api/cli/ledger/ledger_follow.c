@@ -107,9 +107,20 @@ static enum status history_gone(enum status st, struct err *err) {
                : err_set(err, st, "the cluster no longer has the changes after the last seal");
 }
 
+static enum status choose_last(struct follower *self, struct err *err) {
+    if (self->last != 0) { return STATUS_OK; }
+    self->stops = self->options->once || interrupt_came();
+    if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
+        return STATUS_OK;
+    }
+    const uint64_t at = self->writer.sealed_until;
+    return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
+}
+
 static enum status add_changes(struct follower *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
-    enum status st = history_gone(lc_watch_next(watch, WAIT_MS, &changes, err), err);
+    enum status st = choose_last(self, err);
+    if (st == STATUS_OK) { st = history_gone(lc_watch_next(watch, WAIT_MS, &changes, err), err); }
     if (st != STATUS_OK) {
         // The cluster may never deliver these changes again.
         if (can_seal(self)) { (void)!seal(self, self->writer.source, &(struct err){0}); }
@@ -134,24 +145,13 @@ static enum status add_changes(struct follower *self, struct lc_watch *watch, st
     return st;
 }
 
-static enum status choose_last(struct follower *self, struct err *err) {
-    if (self->last != 0) { return STATUS_OK; }
-    self->stops = self->options->once || interrupt_came();
-    if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
-        return STATUS_OK;
-    }
-    const uint64_t at = self->writer.sealed_until;
-    return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
-}
-
 static enum status fill_interval(struct follower *self, struct lc_watch *watch, struct err *err) {
     const struct wait interval = wait_start(self->options->interval_ms, 0);
     const uint64_t patience_ms = max_u64(PATIENCE_MS, self->options->cli->timeout_ms);
     struct wait patience = wait_start(patience_ms, 0);
     do {
         const uint64_t progress = self->resolved + self->writer.tree->count;
-        enum status st = choose_last(self, err);
-        if (st == STATUS_OK) { st = add_changes(self, watch, err); }
+        const enum status st = add_changes(self, watch, err);
         if (st != STATUS_OK) { return st; }
         if (self->last == 0 || self->resolved + self->writer.tree->count != progress) {
             patience = wait_start(patience_ms, 0);

@@ -37,14 +37,21 @@ static enum status note_listed(struct check *self, const struct ledger_reader *a
     for (size_t i = 0; i < json_array_size(indexes); i++) {
         const uint64_t index = (uint64_t)json_integer_value(json_array_get(indexes, i));
         if (index + 1 >= at->next_index) {
-            return ledger_reader_fail(at, "erases a record that does not precede it", err);
+            return ledger_reader_fail(at, "lists an invalid index", err);
         }
         if (is_unlisted(self, index)) {
             self->unlisted[index / 8] ^= (uint8_t)(1 << (index % 8));
             self->unlisted_count--;
-        } else if (!self->report->was_overtaken) {
-            self->report->unfinished++;
+            continue;
         }
+        struct slice text = SLICE_EMPTY;
+        struct ledger_entry entry;
+        const enum status st = ledger_tree_entry(at->tree, index, &text, err);
+        if (st != STATUS_OK) { return st; }
+        if (ledger_entry_parse(text, &entry) != STATUS_OK || !ledger_kind_has_key(entry.kind)) {
+            return ledger_reader_fail(at, "lists an invalid index", err);
+        }
+        self->report->unfinished += !self->report->was_overtaken;
     }
     return STATUS_OK;
 }

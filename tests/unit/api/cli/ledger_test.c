@@ -275,6 +275,7 @@ static void test_a_null_needs_an_erasure_which_may_come_during_the_check(void **
     OK(verify_at("old"));
     copy("old", LEDGER_CHECKPOINT);
     FAILS(verify(), FIRST_FILE ": line 3 is null");
+    FAILS(restart(), "would fork");
 }
 
 static void test_a_signed_change_below_a_seal_is_refused(void **state) {
@@ -292,6 +293,15 @@ static void test_nothing_is_sealed_into_a_file_that_was_removed(void **state) {
     FAILS(seal(), FIRST_FILE);
 }
 
+static void test_a_seal_cannot_be_erased(void **state) {
+    (void)state;
+    json_t *members = json_pack("{s:[i],s:s}", "indexes", 1, "reason", "request");
+    OK(ledger_writer_add(&writer, (struct ledger_entry){LEDGER_ERASE, now}, members, &err));
+    OK(ledger_writer_commit(&writer, &err));
+    FAILS(restart(), "line 3 lists an invalid index");
+    FAILS(verify(), "line 3 lists an invalid index");
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -306,6 +316,7 @@ int main(void) {
         CASE(test_a_null_needs_an_erasure_which_may_come_during_the_check),
         CASE(test_a_signed_change_below_a_seal_is_refused),
         CASE(test_nothing_is_sealed_into_a_file_that_was_removed),
+        CASE(test_a_seal_cannot_be_erased),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
