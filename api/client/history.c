@@ -59,7 +59,7 @@ enum status lc_history(struct lc_client *self, const struct lc_history_options *
                        lc_version_fn visit, void *ctx, struct err *err) {
     Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
     request.keyspace_id = options->keyspace;
-    request.key = (ProtobufCBinaryData){options->key.size, (uint8_t *)(uintptr_t)options->key.data};
+    request.key = (ProtobufCBinaryData){options->key.size, (uint8_t *)options->key.data};
     request.limit = PAGE_VERSIONS;
     request.before = options->before != 0 ? options->before : UINT64_MAX;
     request.full = true;

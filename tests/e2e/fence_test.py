@@ -163,6 +163,7 @@ class FenceCase(unittest.TestCase):
         self.swap()
         self.assert_no_history(self.name)
         self.check_readers({**rows, KEYS[1]: b"kept"})
+        self.assertIn("\tput\tb98\t", cli("watch", self.name, "b98", "--after", "0", "--until", "now", address=self.node.rpc).stdout)
         self.command("keyspace", "delete", self.name)
         self.cluster.create(self.name, 2)
         self.check_readers({})
