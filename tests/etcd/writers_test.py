@@ -135,7 +135,8 @@ class WritersTest(unittest.TestCase):
         client.Lock(name=b"lock", lease=client.LeaseGrant(ID=7, TTL=600).ID)
         http.call("lease/revoke", ID="7")
         ann, bob = [("ann", "")], [("bob", "")]
-        self.assertEqual(take(live, 7), [(b"a", []), (b"a", bob), (b"a", ann), (b"expired", ann), (b"expired", []), (b"lock/7", ann), (b"lock/7", bob)])
+        self.assertEqual(take(live, 7), [(b"a", []), (b"a", bob), (b"a", ann), (b"expired", ann), (b"expired", []),
+                                         (b"lock/7", ann), (b"lock/7", bob)])
 
 
 if __name__ == "__main__":

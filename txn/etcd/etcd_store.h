@@ -67,7 +67,7 @@ struct etcd_op {
     uint64_t work;  // rows read on the loop since it last yielded
 };
 
-// Uses the caller's keyspace, owner, stamp and flags, but checks no permission. Set deadline_ns next.
+// Uses the caller's keyspace, owner, stamp and flags; checks no permission. Set deadline_ns next.
 void etcd_op_init(struct etcd_op *self, struct etcd *etcd, const struct etcd_caller *caller,
                   void *ctx);
 // Frees the result, and abandons a running operation without calling `done`. A commit may still
