@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keyspace options and the storage quota, on three nodes."""
+import itertools
 import os
 import tempfile
 import time
@@ -14,17 +15,17 @@ from stubs import pb
 
 OPTIONS = ("--provenance", "on", "--max-size", "1MiB", "--max-ops", "5", "--max-bandwidth", "2kB/s")
 SAVED = {"provenance": True, "max_size": 1 << 20, "max_ops": 5, "max_bandwidth": 2000}
-KEYS = ("a1", "a2", "z1", "z2")
+KEYS = [f"{shard}{number}" for shard in "az" for number in range(10)]
 
 
 def blob() -> bytes:
-    """Four exceed 1 MiB, and two are too little garbage for an ordinary sweep."""
-    return os.urandom(300_000)
+    """One per key exceeds 1 MiB, and half of that is too little garbage for an ordinary sweep."""
+    return os.urandom(65_000)
 
 
-def accepts(db: lightcone.Database, *keys: str) -> bool:
+def accepts(db: lightcone.Database, *keys: str, size: int = 0) -> bool:
     try:
-        db.commit(*(put(key, "") for key in keys))
+        db.commit(*(put(key, os.urandom(size)) for key in keys))
     except lightcone.LightconeError as error:
         assert error.status == "RESOURCE_EXHAUSTED" and "--max-size is 1MiB" in str(error), error
         return False
@@ -55,23 +56,25 @@ class QuotaTest(ActiveCase):
             self.assertIn(wrong[0], self.cli("keyspace", "alter", "shown", *wrong, code=2))
         self.cli("keyspace", "alter", "shown", "--provenance", "off", "--max-size", "none", "--max-bandwidth", "none")
         self.assertEqual(self.options("shown"), {"max_ops": 5})
-        self.assertIn("all homes", self.cli("keyspace", "alter", self.in_eu, *OPTIONS, code=2))
+        self.assertIn("all homes", self.cli("keyspace", "alter", self.in_eu, *OPTIONS, code=1))
         self.cli("keyspace", "alter", self.name, *OPTIONS)
         self.assertEqual(self.options(self.in_us), SAVED)
 
     def test_a_full_keyspace_refuses_only_growth(self) -> None:
         db = self.create("full", "--strict")
         commits = {os.urandom(16): [put(key, blob()) for key in keys] for keys in (KEYS[:1], KEYS[1:])}
-        outcomes = [db.commit(*parts, txn_id=txn_id).timestamp for txn_id, parts in commits.items()]
+        outcomes = [db.commit(*parts, txn_id=txn_id) for txn_id, parts in commits.items()]
         self.cli("keyspace", "alter", "full", "--max-size", "1MiB")
         self.wait_until(db, writable=False)
         for region in self.REGIONS * 2:
             other = self.connect(region, "full")
             self.assertFalse(accepts(other, "b", "y"))
-            self.assertEqual([other.commit(*parts, txn_id=txn_id).timestamp for txn_id, parts in commits.items()], outcomes)
+            self.assertEqual([other.commit(*parts, txn_id=txn_id) for txn_id, parts in commits.items()], outcomes)
         with self.assertRaisesRegex(lightcone.LightconeError, "max-size"):
             db.commit(delete("a1"), put("y", ""))
         self.assertIn("max-size", self.cli("txn", "run", "full", "-", stdin="get a\nput y 1\n", code=1))
+        self.assertNotIn("try again", self.cli("kv", "put", "full", "b", "", code=1))
+        self.assertIn("max-size", self.cli("kv", "import", "full", "-", stdin='{"key": "b", "value": ""}\n', code=1))
         self.assertEqual([db.get(key) is None for key in ("a1", "b", "y")], [False, True, True])
         self.assertTrue(accepts(self.eu, "neighbor"))
         self.assertRegex(self.cli("keyspace", "show", "full"), r"quota +1\d\d% used: writes are refused")
@@ -90,8 +93,10 @@ class QuotaTest(ActiveCase):
             self.wait_until(db, writable=False)
         rows.delete_prefix("a")
         with queue.consume("mail") as messages:
-            queue.commit(consume(next(iter(messages))))
-        self.cli("outbox", "send", "queue", "mail", "--file", self.enterContext(tempfile.TemporaryDirectory()) + "/sent", "--until-empty")
+            first, *others = itertools.islice(messages, 10)
+            queue.commit(consume(first))
+            for message in others:
+                message.done()
         for db in (queue, rows):
             self.wait_until(db, writable=True)
         self.assertIsNotNone(rows.get("z1"))
@@ -99,8 +104,7 @@ class QuotaTest(ActiveCase):
     def test_a_full_home_keeps_replicating(self) -> None:
         self.cli("keyspace", "alter", self.name, "--max-size", "1MiB")
         with self.partitioned():
-            self.eu.commit(*(put(key, blob()) for key in KEYS))
-            wait(lambda: not accepts(self.eu, "a"), 90, "the quota in eu")
+            wait(lambda: not accepts(self.eu, "a", size=30_000), 90, "the quota in eu")
             self.us.commit(put("b", "us"), put("y", "us"))
             for node in self.cluster.nodes:
                 node.admin.DevBlock(pb.DevBlockRequest(), timeout=30)

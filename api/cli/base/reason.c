@@ -16,3 +16,7 @@ bool reason_is(const char *wanted, const char *reason, enum status st, const cha
 bool reason_is_rate_limit(enum status st, struct slice message) {
     return reason_is(PROTO_REASON_RATE_LIMITED, proto_reason_of(st, message), st, NULL);
 }
+
+bool reason_is_quota(enum status st, struct slice message) {
+    return reason_is(PROTO_REASON_QUOTA_EXCEEDED, proto_reason_of(st, message), st, NULL);
+}

@@ -16,3 +16,5 @@ enum { REASON_SIZE = 64 };
 bool reason_is(const char *wanted, const char *reason, enum status st, const char *message);
 // Tells whether a rate limit has refused a request. Bulk jobs retry that indefinitely.
 bool reason_is_rate_limit(enum status st, struct slice message);
+// Whether the keyspace is over its storage quota, so that a prompt retry is useless.
+bool reason_is_quota(enum status st, struct slice message);

@@ -208,7 +208,9 @@ static void fail(struct pipeline *self, struct commit *commit, const struct lc_r
 
 // A commit in the window is not given up for another one's failure: it has its own time.
 static void settle(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
-    const bool passes = result->outcome == LC_UNKNOWN || status_is_retryable(result->status) ||
+    const bool passes = result->outcome == LC_UNKNOWN ||
+                        (status_is_retryable(result->status) &&
+                         !reason_is_quota(result->status, result->message)) ||
                         result->status == STATUS_DEADLINE_EXCEEDED;
     commit->flying = false;
     self->attempts_ended++;

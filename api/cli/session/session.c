@@ -302,7 +302,8 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
                               .message = message,
                               .hint = hint,
                               .reason = reason};
-    if (hint == NULL && status_is_retryable(result->status)) {
+    if (hint == NULL && status_is_retryable(result->status) &&
+        !reason_is_quota(result->status, result->message)) {
         error.hint = "try again; lightcone cluster status";
     }
     if (result->conflict_key.size > 0 || memcmp(result->holder, nobody, LC_TXN_ID_SIZE) != 0) {
