@@ -293,7 +293,8 @@ const struct cli_command commands_history = {
         "Performs a strong read at the leader, which waits for transactions prepared on the key. "
         "PREPARED shows how long before its commit timestamp the transaction prepared on this "
         "shard, or \"same\" for a single-shard transaction. EXPIRES appears if any version has an "
-        "expiry time, and WRITERS if any has a recorded writer. A long history is printed as several tables, or as one JSON object.",
+        "expiry time, and WRITERS if any has a recorded writer. A long history is printed as "
+        "several tables, or as one JSON object.",
     .examples = "  lightcone history users 42\n"
                 "  lightcone history users 42 --all --full --format json\n",
     .takes_data = true,
