@@ -79,10 +79,10 @@ static enum status check_certificate(const struct admin *admin, struct slice pem
     sk_X509_pop_free(chain, X509_free);
     ERR_clear_error();
     if (fault == NULL) { return STATUS_OK; }
-    return err_set(
-        err, STATUS_FAILED_PRECONDITION,
-        "this node does not accept that certificate (%s); check the file and the cluster, or use --force",
-        fault);
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "this node does not accept that certificate (%s); check the file and the "
+                   "cluster, or use --force",
+                   fault);
 }
 
 // The certificate of a node behind a detour is unknown, so its name decides.
@@ -124,9 +124,9 @@ static enum status check_root(struct admin_call *call, const struct tls_revocati
         access_caller_is_root(access_caller_of(call->call)) || MUTANT(REVOKE_ROOT_BY_ANY_ADMIN)) {
         return STATUS_OK;
     }
-    return err_set(
-        err, STATUS_FAILED_PRECONDITION,
-        "only root can make this change to its revocations; connect with a new certificate from `lightcone cert client root`");
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "only root can make this change to its revocations; connect with a new "
+                   "certificate from `lightcone cert client root`");
 }
 
 static enum status check_addition(struct admin_call *call, const struct catalog_revocation *item,
@@ -135,9 +135,9 @@ static enum status check_addition(struct admin_call *call, const struct catalog_
     const struct slice pem = slice_make(request->certificate.data, request->certificate.len);
     const struct tls_revocation *rule = &item->rule;
     if (rule->cutoff_s > hlc_wall_us(item->at) / 1000000) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "the certificate is not valid yet, so this would also revoke newly issued ones; check the issuer's clock, and issue another");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "the certificate is not valid yet, so this would also revoke newly issued "
+                       "ones; check the issuer's clock, and issue another");
     }
     enum status st = pem.size > 0 && !request->force
                          ? check_certificate(call->admin, pem, rule->cutoff_s != 0, err)
@@ -147,9 +147,9 @@ static enum status check_addition(struct admin_call *call, const struct catalog_
     struct tls_identity own;
     if (tls_identity_parse(rpc_call_certificate(call->call), &own) &&
         tls_revocation_covers(rule, &own)) {
-        return err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "this would revoke the certificate that you are using; connect with a new one from `lightcone cert client`");
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this would revoke the certificate that you are using; connect with a new "
+                       "one from `lightcone cert client`");
     }
     return request->force ? STATUS_OK : check_nodes(call, rule, err);
 }

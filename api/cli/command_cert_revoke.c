@@ -95,8 +95,10 @@ const struct cli_command commands_cert_revoke = {
     .verb = "revoke",
     .operands = "FILE",
     .summary = "revoke the certificate of a user or node",
-    .details =
-        "Nodes reject every certificate with the public key of FILE, and end its streams and peer connections. If you have no copy of the lost certificate, issue a new one and pass it with --older-than. You cannot revoke the certificate that you are using. Tokens and grants are not affected.",
+    .details = "Nodes reject every certificate with the public key of FILE, and end its streams "
+               "and peer connections. If you have no copy of the lost certificate, issue a new "
+               "one and pass it with --older-than. You cannot revoke the certificate that you "
+               "are using. Tokens and grants are not affected.",
     .examples = "  lightcone cert revoke certs/alice/client.crt\n"
                 "  lightcone cert revoke --older-than certs/root/client.crt\n",
     .operand_min = 1,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Passes the catalog's revocations to the ports, and keeps a copy in a file of its own. Root and
-// peers are admitted before there is a catalog, so the list must outlive a repair of the data store.
+// peers are admitted before there is a catalog, so the list must outlive a store repair.
 // The flush that confirms a change to the grants also writes the file.
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_revocation.h"

@@ -30,6 +30,7 @@ lightcone_cc_library(
         "catalog_recover.c",
         "catalog_removal.c",
         "catalog_revocation.c",
+        "catalog_revocation_internal.h",
         "catalog_settings.c",
         "catalog_shard.c",
         "catalog_slot.c",

@@ -3,6 +3,7 @@
 // time. Comparing contents would let such a copy add a grant again that was removed in between. So
 // each command that succeeds leaves a receipt under its nonce, and a repeat only reads that.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_revocation_internal.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_name.h"

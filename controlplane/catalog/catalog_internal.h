@@ -280,15 +280,6 @@ NODISCARD enum status catalog__apply_access(struct catalog *self,
                                             const struct catalog_access_change *command,
                                             struct catalog_receipt *out, struct err *err);
 
-// --- Revoked certificates (catalog_revocation.c) ------------------------------------------------
-void catalog__revocation_encode(struct codec_writer *w, const struct catalog_revocation *self);
-void catalog__revocation_decode(struct codec_reader *r, struct catalog_revocation *out);
-NODISCARD enum status catalog__revocation_add(struct catalog *self,
-                                              const struct catalog_revocation *item,
-                                              struct catalog_receipt *receipt, struct err *err);
-NODISCARD enum status catalog__revocation_remove(struct catalog *self, uint64_t id,
-                                                 struct catalog_receipt *receipt, struct err *err);
-
 // --- Recovery (catalog_recover.c) ---------------------------------------------------------------
 void catalog__fence_node(const struct catalog *self, struct catalog_node *node,
                          const struct shard_recovery *recovery);

@@ -2,6 +2,7 @@
 // A later cutoff replaces an earlier one only when the list is full. Otherwise, removing a mistaken
 // entry would also bring back the certificates that were revoked before it.
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_revocation_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -98,10 +99,10 @@ enum status catalog__revocation_add(struct catalog *self, const struct catalog_r
                              !MUTANT(REVOKE_NO_ROOM_FOR_ROOT);
     if (list->count >= CATALOG_REVOCATIONS_MAX + (uint32_t)has_reserve) {
         if (superseded == NULL) {
-            return err_set(
-                err, STATUS_RESOURCE_EXHAUSTED,
-                "a cluster can have at most %d revocations; remove those of expired certificates with `lightcone cert revoked --remove ID`",
-                CATALOG_REVOCATIONS_MAX);
+            return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                           "a cluster can have at most %d revocations; remove those of expired "
+                           "certificates with `lightcone cert revoked --remove ID`",
+                           CATALOG_REVOCATIONS_MAX);
         }
         drop(list, superseded);
     }
