@@ -345,8 +345,9 @@ const struct cli_command commands_ledger_follow = {
     .verb = "follow",
     .operands = "KEYSPACE",
     .summary = "record every change in a signed ledger",
-    .details =
-        "Starts with a snapshot, retries during outages, and resumes from the last seal after a restart. A pin retains unsealed changes for seven days. JSON output has one line per seal.",
+    .details = "Starts with a snapshot, retries during outages, and resumes from the "
+               "last seal after a restart. A pin retains unsealed changes for seven "
+               "days. JSON output has one line per seal.",
     .examples = "  lightcone ledger follow books --to /srv/ledger --signing-key books.key\n",
     .operand_min = 1,
     .operand_max = 1,
@@ -366,8 +367,9 @@ const struct cli_command commands_ledger_verify = {
     .verb = "verify",
     .operands = "DIR|PROOF",
     .summary = "check a ledger or a proof",
-    .details =
-        "For a ledger, checks every sealed record, counts the erased ones and lists the gaps. For a proof, prints its record. Only --live needs a cluster.",
+    .details = "For a ledger, checks every sealed record, counts the erased ones and "
+               "lists the gaps. For a proof, prints its record. Only --live needs a "
+               "cluster.",
     .examples = "  lightcone ledger verify /srv/ledger --public-key books.pub --since saved\n"
                 "  lightcone ledger verify a.tlog-proof --public-key books.pub\n",
     .operand_min = 1,
@@ -405,8 +407,9 @@ const struct cli_command commands_ledger_erase = {
     .verb = "erase",
     .operands = "DIR KEY",
     .summary = "erase all records of a deleted key",
-    .details =
-        "Records the erasure, and keeps all checkpoints valid. A running follower first seals all commits so far, and pauses meanwhile. Never erase in a copy, which would fork the ledger.",
+    .details = "Records the erasure, and keeps all checkpoints valid. A running "
+               "follower first seals all commits so far, and pauses meanwhile. Never "
+               "erase in a copy, which would fork the ledger.",
     .examples =
         "  lightcone ledger erase /srv/ledger person/7 --signing-key books.key --reason req-12\n",
     .operand_min = 2,

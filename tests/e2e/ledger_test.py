@@ -37,8 +37,8 @@ class LedgerCase(TopicCase):
 
     def refused(self, says: str, *words: Any) -> None:
         done = self.cli(*words, check=False)
+        self.assertEqual(done.returncode, 1, done.stderr)
         self.assertRegex(done.stderr, says)
-        self.assertEqual(done.returncode, 1)
 
     def following(self, *words: Any) -> list[Any]:
         return ["ledger", "follow", self.name, "--to", self.book, *self.signed, *words]
@@ -168,12 +168,12 @@ class EventTest(LedgerCase):
         self.once("--accept-gap")
         self.assertEqual((len(self.verify()["gaps"]), self.keys("row")), (1, ["a"]))
 
-    def test_a_swap_and_a_deletion_stop_the_follower(self) -> None:
+    def test_the_changes_before_a_swap_or_deletion_are_sealed(self) -> None:
         follower = self.follow("1h")
         at = self.commit(put(b"a")).timestamp
         self.cli("backup", "restore", self.name, "--from", "live", "--at", at, "--into", self.name, "--replace", "--swap")
         follower.terminate()
-        follower.wait(90)
+        self.ends(follower, 0)
         self.assertEqual(self.keys(), ["a"])
         self.refused("--accept-gap", *self.following("--once"))
         self.once("--accept-gap")

@@ -51,9 +51,9 @@ enum status ledger_dir_open(struct ledger_dir *self, const char *path, bool foll
         return ledger_file_failed(LEDGER_CHECKPOINT, err);
     }
     if (fstatfs(self->fd, &volume) == 0 && volume.f_type == FUSE_SUPER_MAGIC) {
-        return err_set(
-            err, STATUS_NOT_SUPPORTED,
-            "a FUSE mount may ignore syncs: keep the ledger on a local file system, and copy it from there");
+        return err_set(err, STATUS_NOT_SUPPORTED,
+                       "a FUSE mount may ignore syncs: keep the ledger on a local file system,"
+                       " and copy it from there");
     }
     // The owner could not read the files that root leaves behind.
     if (fstatat(self->fd, LEDGER_RECORDS, &records, 0) == 0 && records.st_uid != geteuid()) {
