@@ -410,8 +410,7 @@ const struct cli_command commands_ledger_erase = {
     .details = "Records the erasure, and keeps all checkpoints valid. A running "
                "follower first seals all commits so far, and pauses meanwhile. Never "
                "erase in a copy, which would fork the ledger.",
-    .examples =
-        "  lightcone ledger erase /srv/ledger person/7 --signing-key books.key --reason req-12\n",
+    .examples = "  lightcone ledger erase ledger/ user/7 --signing-key books.key --reason req-12\n",
     .operand_min = 2,
     .operand_max = 2,
     .options = {erase_options, sizeof(erase_options) / sizeof(erase_options[0])},
