@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { PAUSE_MS = 200 };
+enum { PAUSE_MS = 200, PAUSE_MS_MAX = 20000, REWRITE_PAUSE_MS_MAX = 2000 };
 
 struct purge {
     struct cli *cli;
@@ -152,8 +152,13 @@ static enum status poll_homes(struct purge *self) {
     return STATUS_OK;
 }
 
+// Each poll leaves an audit record, so a long wait slows down.
 static bool await(struct purge *self, enum status (*poll)(struct purge *self)) {
+    const uint64_t pause_ms_max = self->request.rewrite ? REWRITE_PAUSE_MS_MAX : PAUSE_MS_MAX;
+    uint64_t pause_ms = 0;
     do {
+        wait_pause(min_u64(pause_ms, wait_left_ms(&self->wait)));
+        pause_ms = min_u64(pause_ms + pause_ms / 32 + 1, pause_ms_max);
         self->status = poll(self);
     } while (may_pass(self->status) && wait_again_because(&self->wait, self->cli, self->reason));
     return self->status == STATUS_OK;

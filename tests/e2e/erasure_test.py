@@ -6,6 +6,7 @@ import pathlib
 import re
 import shlex
 import subprocess
+import time
 import unittest
 
 from cluster import LIGHTCONE, ROOT, Cluster, Node, get, put, wait
@@ -181,6 +182,9 @@ class ErasureTest(unittest.TestCase):
         self.isolate(last)
         at = max(put(first, "lagging", b"a", b"", timeout=60).timestamp for _ in range(3))
         request = pb.NodePurgeRequest(before=at)
+        for _ in range(10):  # each poll may start a flush, which would truncate the log
+            self.assertEqual(first.admin.NodePurge(request, timeout=30).done, False)
+            time.sleep(0.1)
         self.assertIn("keeps its Raft log", first.admin.NodePurge(request, timeout=30).waiting_for)
         last.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
         wait(lambda: first.admin.NodePurge(request, timeout=30).done, 90, "the truncation")
