@@ -38,6 +38,7 @@ extern const struct fuzz_target fuzz_router_targets[];
 extern const struct fuzz_target fuzz_backup_targets[];
 extern const struct fuzz_target fuzz_segment_targets[];
 extern const struct fuzz_target fuzz_etcd_targets[];
+extern const struct fuzz_target fuzz_ledger_targets[];
 
 const struct fuzz_target *fuzz_find(const char *name);
 void fuzz_each(void (*visit)(void *ctx, const struct fuzz_target *target), void *ctx);
