@@ -7,8 +7,8 @@ import itertools
 import math
 from collections.abc import Iterator
 
-from all_history import (REFUSED, TICKS_PER_MS, UNKNOWN, Add, Change, Commit, Consume, Delivery, Done, Emit, Expect, History, Hold, Op, Put, Read,
-                         Restore, Retry, Row, WatchBatch)
+from all_history import (REFUSED, TICKS_PER_MS, UNKNOWN, Add, Change, Commit, Consume, Delivery, Done, Emit, Expect, History, Hold, Ledger, Op, Put,
+                         Read, Restore, Retry, Row, WatchBatch, Writer, Written)
 from all_model import Model, Timeline, Version
 
 # Seconds by which a TTL may differ from true time: clock.max_lead_ms, plus the 0.9 s over which the nemesis spreads all clocks.
@@ -130,6 +130,10 @@ def expiry(model: Model) -> Iterator[str]:
 
 def watches(model: Model) -> Iterator[str]:
     """Between two resolved marks a watch shows exactly the model's changes and expirations, in timestamp order."""
+    return _batches(model, model.history.of(WatchBatch))
+
+
+def _batches(model: Model, batches: list[WatchBatch]) -> Iterator[str]:
     # Merges of a key that share a timestamp make one version.
     rows = {(version.timestamp, key): version.row for key, versions in model.versions.items() for version in versions[1:]}
     changes = [Change(timestamp, key, row) for (timestamp, key), row in rows.items()]
@@ -137,7 +141,7 @@ def watches(model: Model) -> Iterator[str]:
                 if row and row.expires_at and model.version(key, row.expires_at).timestamp == timestamp]
     changes.sort(key=lambda change: change.timestamp)
     timestamps = [change.timestamp for change in changes]
-    for batch in model.history.of(WatchBatch):
+    for batch in batches:
         between = changes[bisect.bisect_right(timestamps, batch.after):bisect.bisect_right(timestamps, batch.resolved)]
         expected = collections.Counter(change for change in between if change.key.startswith(batch.prefix))
         found = collections.Counter(batch.changes)
@@ -145,6 +149,33 @@ def watches(model: Model) -> Iterator[str]:
             yield f"({batch.after}, {batch.resolved}] lacks {list(expected - found)} and adds {list(found - expected)}"
         if batch.resolved < batch.after or any(one.timestamp > two.timestamp for one, two in itertools.pairwise(batch.changes)):
             yield f"out of order: {batch}"
+
+
+def writers(model: Model) -> Iterator[str]:
+    """A version names exactly the commits that wrote it, each with the note of its first attempt. An expiry names none."""
+    expected = collections.defaultdict(set)
+    for key, versions in model.versions.items():
+        for version in versions[1:]:
+            expected[version.timestamp, key].add(Writer(version.commit.txn_id, version.commit.note))
+    for written in model.history.of(Written):
+        if sorted(written.writers) != (right := sorted(expected[written.timestamp, written.key])):
+            yield f"{written}, but the model has {right}"
+
+
+def ledger(model: Model) -> Iterator[str]:
+    """A ledger has one snapshot, and then each change once, under the right seal, up to the last acknowledged commit."""
+    for found in model.history.of(Ledger):
+        at = found.starts[0]
+        if len(found.starts) > 1:
+            yield f"has a gap: it starts at {found.starts}"
+        rows = collections.Counter(found.rows)
+        expected = collections.Counter(Change(model.version(key, at).timestamp, key, row) for key, row in model.rows(b"", at, at).items())
+        if rows != expected:
+            yield f"the snapshot at {at} lacks {list(expected - rows)} and adds {list(rows - expected)}"
+        yield from _batches(model, found.seals)
+        for key in model.versions:
+            if found.seals[-1].resolved < (known := model.known(key, found.start)):
+                yield f"ends before the change of {key!r} at {known}"
 
 
 def effects(model: Model) -> Iterator[str]:
@@ -201,7 +232,7 @@ def backups(model: Model) -> Iterator[str]:
             yield f"the backup at {restore.timestamp} misses the commit at {acknowledged.before(restore.start)}"
 
 
-ALL = (commits, refusals, retries, reads, expiry, watches, effects, locks, backups)
+ALL = (commits, refusals, retries, reads, expiry, watches, writers, ledger, effects, locks, backups)
 
 
 def check(history: History) -> list[str]:

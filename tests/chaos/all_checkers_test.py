@@ -4,7 +4,7 @@ import unittest
 
 from all_checkers import check
 from all_history import (ABORTED, COMMITTED, REFUSED, TICKS_PER_MS, UNKNOWN, Add, Change, Commit, Consume, Delivery, Done, Emit, Expect, History,
-                         Hold, Member, Put, Read, Restore, Retry, Row, View, WatchBatch)
+                         Hold, Ledger, Member, Put, Read, Restore, Retry, Row, View, WatchBatch, Writer, Written)
 
 K, A, B = b"k", b"a", b"b"
 
@@ -108,6 +108,31 @@ class CheckersTest(unittest.TestCase):
         for changes in ([], [expiry, expiry], [expiry._replace(expired=False)]):
             self.bad("watches", put, WatchBatch(K, ts(5), ts(20), changes))
         self.bad("watches", put, commit(2, Put(K, B)), WatchBatch(K, ts(5), ts(20), [expiry]))
+
+    def test_a_version_names_its_writers(self):
+        writes = commit(1, Add(K, 1), txn_id=A, note="why"), commit(1, Add(K, 1), txn_id=B), commit(1, Add(K, 1), outcome=ABORTED)
+        one, two = Writer(A, "why"), Writer(B)
+        self.good(*writes, Written(ts(1), K, [two, one]))
+        for wrong in ([], [one], [one, two, two], [one, two, Writer(b"\1")], [Writer(A, "again"), two], [one, Writer(B, user="root")]):
+            self.bad("writers", *writes, Written(ts(1), K, wrong))
+
+    def test_an_expiry_has_no_writer(self):
+        put = commit(1, Put(K, A, 10000))
+        self.good(put, Written(ts(11), K, []))
+        self.bad("writers", put, Written(ts(11), K, [Writer(put.txn_id)]))
+
+    def test_a_ledger_has_a_snapshot_and_each_later_change_once(self):
+        writes = commit(1, Put(K, A)), commit(3, Put(K, B)), commit(5, Put(K, None))
+        row, one, two = Change(ts(1), K, Row(A)), Change(ts(3), K, Row(B)), Change(ts(5), K, None)
+
+        def sealed(*batches):
+            seals = [WatchBatch(b"", ts(2 * number), ts(2 * number + 2), changes) for number, changes in enumerate(batches, 1)]
+            return Ledger(6, [ts(2)], [row], seals)
+        right = sealed([one], [two])
+        self.good(*writes, right, sealed([one])._replace(start=4))
+        for wrong in (sealed([one]), sealed([], [two]), sealed([one], [one, two]), sealed([], [one, two]), right._replace(starts=[ts(2), ts(4)]),
+                      *(right._replace(rows=rows) for rows in ([], [row, row], [one], [row._replace(timestamp=ts(2))]))):
+            self.bad("ledger", *writes, wrong)
 
     def test_effects_are_delivered_in_order(self):
         base = commit(1, Emit(K, A)), commit(2, Emit(K, B)), commit(2, Emit(K, b"c"), outcome=ABORTED), *delivered(3, A, 1)

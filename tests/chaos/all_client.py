@@ -87,7 +87,7 @@ class Recorder:
     async def _commit(self, call: Any, request: Any, may_settle: bool) -> Any:
         if "@" in request.keyspace:  # Homes are not part of the model.
             return await send_commit(call, request, may_settle)
-        commit = Commit(request.txn_id, [_op_of(part) for part in (*request.conditions, *request.mutations)], time.time())
+        commit = Commit(request.txn_id, [_op_of(part) for part in (*request.conditions, *request.mutations)], time.time(), note=request.note)
         try:
             with self._recording(commit, self._firsts.setdefault(commit.txn_id, commit)):
                 response = await send_commit(call, request, may_settle)
@@ -110,10 +110,10 @@ class Recorder:
             commit.end = time.time()
             self._add(commit)
 
-    def transact(self, db: lightcone.Database, read: Callable[[lightcone.Transaction], list[View]], parts: list[Part]) -> None:
+    def transact(self, db: lightcone.Database, read: Callable[[lightcone.Transaction], list[View]], parts: list[Part], note: str) -> None:
         """Records the last attempt. If an earlier one was applied too, the cluster will differ from the model."""
         mutations, conditions = separate(parts)
-        commit = Commit(b"", [_op_of(part) for part in parts], time.time())
+        commit = Commit(b"", [_op_of(part) for part in parts], time.time(), note=note)
 
         def attempt(txn: lightcone.Transaction) -> lightcone.Transaction:
             commit.txn_id, commit.views = txn.id, read(txn)
@@ -121,7 +121,7 @@ class Recorder:
                 txn._write(mutation)  # Transaction has no public call for sets.
             return txn
         with self._recording(commit, commit):
-            commit.timestamp = db.transact(attempt, when=conditions).timestamp or 0
+            commit.timestamp = db.transact(attempt, when=conditions, note=note).timestamp or 0
 
     def settle(self, db: lightcone.Database) -> None:
         """Only one thread may call this."""

@@ -12,9 +12,10 @@ import lightcone
 
 from all_checkers import FENCED
 from all_client import Part, rows_of
-from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch
+from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch, Writer, Written
 from all_homes import Homes
-from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
+from all_ledger import Ledgers
+from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload, some_note
 from cluster import LIGHTCONE, Node, cli
 from stubs import pb
 
@@ -32,6 +33,10 @@ def scan(node: Node, keyspace: str, prefix: bytes, **options: int) -> tuple[View
     rows = [row for page in pages for row in page.rows]
     assert [row.key for row in rows] == sorted({row.key for row in rows}), f"a scan is out of order: {rows}"
     return View(prefix, rows_of(rows)), pages[0].header.certificate.timestamp
+
+
+def writers_of(version: Any) -> list[Writer]:
+    return [Writer(it.txn_id, it.note, it.user) for it in version.writers]
 
 
 def command(load: Workload, *words: object) -> Any:
@@ -108,18 +113,18 @@ class Transactions(Feature):
             time.sleep(chance.uniform(0, 0.1))
             return views
         with self.load.mix(chance) as parts:
-            self.load.recorder.transact(db, read, parts)
+            self.load.recorder.transact(db, read, parts, some_note(chance))
         self.load.count("transactions")
 
 
 class Retries(Feature):
-    """Sends a recent or an old commit again under its id."""
+    """Sends a recent or an old commit again under its id, with another note."""
     goals, clients, pause = ("retries",), 1, 0.5
 
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         if answered := self.load.recorder.answered:
             request = chance.choice((answered[-1], chance.choice(answered)))
-            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id)
+            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id, note="again")
             self.load.count("retries")
 
 
@@ -278,8 +283,9 @@ class Watches(Feature):
     goals, clients, drains = ("watch batches",), 1, True
     resolved = 1
 
-    def follow(self, db: lightcone.Database, prefix: bytes, until: int) -> None:
-        for changes, resolved in db.watch(prefix, after=self.resolved).batches():
+    def follow(self, db: lightcone.Database, prefix: bytes, until: int, writers: bool = True) -> None:
+        for changes, resolved in db.watch(prefix, after=self.resolved, writers=writers).batches():
+            self.load.history.extend([Written(it.timestamp, it.key, writers_of(it), "watch") for it in changes if writers])
             found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at), it.expired) for it in changes]
             self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found))
             self.resolved = resolved
@@ -302,10 +308,22 @@ class Replays(Watches):
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         if past := self.load.recorder.timestamps[-500:]:
             self.resolved = chance.choice(past)
-            self.follow(db, chance.choice(GROUPS), past[-1])
+            self.follow(db, chance.choice(GROUPS), past[-1], writers=chance.random() < 0.5)
 
     def is_finished(self) -> bool:
         return True
+
+
+class Histories(Feature):
+    """Records only resolved versions, because a merge can still join a newer one."""
+    goals, clients, pause = ("histories",), 1, 0.5
+
+    def step(self, chance: random.Random, db: lightcone.Database) -> None:
+        key, resolved = chance.choice(self.load.keys), max(it.resolved for it in self.load.features if type(it) is Watches)
+        for version in chance.choice(self.load.cluster.nodes).admin.KeyHistory(pb.KeyHistoryRequest(keyspace=KEYSPACE, key=key), TIMEOUT).versions:
+            if version.timestamp <= resolved:
+                self.load.history.append(Written(version.timestamp, key, writers_of(version), "history"))
+                self.load.count("histories")
 
 
 class Splits(Feature):
@@ -421,4 +439,4 @@ class PointsInTime(Feature):
 
 # Features finish in this order.
 ALL = (Registers, Counters, Sets, Ttls, Commits, Transactions, Retries, Locks, Settling, Outbox, Watches, Replays, Reads, PartialReads,
-       ReadReplicas, Splits, Merges, Moves, Backups, PointsInTime, Homes)
+       ReadReplicas, Histories, Splits, Merges, Moves, Backups, PointsInTime, Ledgers, Homes)

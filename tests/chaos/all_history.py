@@ -70,6 +70,7 @@ class Commit:
     timestamp: int = 0
     key: bytes = b""  # the one that a refusal names, or that settles an unknown outcome
     views: Sequence[View] = ()  # what an interactive transaction read
+    note: str = ""
 
 
 class Retry(NamedTuple):
@@ -99,6 +100,27 @@ class WatchBatch(NamedTuple):
     after: int
     resolved: int
     changes: list[Change]
+
+
+class Writer(NamedTuple):
+    txn_id: bytes
+    note: str = ""
+    user: str = ""  # empty without TLS
+
+
+class Written(NamedTuple):
+    """The writers that were reported for a version or an expiry."""
+    timestamp: int
+    key: bytes
+    writers: list[Writer]
+    source: str = ""
+
+
+class Ledger(NamedTuple):
+    start: float  # of the last `follow --once`
+    starts: list[int]  # the timestamps of its snapshots
+    rows: list[Change]
+    seals: list[WatchBatch]
 
 
 class Delivery(NamedTuple):

@@ -107,7 +107,7 @@ def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str |
         for node in cluster.nodes:
             node.start()
         try:
-            cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2])
+            cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2], options={"provenance": True})
             load = Workload(cluster, seed, history, all_features.ALL)
             failures = load.failures
             _exercise(nemeses, load, seconds)

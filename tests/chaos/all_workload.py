@@ -23,6 +23,10 @@ DEADLINE = 120  # for anything that must happen in a healthy cluster
 TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "NOT_LEADER", "STALE_SHARD_MAP", "CLOCK_AHEAD", "OVERLOADED", "CANCELLED", "UNKNOWN_OUTCOME"}
 
 
+def some_note(chance: random.Random) -> str:
+    return chance.choice(("", f'"café"\n{chance.getrandbits(32)}'))
+
+
 class CommandFailed(Exception):
     """The CLI gave up, as it may during a fault."""
 
@@ -86,7 +90,7 @@ class Workload:
         """Commits the caller's parts together with those of other features."""
         with self.mix(chance) as parts:
             mutations, conditions = separate([*own, *parts])
-            db.commit(*mutations, when=conditions, txn_id=chance.choice((None, chance.randbytes(16))))
+            db.commit(*mutations, when=conditions, txn_id=chance.choice((None, chance.randbytes(16))), note=some_note(chance))
 
     @contextlib.contextmanager
     def tolerating_faults(self) -> Iterator[None]:
