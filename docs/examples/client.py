@@ -10,9 +10,9 @@ def open_keyspace(addresses: str, keyspace: str) -> Database:
     return connect(f"lightcone://{addresses}/{keyspace}", timeout=math.inf)
 
 
-def try_commit(db: Database, *mutations: Mutation, when: list[Condition], txn_id: bytes | None = None) -> int:
+def try_commit(db: Database, *mutations: Mutation, when: list[Condition], txn_id: bytes | None = None, note: str = "") -> int:
     """Returns the commit's timestamp, or 0 if a condition failed."""
     try:
-        return db.commit(*mutations, when=when, txn_id=txn_id)
+        return db.commit(*mutations, when=when, txn_id=txn_id, note=note)
     except ConditionFailed:
         return 0

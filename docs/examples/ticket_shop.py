@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A ticket shop: no seat is sold twice, tickets are never oversold, and each paid order gets one email. See README.md.
 
-usage: ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE reserve|pay ORDER SEAT
+usage: ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE reserve ORDER SEAT
+       ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE pay ORDER SEAT [CLERK]
        ticket_shop.py ADDRESS[,ADDRESS...] KEYSPACE lapse|view
 """
 import datetime
@@ -25,11 +26,11 @@ def is_held(order: bytes, seat: bytes) -> list[Condition]:
     return [equals(b"seat/" + seat, b"held " + order)]
 
 
-def pay(db: Database, order: bytes, seat: bytes) -> bool:
+def pay(db: Database, order: bytes, seat: bytes, clerk: str = "") -> bool:
     """Returns False when the reservation has lapsed. The transaction ID derives from the order, so retries are idempotent."""
     mail = emit("mail", b"order/" + order, json.dumps({"order": order.decode(), "seat": seat.decode()}))
     return bool(try_commit(db, put(b"seat/" + seat, b"sold " + order), put(b"order/" + order, seat), mail,
-                           when=is_held(order, seat), txn_id=hashlib.sha256(b"pay " + order).digest()[:16]))
+                           when=is_held(order, seat), txn_id=hashlib.sha256(b"pay " + order).digest()[:16], note=clerk))
 
 
 def lapse(db: Database) -> None:
@@ -53,8 +54,8 @@ if __name__ == "__main__":
     match sys.argv[1:]:
         case [addresses, keyspace, "reserve", order, seat]:
             sys.exit(0 if reserve(open_keyspace(addresses, keyspace), order.encode(), seat.encode()) else "taken or sold out")
-        case [addresses, keyspace, "pay", order, seat]:
-            sys.exit(0 if pay(open_keyspace(addresses, keyspace), order.encode(), seat.encode()) else "not reserved")
+        case [addresses, keyspace, "pay", order, seat, *clerk] if len(clerk) <= 1:
+            sys.exit(0 if pay(open_keyspace(addresses, keyspace), order.encode(), seat.encode(), *clerk) else "not reserved")
         case [addresses, keyspace, "lapse" | "view" as job]:
             (lapse if job == "lapse" else view)(open_keyspace(addresses, keyspace))
         case _:

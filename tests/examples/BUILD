@@ -2,6 +2,11 @@
 load("//tests/harness:defs.bzl", "cluster_test")
 
 cluster_test(
+    name = "ticket_audit_test",
+    tags = ["full"],
+)
+
+cluster_test(
     name = "services_test",
     tags = ["full"],
 )
