@@ -222,7 +222,8 @@ class IncidentTest(unittest.TestCase):
 
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
         self.begin(secure=True)  # only then a node has the metric of its certificates
-        cli("--certs", str(self.cluster.root), "keyspace", "create", "carts", "--everywhere", "--max-size", "1GiB", address=self.cluster.addresses)
+        cli("--certs", str(self.cluster.root), "keyspace", "create", "carts", "--everywhere", "--max-size", "1GiB", "--max-ops", "1000",
+            address=self.cluster.addresses)
         wait(lambda: "lightcone_home_lag_seconds" in page(self.nodes[0], "/metrics")[1])
         cli("--certs", str(self.cluster.root), "bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
         text = page(self.nodes[0], "/metrics")[1]

@@ -49,10 +49,15 @@ class RateTest(unittest.TestCase):
         return total([self.node], f'gateway_limit_refused_total{{keyspace="{name}"}}')
 
     def assert_refused(self, call: Callable[[], object], option: str = "--max-ops") -> None:
-        with self.assertRaises((grpc.RpcError, Failed, lightcone.Overloaded)) as caught:
+        error = pb.ErrorDetail(status="OK")
+        try:
             call()
-        error = caught.exception
-        error = detail(error) if isinstance(error, grpc.RpcError) else getattr(error, "error", error)
+        except grpc.RpcError as failure:
+            error = detail(failure)
+        except Failed as failure:
+            error = failure.error
+        except lightcone.Overloaded as failure:
+            error = failure
         self.assertEqual((error.status, error.reason), ("OVERLOADED", "RATE_LIMITED"))
         self.assertIn(option, error.message)
 
@@ -110,7 +115,7 @@ class RateTest(unittest.TestCase):
         lock = db.lock("lock", ttl=9)
         self.limit(name, "1")
         db.commit(*ROWS)
-        version = self.pool.submit(next, iter(db.watch_key("lock", after=lock.token)))
+        version: Any = self.pool.submit(next, iter(db.watch_key("lock", after=lock.token)))
         self.assertEqual(db.commit(*parts, txn_id=bytes.fromhex(TXN)), timestamp)
         self.assertEqual(txn.get(b"z"), [b"once"])
         txn.put(b"a", b"twice")
