@@ -107,13 +107,16 @@ static void update(struct node_core *self, const struct catalog_keyspace *keyspa
     struct node_quota *quota = find(self, keyspace->id);
     if (quota == NULL) { quota = add(self, keyspace); }
     const uint64_t used = node_quota_used(self, keyspace->id);
+    const uint64_t limit = keyspace->options.max_size;
+    // Otherwise a follower would report too little after a failover.
+    self->wants_flush |= used > limit && quota->used <= limit;
     if (used > quota->used || !MUTANT(QUOTA_NEVER_CLEARS)) { quota->used = used; }
     metric_set(quota->used_metric, (int64_t)used);
-    metric_set(quota->limit_metric, (int64_t)keyspace->options.max_size);
-    if (used > keyspace->options.max_size) {
+    metric_set(quota->limit_metric, (int64_t)limit);
+    if (used > limit) {
         urge_sweeps(self, keyspace->id);
     } else {
-        flush_if_close(self, quota, keyspace->options.max_size);
+        flush_if_close(self, quota, limit);
     }
 }
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keyspace options and the storage quota, on three nodes."""
+import contextlib
 import itertools
 import os
 import tempfile
@@ -40,12 +41,20 @@ class QuotaTest(ActiveCase):
     def options(self, name: str) -> dict[str, Any]:
         return {key: value for key, value in self.json("keyspace", "show", name).get("options", {}).items() if key != "used_size"}
 
-    def wait_until(self, db: lightcone.Database, writable: bool) -> None:
-        def is_reached() -> bool:
-            self.cli("keyspace", "alter", self.name, "--retention", "4h")  # any catalog change hastens the next flush
-            time.sleep(0.5)
-            return accepts(db, "a") == writable == accepts(db, "z")
-        wait(is_reached, 50, f"writable = {writable}")
+    def wait_until(self, name: str, writable: bool) -> None:
+        admin = self.nodes["eu"].admin
+
+        def has_size() -> bool:
+            # Any change to the catalog hastens the next flush.
+            admin.KeyspaceAlter(pb.KeyspaceAlterRequest(keyspace=self.name, keep_all=True), timeout=30)
+            time.sleep(1)
+            options, = (it.options for it in admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=30).keyspaces if it.name == name)
+            return (options.used_size <= options.max_size) == writable
+        wait(has_size, 120, f"the size of {name}")
+        db = self.connect("eu", name)
+        with contextlib.suppress(AssertionError):
+            wait(lambda: accepts(db, "a") == writable == accepts(db, "z"), 15)
+        self.assertEqual([accepts(db, "a"), accepts(db, "z")], [writable] * 2)
 
     def test_options_are_shown_changed_and_validated(self) -> None:
         self.create("shown", *OPTIONS)
@@ -65,7 +74,7 @@ class QuotaTest(ActiveCase):
         commits = {os.urandom(16): [put(key, blob()) for key in keys] for keys in (KEYS[:1], KEYS[1:])}
         outcomes = [db.commit(*parts, txn_id=txn_id) for txn_id, parts in commits.items()]
         self.cli("keyspace", "alter", "full", "--max-size", "1MiB")
-        self.wait_until(db, writable=False)
+        self.wait_until("full", writable=False)
         for region in self.REGIONS * 2:
             other = self.connect(region, "full")
             self.assertFalse(accepts(other, "b", "y"))
@@ -79,7 +88,7 @@ class QuotaTest(ActiveCase):
         self.assertTrue(accepts(self.eu, "neighbor"))
         self.assertRegex(self.cli("keyspace", "show", "full"), r"quota +1\d\d% used: writes are refused")
         self.assertIn("keyspace full uses 1.", self.cli("cluster", "status"))
-        db.commit(delete("a1"), delete("z1"))
+        self.cli("txn", "run", "full", "-", stdin="delete a1 z1\n")
         self.assertIn("nearly full", self.cli("keyspace", "alter", "full", "--max-size", "1400kB"))
         self.assertTrue(accepts(db, "b", "y"))
 
@@ -89,16 +98,16 @@ class QuotaTest(ActiveCase):
         queue.create_topic("mail")
         queue.commit(*(emit("mail", key, blob()) for key in KEYS))
         rows.commit(*(put(key, blob()) for key in KEYS))
-        for db in (queue, rows):
-            self.wait_until(db, writable=False)
+        for name in ("queue", "rows"):
+            self.wait_until(name, writable=False)
         rows.delete_prefix("a")
         with queue.consume("mail") as messages:
             first, *others = itertools.islice(messages, 10)
             queue.commit(consume(first))
             for message in others:
                 message.done()
-        for db in (queue, rows):
-            self.wait_until(db, writable=True)
+        for name in ("queue", "rows"):
+            self.wait_until(name, writable=True)
         self.assertIsNotNone(rows.get("z1"))
 
     def test_a_full_home_keeps_replicating(self) -> None:
@@ -125,7 +134,7 @@ class QuotaTest(ActiveCase):
         self.cli("backup", "restore", plain, "--into", "copy")
         self.cli("backup", "restore", homes, "--into", "homes")
         self.assertEqual([self.options("copy"), self.options("homes@us")], [options] * 2)
-        self.wait_until(db, writable=False)
+        self.wait_until("saved", writable=False)
         db.delete("a1")
         for name, folder in (("saved", plain), ("homes", homes)):
             self.cli("keyspace", "alter", name, "--max-ops", 6000)

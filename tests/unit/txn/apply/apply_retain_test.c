@@ -583,6 +583,25 @@ static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
     assert_int_equal(stretches_behind, 2);
 }
 
+static void test_an_urgent_sweep_compacts_small_garbage_once(void **state) {
+    (void)state;
+    struct scratch_dir dir;
+    scratch_dir_init(&dir);
+    use_rocksdb(dir.path);
+    (void)run(&f, OPS(PUT("a", "1")));
+    (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
+    (void)sweep_all();
+    assert_int_equal(versions(&f), 2);
+    apply_sweep_urge(f.apply, ONE);
+    (void)sweep_all();
+    assert_int_equal(versions(&f), 1);
+    apply_sweep_urge(f.apply, ONE);
+    assert_int_equal(sweep_all(), 0);
+    teardown(NULL);
+    scratch_dir_deinit(&dir);
+    setup(NULL);
+}
+
 static void test_a_pin_holds_expiries_back_without_entries(void **state) {
     (void)state;
     (void)run(&f, OPS(PUT_UNTIL("a", "1", hlc_from_wall(102 * HOUR_US).v)));
@@ -759,6 +778,7 @@ int main(void) {
         TEST(test_a_failed_sweep_is_retried_without_a_write),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
+        TEST(test_an_urgent_sweep_compacts_small_garbage_once),
         TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
         TEST(test_the_outcomes_of_a_home_outlast_jumps_and_then_expire),
