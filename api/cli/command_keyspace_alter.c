@@ -126,9 +126,9 @@ static enum cli_exit run(struct cli *cli) {
     if (request.policy == NULL && request.name[0] == '\0' && !args_has(&cli->args, "retention") &&
         !args_has(&cli->args, "ttl") && !changes_homes && request.options == NULL) {
         return cli_usage(
-            cli,
-            "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
-            "--read-regions, --max-read-age, --homes, --heir, --provenance, --max-size, --max-ops, --max-bandwidth, --ttl or --name");
+            cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
+                 "--read-regions, --max-read-age, --homes, --heir, --provenance, --max-size, "
+                 "--max-ops, --max-bandwidth, --ttl or --name");
     }
     const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
@@ -149,12 +149,13 @@ const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change a keyspace's placement, retention, TTL, limits or name",
+    .summary = "change a keyspace's placement, settings, limits or name",
     .details =
         "Settings that you omit are unchanged. A policy that cannot be met is accepted: shards use "
         "the best available placement, and `op why keyspace NAME` explains what is missing. "
         "Increasing the retention period does not recover discarded history. A keyspace deleted by "
-        "--replace can be restored. Its replacement inherits its topics and options, and loses its own history. Changing the TTL does not affect existing keys.",
+        "--replace can be restored. Its replacement inherits its topics and options, "
+        "and loses its own history. Changing the TTL does not affect existing keys.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
                 "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
                 "  lightcone keyspace alter users --read-regions ap-south --max-read-age 10s\n"

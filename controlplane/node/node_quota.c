@@ -153,11 +153,12 @@ static const char *refusal(const struct node_core *self, struct slice key, size_
         return NULL;
     }
     char sizes[2][UNITS_TEXT_SIZE];
-    (void)snprintf(
-        quota->refusal, sizeof(quota->refusal),
-        "storage quota exceeded: the keyspace uses %s, and its --max-size is %s; raise it, or delete data, which frees space after the retention period and any pins",
-        units_format_size(quota->used, sizes[0]),
-        units_format(keyspace->options.max_size, UNITS_BYTES, sizes[1]));
+    (void)snprintf(quota->refusal, sizeof(quota->refusal),
+                   "storage quota exceeded: the keyspace uses %s, and its --max-size is %s; "
+                   "raise it, or delete data, which frees space after the retention period and "
+                   "any pins",
+                   units_format_size(quota->used, sizes[0]),
+                   units_format(keyspace->options.max_size, UNITS_BYTES, sizes[1]));
     return quota->refusal;
 }
 

@@ -30,8 +30,8 @@ FULL = [
     "import_test",
     "kubernetes_test",
     "migration_test",
+    "no_space_test",
     "patroni_test",
-    "quota_test",
     "rate_test",
     "restored_test",
 ]

@@ -60,7 +60,6 @@ lightcone_cc_library(
         "//txn/command:command_text",
         "//txn/crdt",
         "//txn/dispatch",
-        "//txn/etcd:layout",
         "//txn/heat",
         "//txn/lock",
         "//txn/story",

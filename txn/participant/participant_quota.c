@@ -5,8 +5,10 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
-#include "txn/etcd/etcd_layout.h"
+#include "txn/command/command_meta.h"
 #include "txn/participant/participant_internal.h"
+
+enum { LEASE_ROW = 'm' };  // ETCD_KEY_LEASE, which is fixed on disk
 
 static bool removes(const struct command_mutation *mutation) {
     return command_is_delete(mutation) || mutation->kind == COMMAND_DELETE_RANGE ||
@@ -19,7 +21,7 @@ static bool is_upkeep(const struct command_mutation *mutation) {
     if (mutation->kind == COMMAND_PUT) {
         return shard_key_is_progress(key) ||
                (command_key_is_reserved(key) && key.size > COMMAND_RESERVED_SIZE &&
-                key.data[COMMAND_RESERVED_SIZE] != ETCD_KEY_LEASE);
+                key.data[COMMAND_RESERVED_SIZE] != LEASE_ROW);
     }
     struct command_merge merge;
     return command_merge_of(mutation, &merge) &&

@@ -204,9 +204,9 @@ Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
     const json_t *saved = json_object_get(definition, "options");
     if (saved == NULL) { return NULL; }
     if (!backup_has_version(session, CLUSTER_VERSION_LIMITS)) {
-        cli_warn_always(
-            cli,
-            "warning: provenance and limits are not restored below cluster version 12; upgrade, then set them with `lightcone keyspace alter`");
+        cli_warn_always(cli,
+                        "warning: provenance and limits are not restored below cluster version 12; "
+                        "upgrade, then set them with `lightcone keyspace alter`");
         return NULL;
     }
     lightcone__v1__keyspace_options__init(out);
