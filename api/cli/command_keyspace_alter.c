@@ -98,6 +98,7 @@ static enum cli_exit alter(struct cli *cli, const Lightcone__V1__KeyspaceAlterRe
 }
 
 static enum cli_exit run(struct cli *cli) {
+    if (keyspace_options_check(cli) != CLI_OK) { return CLI_USAGE; }
     char by[OPERATION_BY_SIZE];
     Lightcone__V1__Policy policy;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
@@ -149,7 +150,7 @@ const struct cli_command commands_keyspace_alter = {
     .noun = "keyspace",
     .verb = "alter",
     .operands = "KEYSPACE",
-    .summary = "change a keyspace's placement, settings, limits or name",
+    .summary = "change a keyspace's placement, settings or name",
     .details =
         "Settings that you omit are unchanged. A policy that cannot be met is accepted: shards use "
         "the best available placement, and `op why keyspace NAME` explains what is missing. "

@@ -260,6 +260,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
 }
 
 static enum cli_exit run_create(struct cli *cli) {
+    if (keyspace_options_check(cli) != CLI_OK) { return CLI_USAGE; }
     const char *homes = args_text(&cli->args, "homes");
     if (homes != NULL && (homes[0] == '\0' || !args_flag(&cli->args, "everywhere"))) {
         return cli_usage(cli, "--homes requires --everywhere and at least one region");

@@ -4,6 +4,12 @@
 
 #include <string.h>
 
+enum cli_exit keyspace_options_check(struct cli *cli) {
+    const char *text = args_text(&cli->args, "provenance");
+    if (text == NULL || args_is_choice("on|off", text)) { return CLI_OK; }
+    return cli_usage(cli, "--provenance: expected on or off");
+}
+
 Lightcone__V1__KeyspaceOptions *keyspace_options_parse(const struct cli *cli,
                                                        Lightcone__V1__KeyspaceOptions *out) {
     const struct args *args = &cli->args;

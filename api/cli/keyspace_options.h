@@ -12,7 +12,7 @@
 // clang-format off
 #define KEYSPACE_LIMIT .kind = ARGS_NUMBER, .word = "none", .number_max = SHARD_LIMIT_MAX
 #define KEYSPACE_OPTIONS                                                                         \
-    {.name = "provenance", .kind = ARGS_CHOICE, .placeholder = "on|off", .choices = "on|off",    \
+    {.name = "provenance", .kind = ARGS_TEXT, .placeholder = "on|off",                           \
      .help = "record the user and transaction that wrote each version"},                         \
     {.name = "max-size", KEYSPACE_LIMIT, .placeholder = "SIZE|none", .unit = UNITS_BYTES,        \
      .number_min = 1 << 20, .help = "storage quota, such as 50GiB"},                             \
@@ -27,6 +27,8 @@
 
 enum { KEYSPACE_OPTIONS_TEXT_SIZE = 192 };
 
+// Reports a usage error unless --provenance is absent, on or off.
+enum cli_exit keyspace_options_check(struct cli *cli);
 // Fills and returns `out`, or returns NULL if none of the options was given.
 Lightcone__V1__KeyspaceOptions *keyspace_options_parse(const struct cli *cli,
                                                        Lightcone__V1__KeyspaceOptions *out);

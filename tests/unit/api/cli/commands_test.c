@@ -81,7 +81,7 @@ static bool matches(const char *pattern, const char *text) {
 
 static void check_units(const struct args_option *option) {
     static const char *const counts =
-        "^(concurrency|config-epoch|conflict-exit-code|from|id|keep|keys|limit|node|nodes|"
+        "^(max-ops|concurrency|config-epoch|conflict-exit-code|from|id|keep|keys|limit|node|nodes|"
         "deliveries-max|duplicate-window|outstanding|port|refusals-max|replicas|shards|skip-lines|"
         "to|voters)$";
     static const char *const quantities =
