@@ -85,9 +85,10 @@ static enum status check_certificate(const struct admin *admin, struct slice pem
                    fault);
 }
 
-// The certificate of a node behind a detour is unknown, so its name decides.
+// The certificate of a node behind a detour is unknown, so its name decides. Connections outlast a
+// reload, so a node may also hold a newer certificate than they show. `issued_s` is 0 if unknown.
 static bool cuts_off(struct admin_call *call, const struct catalog_node *node,
-                     const struct tls_revocation *rule) {
+                     const struct tls_revocation *rule, uint64_t issued_s) {
     if (node_id_equal(node->id, node_self(call->admin->node)->id)) {
         struct tls_set *set = tls_keeper_get(call->admin->tls, &(uint64_t){0});
         struct tls_identity own;
@@ -97,23 +98,30 @@ static bool cuts_off(struct admin_call *call, const struct catalog_node *node,
     }
     const size_t size = strlen(TLS_SUBJECT_NODE);
     const bool has_name = strncmp(rule->subject, TLS_SUBJECT_NODE, size) == 0 &&
-                          strcmp(rule->subject + size, node->certificate) == 0;
+                          (strcmp(rule->subject + size, node->certificate) == 0 ||
+                           strcmp(rule->subject + size, "*") == 0);
+    struct transport *transport = node_transport(call->admin->node);
+    struct tls_revocation earlier = *rule;
+    if (rule->cutoff_s == 0) { earlier.cutoff_s = issued_s; }
     return node_health_hears(admin__core(call), node->id) &&
-           transport_would_revoke(node_transport(call->admin->node), node->id, rule, has_name);
+           (transport_would_revoke(transport, node->id, rule, has_name) ||
+            transport_would_revoke(transport, node->id, &earlier, false));
 }
 
 static enum status check_nodes(struct admin_call *call, const struct tls_revocation *rule,
-                               struct err *err) {
+                               struct slice pem, struct err *err) {
+    struct tls_identity given = {0};
+    (void)tls_identity_parse(pem, &given);
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     uint32_t count = 0;
     uint32_t first = 0;
     for (uint32_t i = 0; call->admin->tls != NULL && i < catalog_node_count(catalog); i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
-        if (cuts_off(call, node, rule) && count++ == 0) { first = node->id.v; }
+        if (cuts_off(call, node, rule, given.not_before_s) && count++ == 0) { first = node->id.v; }
     }
     if (count == 0) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "this would cut off %" PRIu32 " of the live nodes, including node %" PRIu32
+                   "this could cut off %" PRIu32 " of the live nodes, including node %" PRIu32
                    "; restart each with a new certificate first, or use --force",
                    count, first);
 }
@@ -151,7 +159,7 @@ static enum status check_addition(struct admin_call *call, const struct catalog_
                        "this would revoke the certificate that you are using; connect with a new "
                        "one from `lightcone cert client`");
     }
-    return request->force ? STATUS_OK : check_nodes(call, rule, err);
+    return request->force ? STATUS_OK : check_nodes(call, rule, pem, err);
 }
 
 // --- CertRevoke ---
