@@ -4,6 +4,7 @@
 // The flush that confirms a change to the grants also writes the file.
 #include "api/node/node_internal.h"
 #include "controlplane/catalog/catalog_revocation.h"
+#include "controlplane/node/node_grants.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -83,7 +84,11 @@ void node__revoked_follow(struct node *self) {
     const struct catalog *catalog = node_core_catalog(self->core);
     const struct catalog_revocations *list = catalog_revocations(catalog);
     if (self->options.tls == NULL || list->version == self->revoked.version) { return; }
-    if (catalog_version(catalog) < self->revoked.version && !MUTANT(REVOKE_STEPS_BACK)) { return; }
+    // After a recovery, even the current catalog may be behind the file.
+    if (catalog_version(catalog) < self->revoked.version && !MUTANT(REVOKE_STEPS_BACK) &&
+        !(node_core_is_confirmed_current(self->core) && node_grants_are_trusted(self->core))) {
+        return;
+    }
     enforce(self, list);
     bytes_unref(self->revoked.unsaved);
     self->revoked.unsaved = encode(list);
