@@ -126,24 +126,29 @@ enum status backup_revocations_read(const struct session *session, json_t *objec
 }
 
 enum status backup_revocations_add(const struct session *session, const json_t *revocations,
-                                   json_t *skipped, struct err *err) {
-    for (size_t i = 0; i < json_array_size(revocations); i++) {
+                                   json_t *added, json_t *skipped, struct err *err) {
+    if (json_array_size(revocations) == 0) { return STATUS_OK; }
+    json_t *held = json_object();
+    enum status st = backup_revocations_read(session, held, err);
+    for (size_t i = 0; i < json_array_size(revocations) && st == STATUS_OK; i++) {
         json_t *it = json_array_get(revocations, i);
+        if (contains(json_object_get(held, "revocations"), it)) { continue; }
         Lightcone__V1__Revocation add = LIGHTCONE__V1__REVOCATION__INIT;
         Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
         add.subject = (char *)backup_json_text(it, "subject");
         add.key_sha256 = (char *)backup_json_text(it, "key_sha256");
         add.older_than_s = backup_json_number(it, "older_than_s");
         request.add = &add;
-        const enum status st =
-            backup_has_version(session, CLUSTER_VERSION_REVOCATION)
-                ? CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY)
-                : err_set(err, STATUS_FAILED_PRECONDITION, "it requires cluster version 12");
-        if (st == STATUS_OK) { continue; }
-        if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { return st; }
+        st = backup_has_version(session, CLUSTER_VERSION_REVOCATION)
+                 ? CALL_STATUS(session, CertRevoke, &request, err, BACKUP_RETRY)
+                 : err_set(err, STATUS_FAILED_PRECONDITION, "it requires cluster version 12");
+        if (st == STATUS_OK) { (void)json_array_append(added, it); }
+        if (st != STATUS_FAILED_PRECONDITION && st != STATUS_RESOURCE_EXHAUSTED) { continue; }
+        st = STATUS_OK;
         it = json_copy(it);
         cli_json_string(it, "reason", err->message);
         (void)json_array_append_new(skipped, it);
     }
-    return STATUS_OK;
+    json_decref(held);
+    return st;
 }

@@ -22,8 +22,8 @@ NODISCARD enum status backup_tokens_add(const struct session *session, const jso
 // Sets the member "revocations" of `object`, unless the cluster version has none.
 NODISCARD enum status backup_revocations_read(const struct session *session, json_t *object,
                                               struct err *err);
-// Appends those that the cluster refuses to `skipped`, each with a "reason". It refuses any that
-// would lock out the caller or a live node.
+// Appends each one that the cluster lacks to `added` or, with a "reason", to `skipped`. The cluster
+// refuses any that would lock out the caller or a live node.
 NODISCARD enum status backup_revocations_add(const struct session *session,
-                                             const json_t *revocations, json_t *skipped,
-                                             struct err *err);
+                                             const json_t *revocations, json_t *added,
+                                             json_t *skipped, struct err *err);

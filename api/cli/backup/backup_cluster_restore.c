@@ -313,7 +313,15 @@ static json_t *newest_revocations(const struct restoring *self) {
 static enum status restore_revocations(struct restoring *self) {
     json_t *revocations = MUTANT(REVOKE_NOT_RESTORED) ? NULL : newest_revocations(self);
     json_t *skipped = json_array();
-    const enum status st = backup_revocations_add(&self->session, revocations, skipped, &self->err);
+    json_t *added = json_array();
+    const enum status st =
+        backup_revocations_add(&self->session, revocations, added, skipped, &self->err);
+    for (size_t i = 0; i < json_array_size(added); i++) {
+        cli_warn(self->cli,
+                 "added a revocation of %s from the backup; see `lightcone cert revoked`",
+                 backup_json_text(json_array_get(added, i), "subject"));
+    }
+    json_decref(added);
     for (size_t i = 0; i < json_array_size(skipped); i++) {
         const json_t *it = json_array_get(skipped, i);
         cli_warn(self->cli,
