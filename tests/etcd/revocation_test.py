@@ -186,6 +186,22 @@ class FaultTest(Case):
             reload(node)
         wait(lambda: "during" in self.run_cli("kv get shop k", node=2, check=False).stdout, DEADLINE)
 
+    def test_the_guard_allows_for_certificates_that_it_cannot_see(self) -> None:
+        first, second, third = self.cluster.nodes
+        pki, other = self.cluster.pki, Pki(self.cluster.path / "other")
+        install(pki.node("n2"), tls_dir(second), pki.ca + other.ca)
+        reload(second)
+        self.refused(f"cert revoke {tls_dir(second)}/node.crt", "cut off 1 of the live nodes")
+        self.run_cli(f"cert revoke {pki.node('n2', days=OLD)}/node.crt")
+
+        third.kill()  # from now on, only the second node trusts it
+        install(other.node("*", days=OLD), tls_dir(third), pki.ca + other.ca)
+        third.start()
+        line(first, "tls.peer.refused", reason="UNKNOWN_CA")
+        wait(lambda: not self.ask("grant add ann admin")["nodes_behind"], DEADLINE, "a detour")
+        for name in "n3", "*":
+            self.refused(f"cert revoke --older-than {pki.node(name)}/node.crt", "cut off 1 of the live nodes")
+
     def test_the_list_outlasts_restarts_repair_and_recovery(self) -> None:
         first, second, third = self.cluster.nodes
         lost, ids = self.cluster.pki.client("root", days=OLD), {node: number for number, node in self.cluster.node_ids().items()}
@@ -245,6 +261,26 @@ class BackupTest(Case):
         new_root = target.pki.client("root")
         wait(lambda: self.run_cli(restore, new_root) and self.is_revoked(bob), DEADLINE)
         self.assertTrue(self.is_revoked(target.root))
+
+        self.run_cli("cert revoked --remove 1", new_root)
+        self.assertEqual(re.findall(r"added a revocation of (\S+)", self.run_cli(restore, new_root).stderr), ["user/ann"])
+
+    def test_revoking_works_after_the_catalog_went_back(self) -> None:
+        self.cluster = cluster = self.enterContext(SecureEtcdCluster(1)).found(deadline=DEADLINE)
+        node, copy, bob = cluster.nodes[0], cluster.path / "copy", cluster.pki.client("bob")
+        node.kill()
+        subprocess.run(["cp", "-a", "--sparse=always", node.data, copy], check=True)
+        node.start()
+        cluster.wait_until_whole(DEADLINE)
+        for key in range(10):
+            node.admin.CertRevoke(pb.CertRevokeRequest(add={"subject": "user/ann", "key_sha256": f"{key:064}"}), timeout=DEADLINE)
+        node.kill()
+        (node.data.rename(cluster.path / "newer") / "revoked").rename(copy / "revoked")
+        copy.rename(node.data)
+        node.start()
+        cluster.wait_until_whole(DEADLINE)
+        wait(lambda: not self.ask(f"cert revoke {bob}/client.crt")["nodes_behind"], DEADLINE)
+        self.assertTrue(self.is_revoked(bob))
 
 
 if __name__ == "__main__":
