@@ -195,7 +195,8 @@ enum status node_rewrite_poll(struct node *node, const struct node_rewrite_reque
         const enum status st = advance(self, err);
         if (st != STATUS_OK) { return st; }
     }
-    return STATUS_OK;
+    // While it waits for the other nodes, it may gain a replica that is not ready.
+    return request->rewrites ? STATUS_OK : node_expunge_shards(&self->expunge, node->core, err);
 }
 
 void node__rewrites_destroy(struct node *self) {
