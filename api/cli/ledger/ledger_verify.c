@@ -6,27 +6,34 @@
 
 #include <string.h>
 
+enum line_state { READABLE = 0, ERASED = 1, ERASED_AND_LISTED = 3 };
+
 struct check {
     struct ledger_report *report;
     struct ledger_entry previous;
     struct ledger_source source;
-    uint8_t *unlisted;  // a bit for each erased record that no erase record has listed yet
-    size_t unlisted_size;
-    uint64_t unlisted_count;
+    uint8_t *states;  // a line_state of two bits for each record
+    size_t states_size;
+    uint64_t unlisted_count;  // of erased records that no erase record has listed yet
 };
 
-static bool is_unlisted(const struct check *self, uint64_t index) {
-    return index / 8 < self->unlisted_size && (self->unlisted[index / 8] >> (index % 8) & 1) != 0;
+static enum line_state state_of(const struct check *self, uint64_t index) {
+    if (index / 4 >= self->states_size) { return READABLE; }
+    return (enum line_state)(self->states[index / 4] >> (index % 4 * 2) & 3);
+}
+
+static void raise_state(struct check *self, uint64_t index, enum line_state state) {
+    if (index / 4 >= self->states_size) {
+        const size_t size = index / 2 + 1;
+        self->states = mem_realloc(self->states, size);
+        memset(self->states + self->states_size, 0, size - self->states_size);
+        self->states_size = size;
+    }
+    self->states[index / 4] |= (uint8_t)(state << (index % 4 * 2));
 }
 
 static void note_erased(struct check *self, uint64_t index) {
-    if (index / 8 >= self->unlisted_size) {
-        const size_t size = index / 4 + 1;
-        self->unlisted = mem_realloc(self->unlisted, size);
-        memset(self->unlisted + self->unlisted_size, 0, size - self->unlisted_size);
-        self->unlisted_size = size;
-    }
-    self->unlisted[index / 8] |= (uint8_t)(1 << (index % 8));
+    raise_state(self, index, ERASED);
     self->unlisted_count++;
     self->report->erased++;
 }
@@ -39,9 +46,9 @@ static enum status note_listed(struct check *self, const struct ledger_reader *a
         if (index + 1 >= at->next_index) {
             return ledger_reader_fail(at, "lists an invalid index", err);
         }
-        if (is_unlisted(self, index)) {
-            self->unlisted[index / 8] ^= (uint8_t)(1 << (index % 8));
-            self->unlisted_count--;
+        if (state_of(self, index) != READABLE) {
+            self->unlisted_count -= state_of(self, index) == ERASED;
+            raise_state(self, index, ERASED_AND_LISTED);
             continue;
         }
         struct slice text = SLICE_EMPTY;
@@ -136,7 +143,7 @@ static enum status blame_unlisted(const struct check *self, struct ledger_tree *
                                   struct err *err) {
     struct ledger_reader at;
     uint64_t index = 0;
-    while (!is_unlisted(self, index)) {
+    while (state_of(self, index) != ERASED) {
         index++;
     }
     enum status st = ledger_reader_open(&at, tree, err);
@@ -165,6 +172,6 @@ enum status ledger_verify(struct ledger_tree *tree, const struct ledger_key *key
         st = read_later_erasures(&self, tree, key, err);
     }
     if (st == STATUS_OK && self.unlisted_count > 0) { st = blame_unlisted(&self, tree, err); }
-    mem_free(self.unlisted);
+    mem_free(self.states);
     return st;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ledger_verify.h - checks every record of a ledger, their order, and their erasures.
-// Invariants: beyond one file, it holds one bit per record up to the last erased one.
+// Invariants: beyond one file, it holds two bits per record up to the last erased one.
 // Ownership:  the caller releases `gaps`, whatever the status.
 // Thread:     one. Another process may append to the ledger or erase from it meanwhile.
 // See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c

@@ -250,6 +250,27 @@ static void test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused(vo
     FAILS(erase("a", "another request"), "no record");
 }
 
+static void test_records_that_come_back_from_a_copy_can_be_erased_again(void **state) {
+    (void)state;
+    add(LEDGER_DELETE, "a", 1);
+    const struct ledger_entry entry = {LEDGER_PUT, now};
+    json_t *filler =
+        json_pack("{s:s,s:o}", "key", "b", "value", json_sprintf("%*s", LEDGER_FILE_SIZE, ""));
+    OK(ledger_writer_add(&writer, entry, filler, &err));
+    OK(seal());
+    copy(FIRST_FILE, "saved");
+    OK(erase("a", "request"));
+    now++;
+    OK(seal());
+    copy("saved", FIRST_FILE);
+    OK(verify());
+    assert_int_equal(report.unfinished, 1);
+    OK(erase("a", "request"));
+    OK(verify());
+    assert_int_equal(report.unfinished, 0);
+    assert_int_equal(report.erased, 1);
+}
+
 static void test_only_a_key_that_is_gone_can_be_erased(void **state) {
     (void)state;
     add(LEDGER_DELETE, "a", 1);
@@ -312,6 +333,7 @@ int main(void) {
         CASE(test_unsynced_records_are_not_signed_and_are_removed),
         CASE(test_a_checkpoint_survives_the_loss_of_its_rename),
         CASE(test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused),
+        CASE(test_records_that_come_back_from_a_copy_can_be_erased_again),
         CASE(test_only_a_key_that_is_gone_can_be_erased),
         CASE(test_a_null_needs_an_erasure_which_may_come_during_the_check),
         CASE(test_a_signed_change_below_a_seal_is_refused),
