@@ -27,10 +27,13 @@ class LedgerCase(TopicCase):
         self.name = self._testMethodName[:40]
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.book = self.folder / "book"
-        self.signed = "--signing-key", self.folder / "k.key"
-        self.public = "--public-key", self.folder / "k.pub"
         self.cluster.create(self.name, shards=3, replicas=self.nodes, splits=self.splits)
-        self.cli("ledger", "keygen", "example.com/test", "--out", self.folder / "k")
+        self.keygen("k")
+
+    def keygen(self, name: str) -> None:
+        self.signed = "--signing-key", self.folder / f"{name}.key"
+        self.public = "--public-key", self.folder / f"{name}.pub"
+        self.cli("ledger", "keygen", "example.com/test", "--out", self.folder / name)
 
     def ask(self, *words: Any) -> Any:
         return json.loads(self.cli("--format", "json", *words).stdout)
@@ -120,6 +123,16 @@ class LedgerTest(LedgerCase):
         self.refused("would fork", *self.following("--once"))
         self.assertEqual(self.keys(), ["b"])
 
+    def test_another_keyspace_does_not_allow_a_fork(self) -> None:
+        self.cli("keyspace", "create", "second")
+        self.once()
+        old = shutil.copytree(self.book, self.folder / "old")
+        self.once()
+        self.refused("would fork", "ledger", "follow", "second", "--to", self.folder / "second", *self.signed, "--once")
+        self.cli("keyspace", "alter", "second", "--name", self.name, "--replace")
+        self.refused("would fork", *self.following("--once", "--accept-gap", "--to", old))
+        self.once("--accept-gap")
+
     def test_a_full_disk_loses_nothing(self) -> None:
         def fail() -> None:
             self.ends(self.command(*self.following("--once"), stderr=subprocess.PIPE,
@@ -148,6 +161,7 @@ class EventTest(LedgerCase):
     def test_strict_and_etcd_keyspaces(self) -> None:
         for self.name in "strict", "etcd":
             self.book = self.folder / self.name
+            self.keygen(self.name)
             self.cli("keyspace", "create", self.name, "--" + self.name)
             self.cli("kv", "put", self.name, "a", "1")
             self.once()
@@ -215,6 +229,7 @@ class EventTest(LedgerCase):
         self.cluster.wait_until_whole()
         for number, (verb, *words) in enumerate(names.values()):
             self.name, self.book = f"lost{number}", self.folder / str(number)
+            self.keygen(self.name)
             self.cli("kv", verb, self.name, *words)
             self.once()
         node.stop()
@@ -223,7 +238,8 @@ class EventTest(LedgerCase):
         node.start()
         self.cluster.wait_until_whole()
         for number, says in enumerate(names):
-            self.refused(says, "ledger", "verify", self.folder / str(number), *self.public, "--live", f"lost{number}")
+            name = f"lost{number}"
+            self.refused(says, "ledger", "verify", self.folder / str(number), "--public-key", self.folder / f"{name}.pub", "--live", name)
 
     def test_a_huge_timestamp_is_recorded_once_although_its_stream_breaks(self) -> None:
         keys = [b"%c%05d" % (first, number) + b"." * 2000 for first in b"aiq" for number in range(8000)]

@@ -58,7 +58,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     if (st != STATUS_OK) { return st; }
     if (now.gap != NULL) { return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap); }
     self->is_renamed = now.source.keyspace_id != source.keyspace_id;
-    st = ledger_pin_check(self->session, writer, err);
+    st = ledger_pin_check(self->session, writer, false, err);
     if (st == STATUS_OK && MUTANT(LEDGER_PINS_EARLY)) {
         st = ledger_pin_set(self->session, writer, self->resolved, NULL, err);
     }
@@ -203,7 +203,7 @@ static enum status attempt(struct follower *self, struct err *err) {
         now.gap = "the ledger has followed another keyspace";
     }
     self->session->keyspace = now.source.keyspace_id;
-    st = ledger_pin_check(self->session, writer, err);
+    st = ledger_pin_check(self->session, writer, starts, err);
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }

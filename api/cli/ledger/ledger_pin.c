@@ -5,6 +5,7 @@
 
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/ledger/ledger_text.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 
@@ -34,12 +35,37 @@ static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *sha
     }
 }
 
+// Asks the first shard of each keyspace, and of the ledger's last one, which may be deleted.
+// Failures are ignored, so that another keyspace's outage does not stop this ledger.
+static enum status ask_all(const struct session *session, uint32_t last, struct newest *newest,
+                           struct err *err) {
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    if (map == NULL) { return err->status; }
+    const size_t count = map->n_keyspaces + (last != 0);
+    Lightcone__V1__ShardRetainRequest *requests = arena_alloc(count, sizeof(*requests));
+    struct call_reply *replies = arena_alloc(count, sizeof(*replies));
+    for (size_t i = 0; i < count; i++) {
+        lightcone__v1__shard_retain_request__init(&requests[i]);
+        requests[i].keyspace_id = i < map->n_keyspaces ? map->keyspaces[i]->id : last;
+        replies[i].request = &requests[i].base;
+    }
+    call_each(session, &(struct call){.method = "ShardRetain"}, replies, count);
+    for (size_t i = 0; i < count; i++) {
+        if (replies[i].response != NULL) { note_newest(newest, replies[i].response); }
+    }
+    return STATUS_OK;
+}
+
 enum status ledger_pin_check(const struct session *session, const struct ledger_writer *writer,
-                             struct err *err) {
+                             bool all_keyspaces, struct err *err) {
     struct newest newest = {.id = ledger_pin_id(writer->key)};
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
     enum status st = retain_walk(session, request, note_newest, &newest, err);
+    if (st == STATUS_OK && all_keyspaces) {
+        st = ask_all(session, writer->source.keyspace_id, &newest, err);
+    }
     if (st != STATUS_OK || newest.checkpoint.count == 0 || MUTANT(LEDGER_CONTINUES_COPY)) {
         return st;
     }

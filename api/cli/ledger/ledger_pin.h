@@ -12,7 +12,8 @@
 uint64_t ledger_pin_id(const struct ledger_key *key);
 // FAILED_PRECONDITION: the directory is an old copy, a fork, or a second ledger with the same key.
 NODISCARD enum status ledger_pin_check(const struct session *session,
-                                       const struct ledger_writer *writer, struct err *err);
+                                       const struct ledger_writer *writer, bool all_keyspaces,
+                                       struct err *err);
 // Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
 // raised above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
 NODISCARD enum status ledger_pin_set(const struct session *session,
