@@ -281,9 +281,10 @@ static enum cli_exit run_erase(struct cli *cli) {
     if (exit != CLI_OK) { return exit; }
     enum status st = ledger_dir_open(&dir, args_operand(args, 0), false, &err);
     if (st == STATUS_OK) {
+        const struct ledger_erasure request = {buf_slice(key), reason, args_flag(args, "force")};
         struct ledger_writer writer;
         st = ledger_writer_open(&writer, &dir, &signer, &err);
-        if (st == STATUS_OK) { st = ledger_erase(&writer, buf_slice(key), reason, &count, &err); }
+        if (st == STATUS_OK) { st = ledger_erase(&writer, request, &count, &err); }
         ledger_writer_close(&writer);
     }
     ledger_dir_close(&dir);
@@ -399,6 +400,9 @@ const struct cli_command commands_ledger_prove = {
 static const struct args_option erase_options[] = {
     SIGNING_KEY_OPTION,
     TEXT_OPTION("reason", "TEXT", "stays in the ledger forever, so leave out personal data"),
+    {.name = "force",
+     .kind = ARGS_FLAG,
+     .help = "also erase a key that still exists at the last seal"},
     SESSION_OPTION_LITERAL,
 };
 

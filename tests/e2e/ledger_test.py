@@ -133,6 +133,15 @@ class LedgerTest(LedgerCase):
         self.refused("would fork", *self.following("--once", "--accept-gap", "--to", old))
         self.once("--accept-gap")
 
+    def test_a_stopped_ledger_can_erase_a_key_that_it_never_saw_deleted(self) -> None:
+        self.commit(put(b"a"), put(b"b"))
+        self.once()
+        self.cli("keyspace", "delete", self.name)
+        words = "ledger", "erase", self.book, "a", *self.signed, "--reason", "request"
+        self.refused("still exists.*--force", *words)
+        self.cli(*words, "--force")
+        self.assertEqual((self.ask("ledger", "verify", self.book, *self.public)["erased"], self.keys("row")), (1, ["b"]))
+
     def test_a_full_disk_loses_nothing(self) -> None:
         def fail() -> None:
             self.ends(self.command(*self.following("--once"), stderr=subprocess.PIPE,

@@ -145,7 +145,8 @@ static void run_records(struct slice in) {
     book_init(&book, in);
     const bool was_valid = book_read(&book) == STATUS_OK;
     if (ledger_writer_open(&writer, &book.dir, test_key(), NULL) == STATUS_OK) {
-        (void)!ledger_erase(&writer, SLICE_LITERAL("k"), "r", &(uint64_t){0}, NULL);
+        (void)!ledger_erase(&writer, (struct ledger_erasure){SLICE_LITERAL("k"), "r", false},
+                            &(uint64_t){0}, NULL);
     }
     ledger_writer_close(&writer);
     if (was_valid) { must(book_read(&book)); }

@@ -36,11 +36,11 @@ static enum status visit(void *ctx, const struct ledger_reader *at, struct err *
     return ++self->count % INDEXES_MAX == 0 ? add_record(self, err) : STATUS_OK;
 }
 
-static enum status finish(struct erasure *self, struct err *err) {
-    if (self->exists && !MUTANT(LEDGER_ERASES_LIVE_KEY)) {
+static enum status finish(struct erasure *self, bool force, struct err *err) {
+    if (self->exists && !force && !MUTANT(LEDGER_ERASES_LIVE_KEY)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the key still exists at the last seal: delete it, and let `ledger follow` "
-                       "seal the delete");
+                       "seal the delete; if the ledger is stopped permanently, use --force");
     }
     if (self->count == 0) {
         return self->is_rerun
@@ -52,14 +52,14 @@ static enum status finish(struct erasure *self, struct err *err) {
     return st == STATUS_OK ? ledger_writer_clean(self->writer, err) : st;
 }
 
-enum status ledger_erase(struct ledger_writer *writer, struct slice key, const char *reason,
+enum status ledger_erase(struct ledger_writer *writer, struct ledger_erasure request,
                          uint64_t *out_count, struct err *err) {
-    struct erasure self = {writer, json_string(reason), .indexes = json_array()};
+    struct erasure self = {writer, json_string(request.reason), .indexes = json_array()};
     struct ledger_tree *sealed = ledger_tree_create(writer->dir->fd);
     enum status st = ledger_tree_open(sealed, LEDGER_CHECKPOINT, writer->key, err);
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
-    if (st == STATUS_OK) { st = ledger_search(sealed, key, visit, &self, err); }
-    if (st == STATUS_OK) { st = finish(&self, err); }
+    if (st == STATUS_OK) { st = ledger_search(sealed, request.key, visit, &self, err); }
+    if (st == STATUS_OK) { st = finish(&self, request.force, err); }
     *out_count = self.count;
     ledger_tree_destroy(sealed);
     json_decref(self.indexes);

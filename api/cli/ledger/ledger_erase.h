@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ledger_erase.h - erases all records of a deleted key.
+// ledger_erase.h - erases all records of a key.
 // Invariants: the erasure is sealed before the first line is removed.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
@@ -8,7 +8,13 @@
 
 #include "api/cli/ledger/ledger_writer.h"
 
-// `reason` is UTF-8. FAILED_PRECONDITION: the key still exists. NOT_FOUND: it has no records, and
-// this is no rerun, because no earlier erasure has the same reason.
-NODISCARD enum status ledger_erase(struct ledger_writer *writer, struct slice key,
-                                   const char *reason, uint64_t *out_count, struct err *err);
+struct ledger_erasure {
+    struct slice key;
+    const char *reason;  // UTF-8
+    bool force;          // the key may still exist: a stopped ledger never records the delete
+};
+
+// FAILED_PRECONDITION: the key still exists. NOT_FOUND: it has no records, and this is not a rerun,
+// because no earlier erasure has the same reason.
+NODISCARD enum status ledger_erase(struct ledger_writer *writer, struct ledger_erasure request,
+                                   uint64_t *out_count, struct err *err);

@@ -79,7 +79,8 @@ static enum status restart(void) {
 }
 
 static enum status erase(const char *name, const char *reason) {
-    return ledger_erase(&writer, slice_from_string(name), reason, &erased, &err);
+    const struct ledger_erasure request = {slice_from_string(name), reason, false};
+    return ledger_erase(&writer, request, &erased, &err);
 }
 
 static enum status verify_at(const char *checkpoint) {
