@@ -122,7 +122,7 @@ void rocksdb_ranges__stop(struct rocksdb_engine *self);
 // As engine_compact.
 void rocksdb_ranges__compact(struct engine *base, enum engine_family family, struct slice first,
                              struct slice last);
-// The same for stored keys. Returns false if a file is unreadable or the store is closing.
+// The same for stored keys. Returns false after an error, or if the store is closing.
 bool rocksdb_ranges__compact_keys(struct rocksdb_engine *self, struct slice low, struct slice high);
 
 // --- Filters of compactions (rocksdb_filter.c) ---

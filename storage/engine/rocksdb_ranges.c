@@ -188,15 +188,47 @@ bool rocksdb_ranges__sweep(struct rocksdb_engine *self) {
     return rocksdb_ranges__clean(ranges) != 0;
 }
 
+static uint64_t background_errors(struct rocksdb_engine *self) {
+    struct engine_pressure pressure;
+    engine_pressure(&self->base, &pressure);
+    return pressure.background_errors;
+}
+
+static bool has_file(const rocksdb_livefiles_t *files, const char *name) {
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        if (strcmp(rocksdb_livefiles_name(files, i), name) == 0) { return true; }
+    }
+    return false;
+}
+
+// In the last level, RocksDB 7.8 stops after the first run of files that it has not just written.
+static void compact_skipped(struct rocksdb_engine *self, const rocksdb_livefiles_t *before,
+                            struct slice low, struct slice high) {
+    const rocksdb_livefiles_t *after = rocksdb_livefiles(self->db);
+    for (int i = 0; i < rocksdb_livefiles_count(after); i++) {
+        const struct stretch file = stretch_of(after, i);
+        if (rocksdb_livefiles_level(after, i) == ROCKSDB_LEVELS - 1 &&
+            slice_compare(low, file.high) <= 0 && slice_compare(file.low, high) <= 0 &&
+            has_file(before, rocksdb_livefiles_name(after, i))) {
+            compact(self, file.low, file.low);
+        }
+    }
+    rocksdb_livefiles_destroy(after);
+}
+
 bool rocksdb_ranges__compact_keys(struct rocksdb_engine *self, struct slice low,
                                   struct slice high) {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
     const struct stretch read = read_with(files, (struct stretch){low, high}, 1);
     const bool readable = is_readable(self, read.low, read.high);
-    if (readable) { compact(self, low, high); }
+    const uint64_t errors = background_errors(self);
+    if (readable) {
+        compact(self, low, high);
+        if (background_errors(self) == errors) { compact_skipped(self, files, low, high); }
+    }
     rocksdb_livefiles_destroy(files);
     atomic_fetch_add_explicit(&self->flushes, 1, memory_order_relaxed);
-    return readable && !atomic_load(&self->ranges.stopping);
+    return readable && background_errors(self) == errors && !atomic_load(&self->ranges.stopping);
 }
 
 void rocksdb_ranges__compact(struct engine *base, enum engine_family family, struct slice first,

@@ -85,12 +85,7 @@ static enum status compact_next(struct rocksdb_rewrite *self, struct rocksdb_eng
                                 uint64_t size, struct err *err) {
     struct bytes *end = step_end(store, bytes_slice(self->next), size);
     ASSERT(slice_compare(bytes_slice(self->next), bytes_slice(end)) < 0);
-    struct engine_pressure before;
-    struct engine_pressure after;
-    engine_pressure(&store->base, &before);
-    const bool ran = rocksdb_ranges__compact_keys(store, bytes_slice(self->next), bytes_slice(end));
-    engine_pressure(&store->base, &after);
-    if (!ran || after.background_errors != before.background_errors) {
+    if (!rocksdb_ranges__compact_keys(store, bytes_slice(self->next), bytes_slice(end))) {
         bytes_unref(end);
         return err_set(err, STATUS_IO, "a compaction failed; check the node's log and free space");
     }

@@ -622,8 +622,23 @@ static void test_rocksdb_rewrite_drops_removed_rows_and_waits_for_cursors(void *
     engine_close(engine);
 }
 
+// Regression: the files after the one that took the new rows were skipped, so a purge never ended.
+static void test_rocksdb_compact_replaces_the_files_on_both_sides_of_new_rows(void **state) {
+    struct fixture *f = *state;
+    make_store(f, ROCKSDB_ENGINE_DATA);
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    put_rows(engine, ENGINE_LOCAL, ROWS / 2, ROWS / 2 + 1);
+    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("a"), SLICE_LITERAL("z"));
+    assert_rows(engine, ENGINE_LOCAL, ROWS);
+    engine_close(engine);
+    for (int i = 0; i < f->file_count; i++) {
+        assert_int_not_equal(access(f->files[i], F_OK), 0);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(test_rocksdb_compact_replaces_the_files_on_both_sides_of_new_rows),
         TEST(test_rocksdb_rewrite_drops_removed_rows_and_waits_for_cursors),
         TEST(test_rocksdb_cursor_damaged_first_block_of_a_file_is_told),
         TEST(test_rocksdb_log_cursor_damaged_first_block_of_a_file_is_told),
