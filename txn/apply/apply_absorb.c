@@ -141,8 +141,9 @@ static void resolve_crossing(struct pair *self) {
     mem_free(self->resolutions);
 }
 
-// Locks are loaded from the open space alone.
-static bool copy_prepared(void *ctx, const struct lock_holder *holder) {
+// Locks are loaded from the open space alone. The original is hidden for good, but would keep the
+// values of the transaction beyond a purge.
+static bool move_prepared(void *ctx, const struct lock_holder *holder) {
     const struct pair *self = ctx;
     struct apply__lookup lookup = {APPLY_LOCAL_TXN, holder->txn, 1};
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
@@ -157,6 +158,8 @@ static bool copy_prepared(void *ctx, const struct lock_holder *holder) {
     engine_put(self->apply->batch, ENGINE_LOCAL,
                apply__space_key(APPLY_LOCAL_TXN, self->left->space, holder->txn, key),
                buf_slice(&value));
+    engine_remove(self->apply->batch, ENGINE_LOCAL,
+                  apply__space_key(APPLY_LOCAL_TXN, self->left->closed[0].name, holder->txn, key));
     buf_deinit(&value);
     return true;
 }
@@ -257,7 +260,7 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
     join_held(&pair);
     join_garbage(&pair);
     join_ranges(&pair);
-    lock_table_each(left->locks, copy_prepared, &pair);
+    lock_table_each(left->locks, move_prepared, &pair);
     ASSERT(left->written + 1 == entry->index);
     left->applied = entry->index;
     left->timestamp = entry->timestamp;

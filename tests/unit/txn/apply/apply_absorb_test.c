@@ -503,6 +503,21 @@ static void test_an_idle_union_frees_expired_keys(void **state) {
     assert_int_equal(want.v, expires.v);
 }
 
+// Otherwise its values would survive a purge.
+static void test_a_resolution_overwrites_the_only_copy_of_a_prepare(void **state) {
+    (void)state;
+    prepare(1, 1, "az");
+    merge('m');
+    assert_int_equal(resolve('a', 1, 1, COMMAND_DECIDE_COMMIT), COMMAND_TXN_COMMITTED);
+    struct engine_cursor *cursor = engine_cursor_create(lazy.engine, ENGINE_LOCAL);
+    for (engine_cursor_seek(cursor, SLICE_EMPTY); engine_cursor_valid(cursor);
+         engine_cursor_next(cursor)) {
+        const struct slice value = engine_cursor_value(cursor);
+        assert_null(memmem(value.data, value.size, "prepared", strlen("prepared")));
+    }
+    engine_cursor_destroy(cursor);
+}
+
 static void test_merged_spaces_leave_nothing_behind(void **state) {
     (void)state;
     for (uint64_t txn = 1; txn <= 40; txn++) {
@@ -711,6 +726,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_filters_wait_for_a_flush_that_covers_the_absorb, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_an_idle_union_frees_expired_keys, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_resolution_overwrites_the_only_copy_of_a_prepare,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_merged_spaces_leave_nothing_behind, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_union_continues_both_journals_and_pins, setup,
                                         teardown),
