@@ -177,7 +177,11 @@ static const char *obstacle_of(const struct node *node) {
         return "its Raft log has an older format; run `lightcone cluster upgrade`";
     }
     if (node->repair.has_quarantine) { return "data.quarantine stays until its repair has ended"; }
-    return node->room != REPLICA_ROOM_ENOUGH ? "its disk is nearly full; free some space" : NULL;
+    // A step also rewrites the files around its range. It must not cause commits to be rejected.
+    const uint64_t step_size = min_u64(node->space.data_size, (uint64_t)2 * STEP_SIZE);
+    const bool fits = node->room == REPLICA_ROOM_ENOUGH &&
+                      node->space.data_free_size >= node->options.disk_reserve_size + step_size;
+    return fits ? NULL : "a purge needs up to 1 GiB above disk.reserve_mb; free some space";
 }
 
 enum status node_rewrite_poll(struct node *node, const struct node_rewrite_request *request,

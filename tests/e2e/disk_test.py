@@ -212,6 +212,18 @@ class FullDiskTest(unittest.TestCase):
             return cli(*line.split(), address=self.cluster.addresses, check=False, stdin=stdin)
         wait(lambda: run().returncode == 0, 60, line)
 
+    def test_a_purge_leaves_the_reserve_alone(self) -> None:
+        self.start()
+        node = self.cluster.nodes[0]
+        request = pb.NodePurgeRequest(before=max(put(node, "t", b"%d" % i, self.VALUE).timestamp for i in range(96)))
+
+        def waits_for_space() -> bool:
+            self.fill(self.RESERVE_MB + 12)
+            return "free some space" in node.admin.NodePurge(request, timeout=30).waiting_for and self.refusal(b"a") is None
+        wait(waits_for_space)
+        os.unlink(os.path.join(self.mount, "ballast"))
+        self.eventually("cluster purge --erased")
+
     # Regression: nodes exited when another program took the last byte.
     def test_space_can_be_freed_when_no_node_has_a_byte_left(self):
         self.start()
