@@ -13,17 +13,23 @@ void admin__node_purge(struct admin_call *call) {
                     "at most 64 keyspaces or homes can be purged at once");
         return;
     }
+    bool has_deleted_topics = false;
     for (size_t i = 0; i < request->n_keyspace_ids; i++) {
-        if (catalog_keyspace_by_id(node_core_catalog(core), request->keyspace_ids[i]) == NULL) {
+        const struct catalog_keyspace *keyspace =
+            catalog_keyspace_by_id(node_core_catalog(core), request->keyspace_ids[i]);
+        if (keyspace == NULL) {
             admin__not_found(call, "keyspace_ids", "keyspace", "");
             return;
         }
-        purge.scope.keyspaces[purge.scope.count++] = request->keyspace_ids[i];
+        has_deleted_topics |= catalog_has_deleted_topics(keyspace);
+        purge.scope.keyspaces[purge.scope.count++] = keyspace->id;
     }
     struct err err = {0};
     Lightcone__V1__NodePurgeResponse response = LIGHTCONE__V1__NODE_PURGE_RESPONSE__INIT;
     if (!node_core_was_confirmed(core)) {
         (void)err_set(&err, STATUS_UNAVAILABLE, "its copy of the catalog may be out of date");
+    } else if (has_deleted_topics && !request->rewrite && node_core_is_clearing_topics(core)) {
+        (void)err_set(&err, STATUS_UNAVAILABLE, "removing the messages of deleted topics");
     } else {
         response.done =
             request->before == 0 || node_rewrite_poll(call->admin->node, &purge, &err) == STATUS_OK;

@@ -3,6 +3,7 @@
 // nothing, and resume after a deletion, an election, a split or a merge. They need no durable
 // state.
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_expunge.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -180,6 +181,11 @@ void node_core__purge_turn(struct node_core *self) {
         purge->needed = catalog_has_deleted_topics(catalog_keyspace_at(self->catalog, i));
     }
     if (purge->needed && !purge->calling) { rest(purge, STEP_NS); }
+}
+
+bool node_core_is_clearing_topics(const struct node_core *self) {
+    const struct node_purge *purge = self->purge;
+    return purge->scanning || !purge->clean || purge->scope != hash_scope(self);
 }
 
 void node_core__purge_init(struct node_core *self) {
