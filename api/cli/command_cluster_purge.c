@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes all nodes through the phases of a purge (docs/internals/protocols/purge.md).
+#include "api/cli/backup/backup_call.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
@@ -39,6 +40,29 @@ static bool is_chosen(const struct purge *self, uint32_t id) {
     return false;
 }
 
+// A restore leaves the former rows in a deleted keyspace of the same name.
+static enum cli_exit check_deleted(struct cli *cli) {
+    Lightcone__V1__KeyspaceListRequest deleted = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    deleted.deleted = true;
+    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, &deleted, NULL);
+    if (list == NULL) { return cli->failure; }
+    bool has_copy = false;
+    for (size_t k = 0; k < list->n_keyspaces; k++) {
+        const Lightcone__V1__Keyspace *it = list->keyspaces[k];
+        cli_warn_always(
+            cli,
+            "the deleted keyspace %s keeps its data until `keyspace erase %s --id %" PRIu32 "`",
+            it->name, it->home != NULL && it->home->removed ? it->name : base_name(it), it->id);
+        for (size_t i = 0; i < cli->args.operand_count; i++) {
+            has_copy |= strcmp(base_name(it), args_operand(&cli->args, i)) == 0;
+        }
+    }
+    if (!has_copy) { return CLI_OK; }
+    return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                         "a deleted keyspace of the same name may hold a copy of the data",
+                         "erase it as shown above, and repeat the purge");
+}
+
 static enum cli_exit choose_keyspaces(struct purge *self) {
     struct cli *cli = self->cli;
     const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
@@ -60,14 +84,12 @@ static enum cli_exit choose_keyspaces(struct purge *self) {
         (void)err_not_found(&err, "keyspace", slice_from_string(name));
         return cli_fail_err(cli, &err, "omit any @REGION; after `keyspace erase`, use --erased");
     }
-    Lightcone__V1__KeyspaceListRequest deleted = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    deleted.deleted = true;
-    list = ASK(cli, KeyspaceList, &deleted, NULL);
-    for (size_t k = 0; list != NULL && k < list->n_keyspaces; k++) {
-        cli_warn_always(cli, "the deleted keyspace %s keeps its data until `keyspace erase`",
+    for (size_t k = 0; k < list->n_keyspaces; k++) {
+        if (!backup_is_staging(list->keyspaces[k]->name)) { continue; }
+        cli_warn_always(cli, "an unfinished restore keeps its data in %s",
                         list->keyspaces[k]->name);
     }
-    return list != NULL ? CLI_OK : cli->failure;
+    return check_deleted(cli);
 }
 
 static enum status note_error(struct purge *self, const struct err *err) {

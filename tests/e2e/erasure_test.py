@@ -55,6 +55,9 @@ class ErasureTest(unittest.TestCase):
             self.assertTrue(line, f"{pattern} is missing from: {seen}")
             seen += line
 
+    def id_of(self, keyspace: str) -> int:
+        return int(json.loads(self.cli(f"--format json keyspace show {keyspace}"))["id"])
+
     def follow_page(self, heading: str) -> None:
         section = (ROOT / "docs/how-to/erase-personal-data.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
         for command in re.findall(r"^ *lightcone (.*)", section, re.MULTILINE):
@@ -141,7 +144,7 @@ class ErasureTest(unittest.TestCase):
         self.expect(purge, r"the retention period of held \(forever\)")
         self.cli("keyspace alter held --retention 1h")
         self.expect(purge, r"the retention period of held \(1 ?h")
-        keyspace = json.loads(self.cli("--format json keyspace show held"))["id"]
+        keyspace = self.id_of("held")
         node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=keyspace, pin=pb.Pin(id=7, at=at, owner="report"), ttl_ms=600000), timeout=30)
         self.cli("keyspace alter held --retention 10s")
         self.expect(purge, r"pin 0+7 \(report\)")
@@ -188,6 +191,37 @@ class ErasureTest(unittest.TestCase):
         self.assertIn("keeps its Raft log", first.admin.NodePurge(request, timeout=30).waiting_for)
         last.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
         wait(lambda: first.admin.NodePurge(request, timeout=30).done, 90, "the truncation")
+
+    def test_a_node_that_gains_a_replica_is_no_longer_ready(self) -> None:
+        self.cluster.create("moving", shards=1, replicas=1)
+        shard, = self.cluster.shards("moving", self.cluster.nodes[0])
+        number, node = next(item for item in self.cluster.node_ids().items() if item[0] != shard.leader)
+        request = pb.NodePurgeRequest(before=put(node, "moving", b"a", b"").timestamp, keyspace_ids=[self.id_of("moving")])
+        wait(lambda: node.admin.NodePurge(request, timeout=30).done, 90, "the node without a replica")
+        self.cli(f"shard move {shard.id} --from {shard.leader} --to {number} --wait")
+        self.assertFalse(node.admin.NodePurge(request, timeout=30).done)
+
+    def test_it_starts_after_the_messages_of_a_deleted_topic_are_gone(self) -> None:
+        self.cli("keyspace create news")
+        self.cli("outbox topics create news mail")
+        self.cli("txn run news -", "emit mail a hello\n")
+        request = pb.NodePurgeRequest(keyspace_ids=[self.id_of("news")])
+
+        def reasons() -> str:
+            return "".join(node.admin.NodePurge(request, timeout=30).waiting_for for node in self.cluster.nodes)
+        self.start("outbox topics delete news mail --force")
+        wait(lambda: "deleted topics" in reasons())
+        wait(lambda: not reasons(), 90, "the removal")
+
+    def test_the_copies_that_a_restore_leaves(self) -> None:
+        self.cli("keyspace create shop")
+        self.cli("keyspace create restoring-shop-0123abcd")
+        self.assertIn("an unfinished restore keeps its data in restoring-shop-", self.cli("cluster purge shop --wait-seconds 1", code=1))
+        erase = f"keyspace erase shop --id {self.id_of('shop')}"
+        self.cli("keyspace alter restoring-shop-0123abcd --name shop --replace")
+        self.assertIn(erase, self.cli("cluster purge shop --wait-seconds 1", code=1))
+        self.cli(erase)
+        self.expect(self.start("cluster purge shop --wait-seconds 120"), "the retention period of shop")
 
     def test_mistakes(self) -> None:
         self.assertIn("give a KEYSPACE or --erased", self.cli("cluster purge", code=2))
