@@ -219,15 +219,29 @@ static void test_the_keeper_finishes_a_revocation(void **state) {
     assert_null(get(1, "k4099"));
 }
 
+static bool delete_has_writer(const char *key) {
+    uint8_t full[SHARD_KEY_SIZE_MAX];
+    struct mvcc_version version;
+    fleet_run(fleet, SECOND);
+    assert_int_equal(mvcc_read_stored(apply_reader(etcds[2]->config.apply),
+                                      etcd_full_key(keyspace, slice_from_string(key), full),
+                                      HLC_MAX, &version),
+                     STATUS_NOT_FOUND);
+    return version.writers.size > 0;
+}
+
 static void test_a_reused_id_names_a_new_lease(void **state) {
     (void)state;
     struct request request;
+    command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
     seal_large_lease(&request);
     grant(-1, HOUR);
     run_paused(SECOND);
     assert_non_null(request.response);
     assert_null(get(1, "k4099"));
     assert_int_equal(time_to_live(-1)->grantedttl, HOUR);
+    assert_true(delete_has_writer("k0000"));
+    assert_false(delete_has_writer("k4099"));  // the grant only finished the revocation
 }
 
 static bool permits_k(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
@@ -247,9 +261,12 @@ static void test_revocation_needs_permission_for_every_key(void **state) {
     (void)put(1, "z", "", 0);
     request_caller.permits = permits_k;
     assert_int_equal(time_to_live(1)->n_keys, MANY_KEYS);
+    command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
+    stop_keeper();
     revoke_lease(1);
     assert_null(get(1, "k0000"));
     assert_null(get(1, "k4099"));
+    assert_true(delete_has_writer("k4099"));
 }
 
 static void test_values_larger_than_a_read_are_revoked(void **state) {

@@ -91,6 +91,7 @@ struct etcd_revocation {
     // Private.
     etcd_op_fn done;
     uint32_t conflicts;
+    bool has_sealed;
     bool only_seals;
     bool is_last;
 };

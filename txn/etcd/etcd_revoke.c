@@ -21,6 +21,7 @@ static void on_commit(struct etcd_op *op) {
     struct etcd_revocation *self = (struct etcd_revocation *)op;
     if (op->status == STATUS_OK) { self->was_found = true; }
     if (op->status == STATUS_OK && !self->is_last) {
+        self->has_sealed |= self->lease.ttl != 0;
         // From now on, a live lease with this id is a new one.
         if (!MUTANT(ETCD_REVOKES_SUCCESSOR)) { self->due_ms = ETCD_LEASE_SEALED; }
         if (self->has_no_deadline) { op->deadline_ns = etcd_now(op->etcd) + ETCD_ATTEMPT_NS; }
@@ -67,7 +68,11 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
         if (!MUTANT(ETCD_KEY_UNVALIDATED)) { reads[commit.read_count++].start = key; }
         writes[commit.mutation_count++] = (struct command_mutation){COMMAND_DELETE, .key = key};
     }
+    // Finishing someone else's revocation does not make the caller the writer of these deletes.
+    const uint8_t stamp_size = page->op.stamp.size;
+    if (self->lease.ttl == 0 && !self->has_sealed) { page->op.stamp.size = 0; }
     etcd_op_commit(&page->op, &commit, on_commit);
+    page->op.stamp.size = stamp_size;
     mem_free(writes);
     mem_free(reads);
     etcd__index_release(page);
