@@ -93,7 +93,8 @@ static enum cli_exit begin(struct watching *self, uint64_t origin) {
                          "--until is before the start of the watch: use --after to start earlier");
     }
     cli_note(self->cli, "changes after %s", text_format_timestamp(origin, time));
-    return args_flag(&self->cli->args, "scan")
+    // No row exists at 1, and a restored keyspace refuses to be read there.
+    return args_flag(&self->cli->args, "scan") && origin > 1
                ? range_walk(self->cli, self->cli->session, &self->range, &walk)
                : CLI_OK;
 }
