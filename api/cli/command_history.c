@@ -214,8 +214,9 @@ static enum cli_exit show_page(struct cli *cli, struct listing *self) {
         print_table(cli, page);
     } else if (self->shown == 0) {
         (void)fprintf(cli->out, "no versions: %s\n",
-                      args_has(&cli->args, "before") ? "no older one is retained"
-                                                     : "the key was never written");
+                      args_has(&cli->args, "before")
+                          ? "no older one is retained"
+                          : "the key was never written, or its history is no longer retained");
     }
     self->shown += page->n_versions;
     if (self->more) { self->request.before = page->versions[page->n_versions - 1]->timestamp; }
