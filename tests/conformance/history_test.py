@@ -3,6 +3,7 @@
 import functools
 import json
 import os
+import tempfile
 
 from case import BATCHED, LIBRARIES, LONG, MIB, Case, Keyspace, add, for_clients, item, put, shared_cluster
 from cluster import cli, wait
@@ -69,6 +70,17 @@ class Pages(History):
         relay.rule = as_old_node
         self.fails("NOT_SUPPORTED", db, "history", key=b"a")
 
+    def test_pages_never_mix_two_keyspaces(self):
+        def swap_once(message):
+            if message.method == "KeyHistory" and not message.is_request and len(relay.requests("KeyHistory")) == 1:
+                cli("keyspace", "alter", other.name, "--name", self.stored.name, "--replace", address=self.cluster.addresses)
+            message.forward()
+        other = Keyspace(self.cluster)
+        for stored in (other, self.stored, self.stored):
+            stored.write({b"a": bytes(MIB)})
+        db = self.connect(relay := self.relay(swap_once))
+        self.fails("NOT_FOUND" if self.client == "C" else "SNAPSHOT_TOO_OLD", db, "history", key=b"a")  # C uses the keyspace's id.
+
     def test_only_the_first_stream_of_a_watch_may_skip_ahead(self):
         def break_once(message):
             is_hit = message.method == "Watch" and not message.is_request and message.body.changes and len(relay.requests("Watch")) == 1
@@ -119,6 +131,13 @@ class CliTest(Case):
             self.stored.write({b"a": bytes(4096)})
         request = pb.KeyHistoryRequest(keyspace=self.stored.name, key=b"a", limit=300, value_size_max=4096)
         self.assertEqual(len(self.stored.node.admin.KeyHistory(request, timeout=60).versions), 300)
+
+    def test_a_scan_from_zero_works_in_a_restored_keyspace(self):
+        folder, copy = self.enterContext(tempfile.TemporaryDirectory()), f"{self.stored.name}-copy"
+        self.stored.write({b"a": b"1"})
+        self.command("backup", "create", self.stored.name, "--to", folder)
+        self.command("backup", "restore", folder, "--into", copy)
+        self.assertEqual(self.command("watch", copy, "--after", "0", "--until", "now", "--scan").stdout.split()[2:], ["a", "1"])
 
     def test_a_watch_from_zero_reports_its_start(self):
         self.cluster, stored = collected()

@@ -55,7 +55,11 @@ func (db *DB) History(ctx context.Context, key string, before Timestamp) *Iterat
 	page := &pb.KeyHistoryResponse{More: true}
 	return iterate(nil, func(item *Version) (bool, *Error) {
 		if len(page.Versions) == 0 && page.More {
-			if err := db.newCall(ctx).ask("Admin/KeyHistory", request, page); err != nil {
+			err := db.newCall(ctx).ask("Admin/KeyHistory", request, page)
+			if err == nil && request.Before != uint64(before) {
+				err = db.newCall(ctx).checkLastVersion(request.Key, request.Before)
+			}
+			if err != nil {
 				return false, err
 			}
 		}
@@ -73,6 +77,17 @@ func (db *DB) History(ctx context.Context, key string, before Timestamp) *Iterat
 		}
 		return true, nil
 	})
+}
+
+// checkLastVersion fails unless the keyspace of this name still has the previous page's last
+// version. Only then does a page continue that one.
+func (c *call) checkLastVersion(key []byte, last uint64) *Error {
+	page := &pb.KeyHistoryResponse{}
+	err := c.ask("Admin/KeyHistory", &pb.KeyHistoryRequest{Key: key, Limit: 1, Before: last + 1}, page)
+	if err == nil && (len(page.Versions) == 0 || page.Versions[0].Timestamp < last) {
+		return errorf(ErrSnapshotTooOld, "the keyspace was replaced, or the rest of the history is no longer retained; read it again")
+	}
+	return err
 }
 
 func toWriters(from []*pb.Writer) (writers []Writer) {

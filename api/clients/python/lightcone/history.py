@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from . import lightcone_pb2 as pb
 from .call import Call
-from .errors import NotSupported
+from .errors import NotSupported, SnapshotTooOld
 
 
 class Writer(NamedTuple):
@@ -27,7 +27,7 @@ def writers_of(writers: Iterable[pb.Writer]) -> tuple[Writer, ...]:
 
 class Versions:
     def __init__(self, call: Call, key: bytes, before: int) -> None:
-        self._call, self._is_closed = call, False
+        self._call, self._is_closed, self._is_continued = call, False, False
         self._request = pb.KeyHistoryRequest(keyspace=call.keyspace, key=key, limit=1000, before=before or 2**64 - 1, full=True)
 
     async def next(self) -> list[Version] | None:
@@ -37,12 +37,21 @@ class Versions:
         page: pb.KeyHistoryResponse = await self._call.ask("KeyHistory", self._request)
         if any(it.timestamp >= self._request.before or len(it.value) < it.size for it in page.versions):  # from a release up to 0.3
             raise NotSupported("history requires cluster version 12; see `lightcone cluster upgrade`")
+        if self._is_continued:
+            await self._check_last_version()
         if page.more:
-            self._request.before = page.versions[-1].timestamp
+            self._request.before, self._is_continued = page.versions[-1].timestamp, True
         else:
             self.close()
         return [Version(None if it.kind == pb.VERSION_KIND_DELETE else it.value, it.timestamp, it.expires_at, writers_of(it.writers))
                 for it in page.versions]
+
+    async def _check_last_version(self) -> None:
+        """A page continues the previous one only if the keyspace of this name still has that page's last version."""
+        last = self._request.before
+        page = await self._call.ask("KeyHistory", pb.KeyHistoryRequest(keyspace=self._call.keyspace, key=self._request.key, limit=1, before=last + 1))
+        if [it.timestamp for it in page.versions] != [last]:
+            raise SnapshotTooOld("the keyspace was replaced, or the rest of the history is no longer retained; read it again")
 
     def close(self) -> None:
         self._is_closed = True
