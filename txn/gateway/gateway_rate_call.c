@@ -27,9 +27,16 @@ struct gateway_payer {
 
 // --- Costs ---
 
-// Refusing a lock renewal or an outbox acknowledgment would undo work, and a restore must finish.
+static bool renews_or_releases(const struct command_mutation *mutation, struct slice held) {
+    return mutation->kind == COMMAND_DELETE ||
+           (mutation->kind == COMMAND_PUT && mutation->expiry.kind == COMMAND_EXPIRES_AFTER &&
+            slice_equal(held, mutation->value));
+}
+
+// A lock's holder, an outbox consumer and a restore must be able to finish. Shards check a
+// restore's run against their fence, but accept any ID without one.
 static bool is_upkeep(struct slice payload, struct command_commit_reader commit) {
-    if (commit.restore.id != 0) { return true; }
+    if (commit.restore.run != 0) { return true; }
     struct command_commit_reader mutations = command_commit_mutations(payload);
     struct command_mutation mutation;
     struct command_condition condition;
@@ -37,10 +44,9 @@ static bool is_upkeep(struct slice payload, struct command_commit_reader commit)
         if (mutation.kind == COMMAND_CONSUME) { continue; }
         return commit.mutation_count == 1 && commit.condition_count == 1 &&
                commit.read_count == 0 && payload.size <= GATEWAY_SHARE_COST_MIN &&
-               mutation.kind == COMMAND_PUT && mutation.expiry.kind == COMMAND_EXPIRES_AFTER &&
                command_commit_next_condition(&commit, &condition) == STATUS_OK &&
                condition.kind == COMMAND_VALUE_EQUALS && slice_equal(condition.key, mutation.key) &&
-               slice_equal(condition.value, mutation.value);
+               renews_or_releases(&mutation, condition.value);
     }
     return commit.mutation_count > 0;
 }

@@ -266,7 +266,7 @@ static void test_rate_exempts_renewals_and_restores(void **state) {
     renewal.value = KEY("you");
     start(f, &commit);
     assert_int_equal(f->world->started, 1);
-    commit.restore.id = 3;
+    commit.restore = (struct command_restore){.id = 3, .run = 1};
     start(f, &commit);
     assert_int_equal(f->world->started, 2);
 }
