@@ -5,6 +5,7 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 
@@ -30,6 +31,14 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
     ARENA_SCOPE;
     const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
     if (map == NULL) { return err->status; }
+    // The application waits until these rows are paid for, so keep that to half a second.
+    for (size_t i = 0; i < map->n_keyspaces && options.is_metered; i++) {
+        const Lightcone__V1__KeyspaceOptions *limits = map->keyspaces[i]->options;
+        if (map->keyspaces[i]->id == session->keyspace && limits != NULL && limits->max_ops != 0) {
+            options.outstanding_max =
+                (uint32_t)min_u64(options.outstanding_max, limits->max_ops / 2 + 1);
+        }
+    }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
     options.look = look;
     options.count = neighbors_count;
@@ -45,6 +54,7 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
 enum cli_exit bulk_open(struct cli *cli, const struct session *session,
                         struct pipeline_options options, struct pipeline **out) {
     struct err err = {0};
+    options.is_metered = true;
     return bulk_create(cli, session, options, out, &err) == STATUS_OK
                ? CLI_OK
                : cli_fail_err(cli, &err, NULL);

@@ -12,7 +12,7 @@
 // Fills in client, keyspace, cuts, look and time-out of the options.
 NODISCARD enum cli_exit bulk_open(struct cli *cli, const struct session *session,
                                   struct pipeline_options options, struct pipeline **out);
-// The same, but leaves the report to the caller.
+// The same, but for a restore, which has no rate limit. Leaves the report to the caller.
 NODISCARD enum status bulk_create(const struct cli *cli, const struct session *session,
                                   struct pipeline_options options, struct pipeline **out,
                                   struct err *err);

@@ -34,6 +34,7 @@ struct pipeline_options {
     bool yields;  // to other clients: commits are small, and throttle.h decides when they are sent
     // Runs on its own thread, and suspends yielding while the job is alone. May be NULL.
     void (*count)(struct lc_client *client, struct neighbors_sample *sample);
+    bool is_metered;  // rate limits apply, unlike in a restore
 };
 
 struct pipeline_row {
