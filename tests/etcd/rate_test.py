@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Rate limits on a real node: the native API, the CLI and the etcd ports."""
 import pathlib
+import subprocess
 import tempfile
 import unittest
 from collections.abc import Callable
@@ -10,7 +11,7 @@ from typing import Any
 
 import grpc
 
-from cluster import cli, detail, get, pb, put_request, wait
+from cluster import LIGHTCONE, cli, detail, get, pb, put_request, wait
 from etcd_client import DEADLINE, epb, prefix
 from etcd_servers import EtcdCluster, etcd_cluster
 import lightcone
@@ -66,6 +67,8 @@ class RateTest(unittest.TestCase):
         self.limit("paths", "1")
         self.assertEqual(db.count(), len(ROWS))  # a minute of debt
         stub = self.node.data_service
+        unfenced = put_request("paths", b"a", b"v")
+        unfenced.restore = 1
         txn = Transaction(stub, keyspace="paths")
         self.addCleanup(txn.close)
         commands = [self.pool.submit(self.cluster.lightcone, "--timeout", "3s", "kv", verb, "paths", *rest, check=False)
@@ -75,7 +78,7 @@ class RateTest(unittest.TestCase):
             lambda: list(stub.Scan(pb.ScanRequest(keyspace="paths", partial=True), timeout=DEADLINE)),
             lambda: db.get("a", timeout=3), lambda: db.put("a", "v", timeout=3), lambda: db.count(timeout=3),
             lambda: list(db.scan(timeout=3)), lambda: db.transact(lambda txn: txn.get("a"), timeout=3),
-            lambda: db.lock("a", wait=0, timeout=3)]))
+            lambda: db.lock("a", wait=0, timeout=3), lambda: stub.Commit(unfenced, timeout=DEADLINE)]))
         for done in (command.result() for command in commands):
             self.assertEqual(done.returncode, 1, done)
             self.assertIn("--max-ops", done.stderr)
@@ -124,8 +127,7 @@ class RateTest(unittest.TestCase):
             db.commit(lightcone.consume(next(messages)), timeout=20)
         self.assertIsNotNone(version.result(DEADLINE).value)  # a renewal
         self.assert_refused(lambda: self.put(name))
-        self.limit(name, "none")
-        lock.release()
+        self.assertTrue(lock.release())
 
     def test_admitted_work_finishes(self) -> None:
         strict = self.pool.submit(self.finish_in_debt, "strict", "--strict")
@@ -144,13 +146,26 @@ class RateTest(unittest.TestCase):
         for job in jobs:
             job.result()
         self.limit("bulk", "100")
-        self.cluster.lightcone("kv", "import", "bulk", f"{folder}/rows.jsonl", "--outstanding", "40")
+        self.cluster.lightcone("kv", "import", "bulk", f"{folder}/rows.jsonl")
         self.assertEqual(len((folder / "rows.jsonl").read_text().splitlines()), len(ROWS))
         self.limit("bulk", "none")
+        self.assertGreaterEqual(len({row.version for row in db.scan()}), 10)  # A large commit would block the application.
         db.delete_prefix("k")
         self.limit("bulk", "1")
         self.cluster.lightcone("backup", "restore", f"{folder}/backup", "--into", "bulk", "--replace")
         self.assertEqual(db.count(), len(ROWS))
+
+    def test_a_deletion_outlasts_the_debt_of_its_count(self) -> None:
+        db = self.create("counted")
+        self.limit("counted", "1")
+        db.count()
+        words = [LIGHTCONE, "--address", self.cluster.addresses, "kv", "delete", "counted", "--all"]
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as job:
+            assert job.stderr is not None
+            self.assertIn("--max-ops", job.stderr.readline())
+            self.limit("counted", "none")
+            self.assertEqual(job.wait(DEADLINE), 0)
+        self.assertEqual(db.count(), 0)
 
     def test_etcd_calls_pay_once(self) -> None:
         client = self.cluster.clients[0]

@@ -4,6 +4,7 @@
 #include "api/cli/session/range.h"
 
 #include "api/cli/base/key.h"
+#include "api/cli/base/reason.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/rows.h"
 
@@ -134,6 +135,15 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
         const struct lc_row *row = NULL;
         lc_scan_set_page_timeout(scan, ms);
         st = lc_scan_next(scan, &row, &err);
+        // It also waits for a rate limit, whose debt can exceed the first page's timeout.
+        if (ms != later_ms && walk->missing == NULL &&
+            reason_is_rate_limit(st, slice_from_string(err.message))) {
+            cli_warn(cli, "waiting: %s", err.message);
+            lc_scan_close(scan);
+            scan = NULL;
+            st = lc_scan_open(session->client, &options, &scan, &err);
+            continue;
+        }
         if (st != STATUS_OK || row == NULL) { break; }
         walk->certificate = *lc_scan_certificate(scan);
         exit = walk->row(walk->ctx, row);
