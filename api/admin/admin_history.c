@@ -78,12 +78,11 @@ static Lightcone__V1__ResponseHeader *header_of(struct admin_call *call,
     return header;
 }
 
-static void name_writers(struct admin_call *call, uint32_t writers,
-                         Lightcone__V1__KeyVersion *out) {
+static void name_homes(struct admin_call *call, uint32_t homes, Lightcone__V1__KeyVersion *out) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     out->homes = admin__alloc(call, SHARD_HOME_NUMBERS * sizeof(*out->homes));
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
-        if ((writers >> number & 1) == 0) { continue; }
+        if ((homes >> number & 1) == 0) { continue; }
         out->homes[out->n_homes++] =
             (char *)(uintptr_t)catalog_home_region(catalog, call->keyspace_id, number);
     }
@@ -97,11 +96,11 @@ static void *copy_of(struct admin_call *call, struct slice bytes) {
     return copy;
 }
 
-static void add_stamps(struct admin_call *call, struct slice stamps,
-                       Lightcone__V1__KeyVersion *out) {
+static void add_writers(struct admin_call *call, struct slice writers,
+                        Lightcone__V1__KeyVersion *out) {
     struct codec_reader r;
-    codec_reader_init(&r, stamps);
-    out->writers = admin__alloc(call, stamps.size / sizeof(struct txn_id) * sizeof(*out->writers));
+    codec_reader_init(&r, writers);
+    out->writers = admin__alloc(call, writers.size / sizeof(struct txn_id) * sizeof(*out->writers));
     for (struct command_writer from; command_writers_next(&r, &from);) {
         Lightcone__V1__Writer *writer = admin__alloc(call, sizeof(*writer));
         lightcone__v1__writer__init(writer);
@@ -122,8 +121,8 @@ static Lightcone__V1__KeyVersion *version_of(struct admin_call *call,
     out->expires_at = row->expires.v;
     out->size = row->size;
     out->value = (ProtobufCBinaryData){row->value.size, copy_of(call, row->value)};
-    if (row->stamps.size > 0) { add_stamps(call, row->stamps, out); }
-    if (row->writers != 0) { name_writers(call, row->writers, out); }
+    if (row->writers.size > 0) { add_writers(call, row->writers, out); }
+    if (row->homes != 0) { name_homes(call, row->homes, out); }
     return out;
 }
 

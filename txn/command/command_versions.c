@@ -8,7 +8,7 @@
 #include "txn/command/command_internal.h"
 #include "txn/command/command_stamp.h"
 
-enum { ROW_HAS_STAMPS = 0x20, ROW_HAS_WRITERS = 0x40 };
+enum { ROW_HAS_WRITERS = 0x20, ROW_HAS_HOMES = 0x40 };
 
 enum status command_versions_check(const struct command_versions *self, struct err *err) {
     enum status st = command_snapshot_check(&self->snapshot, err);
@@ -65,16 +65,16 @@ enum status command_versions_decode(struct slice encoded, struct command_version
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row) {
     ASSERT(row->value.size <= row->size && row->prepared.v <= row->ts.v);
     codec_put_u8(w, (uint8_t)(1 | (row->expires.v != 0 ? COMMAND_ROW_EXPIRES : 0) |
-                              (row->stamps.size > 0 ? ROW_HAS_STAMPS : 0) |
-                              (row->writers != 0 ? ROW_HAS_WRITERS : 0)));
+                              (row->writers.size > 0 ? ROW_HAS_WRITERS : 0) |
+                              (row->homes != 0 ? ROW_HAS_HOMES : 0)));
     codec_put_u8(w, row->kind);
     codec_put_u64(w, row->ts.v);
     if (row->expires.v != 0) { codec_put_u64(w, row->expires.v); }
     codec_put_u64(w, row->prepared.v);
     codec_put_varint(w, row->size);
     codec_put_slice(w, row->value);
-    if (row->writers != 0) { codec_put_varint(w, row->writers); }
-    if (row->stamps.size > 0) { codec_put_slice(w, row->stamps); }
+    if (row->homes != 0) { codec_put_varint(w, row->homes); }
+    if (row->writers.size > 0) { codec_put_slice(w, row->writers); }
 }
 
 void command_version_end_encode(struct codec_writer *w, bool more) {
@@ -94,18 +94,18 @@ enum status command_version_row_decode(struct codec_reader *r, struct command_ve
         return STATUS_OK;
     }
     struct command_version_row row = {.kind = codec_get_u8(r)};
-    if ((first & ~(COMMAND_ROW_EXPIRES | ROW_HAS_WRITERS | ROW_HAS_STAMPS)) != 1) { codec_fail(r); }
+    if ((first & ~(COMMAND_ROW_EXPIRES | ROW_HAS_HOMES | ROW_HAS_WRITERS)) != 1) { codec_fail(r); }
     row.ts.v = codec_get_u64(r);
     row.expires = command__get_expires(r, first, row.ts);
     row.prepared.v = codec_get_u64(r);
     row.size = codec_get_varint(r);
     row.value = codec_get_slice(r, COMMAND_READ_SIZE_MAX);
-    if ((first & ROW_HAS_WRITERS) != 0) {
-        const uint64_t writers = codec_get_varint(r);
-        if (writers == 0 || writers >> SHARD_HOME_NUMBERS != 0) { codec_fail(r); }
-        row.writers = (uint32_t)writers;
+    if ((first & ROW_HAS_HOMES) != 0) {
+        const uint64_t homes = codec_get_varint(r);
+        if (homes == 0 || homes >> SHARD_HOME_NUMBERS != 0) { codec_fail(r); }
+        row.homes = (uint32_t)homes;
     }
-    if ((first & ROW_HAS_STAMPS) != 0) { row.stamps = command_writers_get(r); }
+    if ((first & ROW_HAS_WRITERS) != 0) { row.writers = command_writers_get(r); }
     if (row.value.size > row.size || row.prepared.v > row.ts.v) { codec_fail(r); }
     if (r->status != STATUS_OK) { return r->status; }
     *out = row;

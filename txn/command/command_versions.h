@@ -32,8 +32,8 @@ NODISCARD enum status command_versions_decode(struct slice encoded, struct comma
 
 // Rows: per version u8 1, u8 kind, u64 timestamp, u64 prepared, varint size, slice of what is
 // shown; then u8 0 and u8 more. A version that expires has bit 7 set in its first byte, and u64
-// expiry behind its timestamp. With bit 6, a varint of `writers` follows. With bit 5, a slice of
-// `stamps` ends the row.
+// expiry behind its timestamp. With bit 6, a varint of `homes` follows. With bit 5, a slice of
+// `writers` ends the row.
 struct command_version_row {
     uint8_t kind;  // enum mvcc_kind, which lies above this layer's knowledge
     struct hlc_ts ts;
@@ -41,8 +41,8 @@ struct command_version_row {
     uint64_t size;           // of the whole value
     struct slice value;      // the first bytes of it
     struct hlc_ts expires;   // zero = never
-    uint32_t writers;        // in a home: as from crdt_writers
-    struct slice stamps;     // who wrote it, for command_writers_next
+    uint32_t homes;          // in a home: as from crdt_writers
+    struct slice writers;    // who wrote it, for command_writers_next
 };
 void command_version_row_encode(struct codec_writer *w, const struct command_version_row *row);
 void command_version_end_encode(struct codec_writer *w, bool more);

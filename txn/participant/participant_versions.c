@@ -50,15 +50,15 @@ static bool add_version(void *ctx, const struct mvcc_version *version) {
     self->more = self->left == 0 || !fits(self, version, shown);
     if (self->more) { return false; }
     self->left--;
-    const uint32_t writers = shard_is_home(self->keyspace)
-                                 ? crdt_writers(version->meta, shard_home_number(self->keyspace))
-                                 : 0;
+    const uint32_t homes = shard_is_home(self->keyspace)
+                               ? crdt_writers(version->meta, shard_home_number(self->keyspace))
+                               : 0;
     const struct command_version_row row = {.kind = (uint8_t)version->kind,
                                             .ts = version->ts,
                                             .prepared = version->prepared,
                                             .expires = version->expires,
-                                            .writers = writers,
-                                            .stamps = version->writers,
+                                            .homes = homes,
+                                            .writers = version->writers,
                                             .size = version->value.size,
                                             .value = slice_make(version->value.data, shown)};
     command_version_row_encode(&self->w, &row);

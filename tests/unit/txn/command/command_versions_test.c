@@ -154,11 +154,11 @@ static void test_versions_rows_keep_valid_writers(void **state) {
     struct codec_reader r;
     bool end = false;
     bool more = false;
-    command_version_row_encode(&w, &(struct command_version_row){.writers = 0x8001});
-    command_version_row_encode(&w, &(struct command_version_row){.writers = 0x10000});
+    command_version_row_encode(&w, &(struct command_version_row){.homes = 0x8001});
+    command_version_row_encode(&w, &(struct command_version_row){.homes = 0x10000});
     codec_reader_init(&r, buf_slice(&buf));
     assert_int_equal(command_version_row_decode(&r, &row, &end, &more), STATUS_OK);
-    assert_int_equal(row.writers, 0x8001);
+    assert_int_equal(row.homes, 0x8001);
     assert_int_equal(command_version_row_decode(&r, &row, &end, &more), STATUS_CORRUPT);
 }
 
