@@ -25,6 +25,7 @@ enum { SPACE_KEY = 1 };
 
 static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
                          struct hlc_ts expires) {
+    self->merged.total_size += self->writer.size;  // the entry has only one copy of it
     apply_touched_add(&self->touched, SPACE_KEY, key);
     struct apply_shard *shard = apply__shard(self, self->applying);
     shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);

@@ -17,6 +17,7 @@ static const uint8_t note[COMMAND_STAMP_NOTE_SIZE_MAX] = "why";
 static struct fixture f;
 static struct buf commit;
 static struct buf entry;
+static uint64_t charged_size;  // to the turn, by the last run
 
 static int setup(void **state) {
     (void)state;
@@ -52,6 +53,7 @@ static struct hlc_ts run(uint8_t user, uint8_t id, const struct op *ops) {
     const struct apply_result result =
         fixture_apply(&f, 1, stamped(user, fixture_commit(&f, fixture_id(id), ops)));
     assert_int_equal(result.status, STATUS_OK);
+    charged_size = result.merged_size;
     return fixture_outcome(&result).timestamp;
 }
 
@@ -83,6 +85,7 @@ static void test_writers_of_each_mutation(void **state) {
     const struct hlc_ts plain = run('0', '0', OPS(COUNT_UP("n")));
     const struct hlc_ts b =
         run('b', 'b', OPS(DELETE_RANGE("k", "l"), DELETE("n"), PUT_UNTIL("x", "v", 1)));
+    assert_true(charged_size >= 3 * sizeof(note));
     assert_string_equal(users(KEY("k"), a), "a");
     assert_string_equal(users(KEY("n"), a), "a");
     assert_string_equal(users(KEY("t"), a), "a");
