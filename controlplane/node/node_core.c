@@ -221,7 +221,6 @@ static void create_gateway(struct node_core *self) {
         .may_coordinate = may_coordinate,
         .homes_of = node_core__homes_of,
         .borrow = node_core__borrow,
-        .options_of = node_core__options_of,
         .retention_us = node_core__retention_us,
         .is_partitioned = node_core__is_partitioned,
         .read_age = node_core__read_age,

@@ -30,12 +30,6 @@ struct node_quota {
     UT_hash_handle hh;
 };
 
-const struct shard_options *node_core__options_of(void *ctx, uint32_t keyspace) {
-    const struct node_core *self = ctx;
-    const struct catalog_keyspace *found = catalog_keyspace_by_id(self->catalog, keyspace);
-    return found != NULL ? &found->options : NULL;
-}
-
 // Returns the keyspace's next shard, or its first after NULL.
 static const struct shard_descriptor *next_shard(const struct node_core *self, uint32_t keyspace,
                                                  const struct shard_descriptor *shard) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_quota.h - the options of keyspaces, and their usage of storage quotas.
+// node_quota.h - tracks how much of its storage quota each keyspace uses.
 // Invariants: usage is an estimate from heartbeats. It affects only what a leader proposes.
 // Ownership:  the core owns one entry per keyspace with a quota.
 // Thread:     the shard loop.
@@ -16,5 +16,3 @@ void node_core__quotas_update(struct node_core *self);
 void node_core__quotas_deinit(struct node_core *self);
 // As in participant_config.
 const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
-// As in gateway_config.
-const struct shard_options *node_core__options_of(void *ctx, uint32_t keyspace);

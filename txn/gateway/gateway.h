@@ -12,7 +12,6 @@
 #pragma once
 
 #include "dataplane/shard/shard_home.h"
-#include "dataplane/shard/shard_options.h"
 #include "txn/coordinator/coordinator.h"
 #include "txn/lock/lock_table.h"
 #include "txn/router/router.h"
@@ -62,9 +61,6 @@ struct gateway_config {
     struct shard_homes (*homes_of)(void *ctx, uint32_t keyspace);
     // Sends the request, and returns the round trip to the lender; 0 = it is unreachable.
     uint64_t (*borrow)(void *ctx, const struct gateway_loan *loan);
-    // Returns a keyspace's options, valid until the catalog changes, or NULL for an unknown
-    // keyspace (may be NULL: none has any).
-    const struct shard_options *(*options_of)(void *ctx, uint32_t keyspace);
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);
