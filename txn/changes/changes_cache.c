@@ -10,7 +10,7 @@
 #include "txn/changes/changes_internal.h"
 
 enum {
-    STEP_PAUSE_NS = 1000000,
+    STEP_PAUSE_NS = 250000,
     SCANS_PER_STEP = 16,
     INDEX_SHARES = 8,
     UNUSED_MAX = 256,  // per shard
@@ -57,12 +57,14 @@ static void entry_destroy(struct changes_entry *entry) {
     mem_free(entry);
 }
 
+// Catching up takes one scan per full index of writes, and soon frees each, so those get more room.
 static void enforce_budget(struct changes_entry *entry) {
     const struct changes *self = entry->shard->changes;
     const size_t all = self->config.limits.size_max;
     const size_t share =
         changes__share(self, self->index_size - entry->index.positions.size, self->entry_count);
-    changes_index_shrink(&entry->index, share < all / INDEX_SHARES ? share : all / INDEX_SHARES);
+    const size_t most = entry->index.kind == CHANGES_WRITES ? all / 2 : all / INDEX_SHARES;
+    changes_index_shrink(&entry->index, share < most ? share : most);
 }
 
 // --- Scans ---

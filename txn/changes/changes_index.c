@@ -133,39 +133,45 @@ static enum status add_expiry(struct changes_index *self, const struct scan *sca
     return st;
 }
 
-// Moves on from the version at `place`. Of those before the window, only a key's newest can expire
-// inside it. A few steps cost less than a seek.
-static void advance(const struct changes_index *self, struct scan *scan,
-                    struct command_place place) {
-    uint8_t sought[MVCC_KEY_SIZE_MAX];
-    const bool early = command_place_compare(place, *self->from) <= 0;
-    const struct hlc_ts next = early ? HLC_ZERO : self->to->ts;
-    const size_t size = mvcc_key_encode(place.key, next, sought);
-    if (scan->steps >= STEPS_BEFORE_SEEK && hlc_before(next, place.ts)) {
+// Moves on from the version at `encoded`, which is a copy. `target` is the newest version of its key
+// that could still matter; zero = none. A few steps cost less than a seek.
+static void advance(struct scan *scan, struct slice encoded, struct command_place target) {
+    const struct hlc_ts ts = mvcc_key_ts(encoded);
+    if (scan->steps >= STEPS_BEFORE_SEEK && hlc_before(target.ts, ts)) {
+        uint8_t sought[MVCC_KEY_SIZE_MAX];
+        const size_t size = mvcc_key_encode(target.key, target.ts, sought);
         engine_cursor_seek(scan->cursor, slice_make(sought, size));
     } else {
         engine_cursor_next(scan->cursor);
     }
+    encoded.size -= ENGINE_VERSION_SUFFIX_SIZE;
     const bool same_key = engine_cursor_valid(scan->cursor) &&
-                          slice_has_prefix(engine_cursor_key(scan->cursor),
-                                           slice_make(sought, size - ENGINE_VERSION_SUFFIX_SIZE));
+                          slice_has_prefix(engine_cursor_key(scan->cursor), encoded);
     scan->steps = same_key ? scan->steps + 1 : 0;
-    scan->newer = same_key ? place.ts : HLC_MAX;
+    scan->newer = same_key ? ts : HLC_MAX;
 }
 
-static enum status visit(struct changes_index *self, struct scan *scan) {
-    uint8_t key[SHARD_KEY_SIZE_MAX];
-    struct command_place place = {.key = {key, 0}};
-    enum status st =
-        mvcc_key_decode(engine_cursor_key(scan->cursor), key, &place.key.size, &place.ts);
-    if (st != STATUS_OK) { return st; }
+static enum status visit(struct changes_index *self, struct scan *scan, struct slice encoded) {
+    if (encoded.size <= ENGINE_VERSION_SUFFIX_SIZE) { return STATUS_CORRUPT; }
     MARK("changes.visit");
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    struct command_place place = {mvcc_key_ts(encoded), {key, 0}};
+    // Most writes lie outside the window, and stepping over them needs no decoded key.
+    if (self->kind == CHANGES_WRITES && scan->steps < STEPS_BEFORE_SEEK &&
+        (hlc_before(place.ts, self->from->ts) || hlc_before(self->to->ts, place.ts))) {
+        advance(scan, encoded, place);
+        return STATUS_OK;
+    }
+    enum status st = mvcc_key_decode(encoded, key, &place.key.size, &place.ts);
+    if (st != STATUS_OK) { return st; }
     if (self->kind == CHANGES_WRITES) {
         (void)changes_index_add(self, place);
     } else {
         st = add_expiry(self, scan, place);
     }
-    advance(self, scan, place);
+    // Of the versions before the window, only a key's newest can expire inside it.
+    const bool early = command_place_compare(place, *self->from) <= 0;
+    advance(scan, encoded, (struct command_place){early ? HLC_ZERO : self->to->ts, place.key});
     return st;
 }
 
@@ -198,7 +204,7 @@ uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, u
         }
         visited++;
         size += engine_cursor_value(scan.cursor).size;
-        st = visit(self, &scan);
+        st = visit(self, &scan, slice_make(last, last_size));
     }
     if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
     engine_cursor_destroy(scan.cursor);
