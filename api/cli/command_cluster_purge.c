@@ -250,18 +250,16 @@ static const struct args_option options[] = {
     {.name = "erased", .kind = ARGS_FLAG, .help = "purge erased keyspaces; implied by KEYSPACE"},
     {.name = "before",
      .kind = ARGS_TEXT,
-     .placeholder = "TIME",
+     .placeholder = "TIMESTAMP",
      .help = "purge what was deleted up to this time instead of now"},
     {.name = "wait-seconds",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
-     .help = "give up after this long; a bare number means seconds",
-     .fallback = "never",
+     .help = "give up after this long; a bare number means seconds (default: no limit)",
      .number_min = 1,
      .number_max = UINT32_MAX,
      .unit = UNITS_MS,
-     .bare_unit = UNITS_SECONDS,
-     .word = "never"},
+     .bare_unit = UNITS_SECONDS},
 };
 
 const struct cli_command commands_cluster_purge = {
