@@ -65,3 +65,13 @@ lightcone_cc_test(
         "//txn/command",
     ],
 )
+
+lightcone_cc_test(
+    name = "node_quota_test",
+    srcs = ["node_quota_test.c"],
+    deps = [
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//tests/sim:fleet",
+    ],
+)
