@@ -65,6 +65,14 @@ func (c *call) interrupted() *Error {
 	return contextError(c.ctx)
 }
 
+// withLastFailure adds why the call was still retrying when it was interrupted.
+func (c *call) withLastFailure(interruption *Error) *Error {
+	if c.telling != nil {
+		interruption.Message += "; the last failure was " + c.telling.Error()
+	}
+	return interruption
+}
+
 // address sets a data request's keyspace and clock. A home is named by its ID, which survives a
 // rename.
 func (c *call) address(request proto.Message) {
@@ -182,10 +190,10 @@ func (c *call) open(method string) (*stream, *Error) {
 // recover follows the error's action. It returns nil once the next attempt may start.
 func (c *call) recover(err *Error) *Error {
 	if interruption := c.interrupted(); interruption != nil && (err.retryable() || err.Status == interruption.Status) {
-		if c.telling != nil {
-			interruption.Message += "; the last failure was " + c.telling.Error()
+		if c.telling == nil && err.detail != nil {
+			c.telling = err
 		}
-		return interruption
+		return c.withLastFailure(interruption)
 	}
 	switch err.action {
 	case pb.Action_ACTION_GIVE_UP:

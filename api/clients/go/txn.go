@@ -61,7 +61,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 	var retry []byte
 	for {
 		if err := c.interrupted(); err != nil {
-			return 0, err
+			return 0, c.withLastFailure(err)
 		}
 		// A function that hangs, or waits for another transaction, must not keep the queue from moving.
 		t := &Txn{id: id, call: c, retry: retry, idle: time.AfterFunc(txnIdleMax, exit)}
@@ -202,7 +202,7 @@ func (t *Txn) takeWrites() (requests []*pb.TransactRequest) {
 func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response *pb.TransactResponse, err *Error) {
 	c, requests := t.call, t.takeWrites()
 	if err = contextError(ctx); err != nil {
-		return nil, err
+		return nil, c.withLastFailure(err)
 	}
 	if time.Now().After(c.deadline) && !c.db.pool.busy() {
 		return nil, errorf(ErrDeadlineExceeded, "the transaction took longer than its timeout of %v", c.timeout)
@@ -232,7 +232,7 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 		}
 		if err != nil {
 			if canceled := contextError(ctx); canceled != nil && !t.commitSent {
-				return nil, canceled
+				return nil, c.withLastFailure(canceled)
 			}
 			return nil, err
 		}

@@ -14,6 +14,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -284,4 +285,25 @@ func TestARangeOfManySparseShardsIsCleared(t *testing.T) {
 	}
 	deleted, err := db.Clear(ctx, lightcone.Prefix("k"))
 	equal(t, []any{deleted, err, len(keysOf(db))}, []any{int64(259), nil, 0})
+}
+
+func TestAnInterruptedTransactionNamesTheRateLimit(t *testing.T) {
+	db := fresh(t)
+	must(exec.Command(os.Getenv("LIGHTCONE"), "--address", node, "keyspace", "alter", keyspace(), "--max-bandwidth", "2KiB").Output())
+	must(db.Commit(ctx, lightcone.Put("debt", make([]byte, 200000))))
+	for _, inPause := range []bool{false, true} {
+		limited, cancel := context.WithCancel(ctx)
+		attempts := 0
+		_, err := db.Transact(limited, func(txn *lightcone.Txn) error {
+			if attempts++; attempts > 1 {
+				cancel()
+			}
+			if inPause {
+				defer time.AfterFunc(100*time.Millisecond, cancel)
+			}
+			return failure(txn.Get(limited, "a"))
+		})
+		cancel()
+		fails(t, err, context.Canceled, "--max-bandwidth")
+	}
 }
