@@ -378,7 +378,9 @@ static enum status check(struct stream *stream, struct err *err) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                   "after: the timestamp is older than the retention period of the keyspace");
+                   "after: the timestamp is older than the retention period of the keyspace; "
+                   "start over with a new scan, and if the watch fell behind, first raise the "
+                   "period with `lightcone keyspace alter --retention`");
 }
 
 static void start(void *ctx, struct rpc_call *call, struct slice request) {

@@ -144,6 +144,8 @@ class CliTest(Case):
         done = self.command("watch", stored.name, "--after", "0", "--until", "now")
         self.assertEqual([line.split("\t")[3] for line in done.stdout.splitlines()], ["1", "2"])
         self.assertRegex(done.stderr, r"history starts after 2\d\d\d-")
+        overtaken = cli("watch", stored.name, "--after", "1", address=self.cluster.addresses, check=False)
+        self.assertIn("keyspace alter --retention", overtaken.stderr)
         with self.assertRaisesRegex(Exception, "oldest requires after = 1"):
             next(stored.node.data_service.Watch(pb.WatchRequest(keyspace=stored.name, after=2, oldest=True), timeout=60))
 
