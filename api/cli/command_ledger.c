@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { ERASE_REASON_SIZE_MAX = 1024 };
@@ -105,6 +106,10 @@ static enum cli_exit run_follow(struct cli *cli) {
     if (st == STATUS_OK) { st = ledger_follow(&follow, &err); }
     ledger_dir_close(&dir);
     if (st == STATUS_OK) { return CLI_OK; }
+    // The first calls need only that role, but granting it would not help.
+    if (st == STATUS_PERMISSION_DENIED && strstr(err.message, "operator role") != NULL) {
+        (void)err_set(&err, st, "following a ledger requires the admin role");
+    }
     return cli_fail_err(cli, &err,
                         st == STATUS_SNAPSHOT_TOO_OLD
                             ? "if the address and keyspace are right, use --accept-gap to record a "
@@ -280,6 +285,11 @@ static enum cli_exit run_erase(struct cli *cli) {
     if (exit == CLI_OK) { exit = read_key(cli, true, &signer); }
     if (exit != CLI_OK) { return exit; }
     enum status st = ledger_dir_open(&dir, args_operand(args, 0), false, &err);
+    if (st == STATUS_OK && !ledger_dir_is_claimed(&dir) && !args_flag(args, "moved")) {
+        st = err_set(
+            &err, STATUS_FAILED_PRECONDITION,
+            "the follower used another path, and erasing in a copy would fork the ledger; if this is the original, use --moved");
+    }
     if (st == STATUS_OK) {
         const struct ledger_erasure request = {buf_slice(key), reason, args_flag(args, "force")};
         struct ledger_writer writer;
@@ -289,10 +299,6 @@ static enum cli_exit run_erase(struct cli *cli) {
     }
     ledger_dir_close(&dir);
     if (st != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
-    if (count == 0) {
-        cli_warn_always(
-            cli, "the ledger has no record of this key: it is already erased, or misspelled");
-    }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:I}", "erased", (json_int_t)count));
     } else {
@@ -403,6 +409,9 @@ static const struct args_option erase_options[] = {
     {.name = "force",
      .kind = ARGS_FLAG,
      .help = "also erase a key that still exists at the last seal"},
+    {.name = "moved",
+     .kind = ARGS_FLAG,
+     .help = "DIR is not a copy, although its path has changed"},
     SESSION_OPTION_LITERAL,
 };
 

@@ -140,7 +140,25 @@ class LedgerTest(LedgerCase):
         words = "ledger", "erase", self.book, "a", *self.signed, "--reason", "request"
         self.refused("still exists.*--force", *words)
         self.cli(*words, "--force")
+        self.refused("misspelled", "ledger", "erase", self.book, "B", *self.signed, "--reason", "request")
         self.assertEqual((self.ask("ledger", "verify", self.book, *self.public)["erased"], self.keys("row")), (1, ["b"]))
+
+    def test_prove_does_not_skip_a_blanked_record(self) -> None:
+        for value in b"earlier", b"latest":
+            self.commit(put(b"a", value))
+            self.once()
+        subprocess.run(["sed", "-i", "s/.*latest.*/null/", *self.book.glob("records/*")], check=True)
+        self.refused("line 4 is null, but no erasure", "ledger", "prove", self.book, "a")
+
+    def test_erase_refuses_a_copy(self) -> None:
+        self.commit(put(b"a"), put(b"b"))
+        self.once()
+        self.book = shutil.copytree(self.book, self.folder / "copy")
+        words = "ledger", "erase", self.book, *self.signed, "--reason", "request", "--force"
+        self.refused("would fork.*--moved", *words, "a")
+        self.cli(*words, "a", "--moved")
+        self.once()
+        self.cli(*words, "b")
 
     def test_a_full_disk_loses_nothing(self) -> None:
         def fail() -> None:
@@ -232,10 +250,14 @@ class EventTest(LedgerCase):
         for number in range(len(names)):
             self.cli("keyspace", "create", f"lost{number}")
             self.cli("kv", "put", f"lost{number}", "a", "v")
+        early = self.following("--once")
+        self.cli(*early)
         node.stop()
         subprocess.run(["cp", "-a", node.data, self.folder / "data"], check=True)
         node.start()
         self.cluster.wait_until_whole()
+        self.cli("kv", "put", self.name, "a", "v")
+        self.cli(*early)
         for number, (verb, *words) in enumerate(names.values()):
             self.name, self.book = f"lost{number}", self.folder / str(number)
             self.keygen(self.name)
@@ -249,6 +271,13 @@ class EventTest(LedgerCase):
         for number, says in enumerate(names):
             name = f"lost{number}"
             self.refused(says, "ledger", "verify", self.folder / str(number), "--public-key", self.folder / f"{name}.pub", "--live", name)
+        self.refused("(?s)older files.*--accept-gap", *early)
+        self.ends(self.command(*early, "--accept-gap", stderr=subprocess.PIPE,
+                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (512, 512))), 1, "0.jsonl: File too large")
+        self.refused("older files", *early)
+        self.cli(*early, "--accept-gap")
+        self.assertEqual(self.cli(*early).stderr, "")
+        self.assertIn("pin is gone", self.cli(*self.following("--once")).stderr)
 
     def test_a_huge_timestamp_is_recorded_once_although_its_stream_breaks(self) -> None:
         keys = [b"%c%05d" % (first, number) + b"." * 2000 for first in b"aiq" for number in range(8000)]

@@ -40,6 +40,8 @@ class TicketAuditTest(CommandCase):
                       lightcone outbox topics create $KS mail; lightcone outbox topics create $KS lapse
                       lightcone kv put $KS seat/2 'held eve'; lightcone kv delete $KS seat/2
                       {shop} reserve bob 2; {shop} pay bob 2 $'kim\\n'; {shop} pay bob 2 lee""")
+        self.sh(f"LIGHTCONE_CERTS={self.kiosk} {FOLLOW}", code=1, says="requires the admin role")
+        self.sh(f"LIGHTCONE_CERTS={self.kiosk} lightcone ledger verify book --public-key book.pub --live $KS")
         sales = ["'seat/1' 'sold ann' by user 'root' (note 'desk')", r"'seat/2' 'sold bob' by user 'kiosk' (note 'kim\n')"]
         self.assertEqual(self.audit(), sales)
         self.sh("grep -h 'sold ann' book/records/* > unsigned; mv unsigned book/records/$(printf %020d $(sed -n 2p book/checkpoint)).jsonl")

@@ -71,7 +71,7 @@ class Disk:
                     yield self._step(words[0], int(words[1]))
                     ours.send(b".")
                 output = process.communicate()
-                assert process.returncode == 0, output
+                assert process.returncode == 0 or b"already erased" in output[1], output
             finally:
                 process.kill()
         yield self._step("exit", 0)

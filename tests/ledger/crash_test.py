@@ -169,7 +169,8 @@ class EraseTest(CrashCase):
 
     def resume(self, had_finished):
         if not had_finished:
-            self.ledger(*self.erase)
+            done = self.attempt(*self.erase)
+            self.assertTrue(done.returncode == 0 or "already erased" in done.stderr, done.stderr)
         for path in filter(lambda path: path.is_file(), self.book.rglob("*")):
             self.assertFalse(any(text.encode() in path.read_bytes() for text in (SECRET_KEY, SECRET_VALUE)), f"{path} has erased data")
         self.ledger(*self.follow)

@@ -6,7 +6,10 @@
 #include "api/cli/ledger/ledger_reader.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <linux/magic.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -74,6 +77,21 @@ enum status ledger_dir_open(struct ledger_dir *self, const char *path, bool foll
 void ledger_dir_close(struct ledger_dir *self) {
     if (self->lock >= 0) { (void)close(self->lock); }
     if (self->fd >= 0) { (void)close(self->fd); }
+}
+
+bool ledger_dir_is_claimed(const struct ledger_dir *self) {
+    char path[PATH_MAX];
+    char claimed[PATH_MAX] = "";
+    return pread(self->lock, claimed, sizeof(claimed) - 1, 0) > 0 &&
+           realpath(self->path, path) != NULL && strcmp(path, claimed) == 0;
+}
+
+enum status ledger_dir_claim(const struct ledger_dir *self, struct err *err) {
+    char path[PATH_MAX];
+    if (ledger_dir_is_claimed(self)) { return STATUS_OK; }
+    return realpath(self->path, path) != NULL
+               ? ledger_file_write(self->fd, LOCK, slice_from_string(path), 0, err)
+               : ledger_file_failed(self->path, err);
 }
 
 // A minute of a busy keyspace fills thousands of tiles, too many to sync one by one.

@@ -26,6 +26,10 @@ bool ledger_dir_has(const struct ledger_dir *self, const char *path);
 // Makes all files and names durable, including those that an earlier process left unsynced.
 NODISCARD enum status ledger_dir_sync(const struct ledger_dir *self, struct err *err);
 
+// The follower stores the directory's path in `lock`, so that `erase` can recognize a copy.
+NODISCARD enum status ledger_dir_claim(const struct ledger_dir *self, struct err *err);
+bool ledger_dir_is_claimed(const struct ledger_dir *self);
+
 // Waits for the turn to write.
 NODISCARD enum status ledger_dir_acquire(const struct ledger_dir *self, struct err *err);
 void ledger_dir_release(const struct ledger_dir *self);

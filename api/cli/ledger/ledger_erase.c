@@ -2,6 +2,7 @@
 // Erase records are appended during the search, which bounds memory. A refusal never commits them.
 #include "api/cli/ledger/ledger_erase.h"
 
+#include "api/cli/ledger/ledger_verify.h"
 #include "dataplane/base/mutant.h"
 
 enum { INDEXES_MAX = 10000 };
@@ -12,7 +13,6 @@ struct erasure {
     json_t *indexes;
     uint64_t count;
     bool exists;
-    bool is_rerun;
 };
 
 static enum status add_record(struct erasure *self, struct err *err) {
@@ -25,10 +25,6 @@ static enum status add_record(struct erasure *self, struct err *err) {
 
 static enum status visit(void *ctx, const struct ledger_reader *at, struct err *err) {
     struct erasure *self = ctx;
-    if (at->entry.kind == LEDGER_ERASE) {
-        self->is_rerun |= json_equal(json_object_get(at->record.json, "reason"), self->reason) != 0;
-        return STATUS_OK;
-    }
     // A key that a later snapshot lacks was deleted during the gap.
     self->exists = at->entry.kind == LEDGER_ROW || at->entry.kind == LEDGER_PUT;
     if (at->entry.kind == LEDGER_START) { return STATUS_OK; }
@@ -43,9 +39,12 @@ static enum status finish(struct erasure *self, bool force, struct err *err) {
                        "seal the delete; if the ledger is stopped permanently, use --force");
     }
     if (self->count == 0) {
-        return self->is_rerun
-                   ? ledger_dir_sync(self->writer->dir, err)
-                   : err_set(err, STATUS_NOT_FOUND, "the ledger has no record of this key");
+        const enum status st = ledger_dir_sync(self->writer->dir, err);
+        return st != STATUS_OK
+                   ? st
+                   : err_set(
+                         err, STATUS_NOT_FOUND,
+                         "the ledger has no record of this key: it is already erased, or misspelled");
     }
     enum status st = json_array_size(self->indexes) > 0 ? add_record(self, err) : STATUS_OK;
     if (st == STATUS_OK) { st = ledger_writer_commit(self->writer, err); }

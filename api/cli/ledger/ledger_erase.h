@@ -14,7 +14,7 @@ struct ledger_erasure {
     bool force;          // the key may still exist: a stopped ledger never records the delete
 };
 
-// FAILED_PRECONDITION: the key still exists. NOT_FOUND: it has no records, and this is not a rerun,
-// because no earlier erasure has the same reason.
+// FAILED_PRECONDITION: the key still exists. NOT_FOUND: it has no records, once an interrupted
+// erasure is finished. An erased key leaves no trace, so it looks like a misspelled one.
 NODISCARD enum status ledger_erase(struct ledger_writer *writer, struct ledger_erasure request,
                                    uint64_t *out_count, struct err *err);

@@ -51,6 +51,10 @@ static void report(const struct follower *self) {
     json_decref(line);
 }
 
+static bool needs_snapshot(const struct follower *self) {
+    return self->writer.head.count == 0 || self->gap.status != STATUS_OK;
+}
+
 static enum status seal(struct follower *self, struct ledger_source source, struct err *err) {
     struct ledger_writer *writer = &self->writer;
     struct ledger_target now;
@@ -58,11 +62,15 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     if (st != STATUS_OK) { return st; }
     if (now.gap != NULL) { return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap); }
     self->is_renamed = now.source.keyspace_id != source.keyspace_id;
-    st = ledger_pin_check(self->session, writer, false, err);
-    if (st == STATUS_OK && MUTANT(LEDGER_PINS_EARLY)) {
-        st = ledger_pin_set(self->session, writer, self->resolved, NULL, err);
+    st = ledger_pin_check(self->options->cli, writer, needs_snapshot(self), err);
+    if (st != STATUS_OK) { return st; }
+    const bool moves = needs_snapshot(self) || MUTANT(LEDGER_PINS_EARLY);
+    st = ledger_pin_set(self->session, writer, moves ? self->resolved : writer->sealed_until, NULL,
+                        err);
+    // Changes that have arrived are sealed even if the cluster no longer has them.
+    if (st == STATUS_OK || st == STATUS_SNAPSHOT_TOO_OLD) {
+        st = ledger_writer_seal(writer, source, self->resolved, err);
     }
-    if (st == STATUS_OK) { st = ledger_writer_seal(writer, source, self->resolved, err); }
     if (st != STATUS_OK) { return st; }
     self->gap.status = STATUS_OK;
     self->failures = 0;
@@ -113,6 +121,8 @@ static enum status choose_last(struct follower *self, struct err *err) {
     if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
         return STATUS_OK;
     }
+    const enum status st = ledger_pin_check(self->options->cli, &self->writer, false, err);
+    if (st != STATUS_OK) { return st; }
     const uint64_t at = self->writer.sealed_until;
     return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
 }
@@ -189,7 +199,7 @@ static enum status follow_changes(struct follower *self, struct err *err) {
 static enum status attempt(struct follower *self, struct err *err) {
     struct ledger_writer *writer = &self->writer;
     const char *name = self->options->keyspace;
-    const bool starts = writer->head.count == 0 || self->gap.status != STATUS_OK;
+    const bool starts = needs_snapshot(self);
     struct ledger_target now;
     self->stops = self->options->once;
     self->is_renamed = false;
@@ -203,11 +213,12 @@ static enum status attempt(struct follower *self, struct err *err) {
         now.gap = "the ledger has followed another keyspace";
     }
     self->session->keyspace = now.source.keyspace_id;
-    st = ledger_pin_check(self->session, writer, starts, err);
+    st = ledger_pin_check(self->options->cli, writer, starts || now.gap != NULL, err);
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
+    if (st == STATUS_OK) { st = ledger_dir_claim(writer->dir, err); }
     if (st == STATUS_OK && starts) { st = start(self, now.source, err); }
     return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, err);
 }

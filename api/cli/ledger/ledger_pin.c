@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The checkpoint is in the pin's owner text. The pin's timestamp cannot reveal an old copy, because
-// it also lies above the last seal after a crash during a snapshot.
+// The pin's owner text is "SEEN COUNT ROOT". COUNT and ROOT are the checkpoint, and reveal an old
+// copy of the directory. SEEN also counts unsealed records. Every shard stores it before they are
+// sealed, so it reveals old copies of the nodes' files.
 #include "api/cli/ledger/ledger_pin.h"
 
 #include "api/cli/backup/backup_live.h"
@@ -19,7 +20,10 @@ uint64_t ledger_pin_id(const struct ledger_key *key) {
 
 struct newest {
     uint64_t id;
+    const struct ledger_writer *writer;
     struct ledger_checkpoint checkpoint;
+    bool is_pinned;
+    bool has_gap;
 };
 
 static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
@@ -27,8 +31,16 @@ static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *sha
     for (size_t i = 0; i < shard->n_pins; i++) {
         struct slice owner = slice_from_string(shard->pins[i]->owner);
         struct ledger_checkpoint it;
-        if (shard->pins[i]->id == self->id && ledger_take_prefix(&owner, LEDGER_PIN_OWNER) &&
-            ledger_take_number(&owner, ' ', &it.count) && it.count > self->checkpoint.count &&
+        uint64_t seen = 0;
+        if (shard->pins[i]->id != self->id || !ledger_take_prefix(&owner, LEDGER_PIN_OWNER) ||
+            !ledger_take_number(&owner, ' ', &seen)) {
+            continue;
+        }
+        self->is_pinned = true;
+        // A pin above the last seal belongs to the interrupted snapshot after a gap.
+        self->has_gap |=
+            seen < self->writer->seal_index || shard->pins[i]->at > self->writer->sealed_until;
+        if (ledger_take_number(&owner, ' ', &it.count) && it.count > self->checkpoint.count &&
             ledger_unbase64(owner, it.root.bytes, LEDGER_HASH_SIZE)) {
             self->checkpoint = it;
         }
@@ -57,19 +69,34 @@ static enum status ask_all(const struct session *session, uint32_t last, struct 
     return STATUS_OK;
 }
 
-enum status ledger_pin_check(const struct session *session, const struct ledger_writer *writer,
-                             bool all_keyspaces, struct err *err) {
-    struct newest newest = {.id = ledger_pin_id(writer->key)};
+enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer, bool starts,
+                             struct err *err) {
+    struct newest newest = {ledger_pin_id(writer->key), .writer = writer};
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = session->keyspace;
-    enum status st = retain_walk(session, request, note_newest, &newest, err);
-    if (st == STATUS_OK && all_keyspaces) {
-        st = ask_all(session, writer->source.keyspace_id, &newest, err);
+    request.keyspace_id = cli->session->keyspace;
+    enum status st = retain_walk(cli->session, request, note_newest, &newest, err);
+    if (st == STATUS_OK && !starts && newest.has_gap) {
+        // A deposed leader may have answered. Releasing an unused id reads through the log.
+        request.release = newest.id ^ 2;
+        newest.has_gap = newest.is_pinned = false;
+        st = retain_walk(cli->session, request, note_newest, &newest, err);
     }
-    if (st != STATUS_OK || newest.checkpoint.count == 0 || MUTANT(LEDGER_CONTINUES_COPY)) {
-        return st;
+    if (st == STATUS_OK && starts) {
+        st = ask_all(cli->session, writer->source.keyspace_id, &newest, err);
     }
-    st = ledger_tree_extends(writer->tree, &newest.checkpoint, err);
+    if (st == STATUS_OK && newest.checkpoint.count > 0 && !MUTANT(LEDGER_CONTINUES_COPY)) {
+        st = ledger_tree_extends(writer->tree, &newest.checkpoint, err);
+    }
+    if (st == STATUS_OK && !starts && newest.has_gap && !MUTANT(LEDGER_HIDES_GAP)) {
+        return err_set(
+            err, STATUS_SNAPSHOT_TOO_OLD,
+            "the nodes were reset to older files, or the snapshot after a gap was interrupted");
+    }
+    if (st == STATUS_OK && !starts && !newest.is_pinned) {
+        cli_warn_always(
+            cli,
+            "warning: the ledger's pin is gone: if the nodes were reset to older files, run `ledger verify --live`");
+    }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,
                    "continuing would fork the ledger: %.100s; use the current directory of this "
@@ -83,7 +110,8 @@ enum status ledger_pin_set(const struct session *session, const struct ledger_wr
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     struct buf owner;
     buf_init(&owner, TEXT_BUF_MAX);
-    text_addf(&owner, LEDGER_PIN_OWNER "%" PRIu64 " ", writer->head.count);
+    text_addf(&owner, LEDGER_PIN_OWNER "%" PRIu64 " %" PRIu64 " ",
+              at != 0 ? writer->tree->count : 0, writer->head.count);
     text_base64(&owner, slice_make(writer->head.root.bytes, LEDGER_HASH_SIZE));
     pin.id = ledger_pin_id(writer->key);
     pin.at = at;

@@ -11,9 +11,9 @@
 
 uint64_t ledger_pin_id(const struct ledger_key *key);
 // FAILED_PRECONDITION: the directory is an old copy, a fork, or a second ledger with the same key.
-NODISCARD enum status ledger_pin_check(const struct session *session,
-                                       const struct ledger_writer *writer, bool all_keyspaces,
-                                       struct err *err);
+// SNAPSHOT_TOO_OLD, unless it `starts` from a snapshot: the cluster may have lost sealed changes.
+NODISCARD enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer,
+                                       bool starts, struct err *err);
 // Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
 // raised above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
 NODISCARD enum status ledger_pin_set(const struct session *session,

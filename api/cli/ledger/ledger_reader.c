@@ -123,31 +123,3 @@ enum status ledger_reader_last_seal(struct ledger_reader *self, struct err *err)
     return self->entry.kind == LEDGER_SEAL ? ledger_reader_parse(self, err)
                                            : ledger_reader_fail(self, "is not a seal", err);
 }
-
-// Parsing is the slow part, so lines without the key's text are skipped.
-enum status ledger_search(struct ledger_tree *tree, struct slice key, ledger_visit_fn visit,
-                          void *ctx, struct err *err) {
-    struct ledger_reader at;
-    struct buf text;
-    json_t *member = json_object();
-    buf_init(&text, TEXT_BUF_MAX);
-    cli_json_bytes(member, "key", key);
-    ledger_members_format(member, &text);
-    json_decref(member);
-    enum status st = ledger_reader_open(&at, tree, err);
-    for (uint64_t i = 0; i < tree->count && st == STATUS_OK; i++) {
-        st = ledger_reader_seek(&at, i, err);
-        const bool has_key = ledger_kind_has_key(at.entry.kind);
-        if (st != STATUS_OK || at.entry.kind == LEDGER_SEAL ||
-            (has_key && memmem(at.line.data, at.line.size, text.data, text.size) == NULL)) {
-            continue;
-        }
-        st = ledger_reader_parse(&at, err);
-        if (st == STATUS_OK && (!has_key || slice_equal(buf_slice(&at.record.key), key))) {
-            st = visit(ctx, &at, err);
-        }
-    }
-    ledger_reader_close(&at);
-    buf_deinit(&text);
-    return st;
-}

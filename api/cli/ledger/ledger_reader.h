@@ -47,8 +47,3 @@ NODISCARD enum status ledger_reader_parse(struct ledger_reader *self, struct err
 NODISCARD enum status ledger_reader_last_seal(struct ledger_reader *self, struct err *err);
 // Returns CORRUPT, with the file and line of the current record.
 enum status ledger_reader_fail(const struct ledger_reader *self, const char *why, struct err *err);
-
-// Visits the parsed records of a key, and every start and erase record.
-typedef enum status (*ledger_visit_fn)(void *ctx, const struct ledger_reader *at, struct err *err);
-NODISCARD enum status ledger_search(struct ledger_tree *tree, struct slice key,
-                                    ledger_visit_fn visit, void *ctx, struct err *err);

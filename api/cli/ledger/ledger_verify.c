@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/ledger/ledger_verify.h"
 
+#include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
@@ -104,14 +105,16 @@ static void note_start(struct check *self, const struct ledger_reader *at) {
 static enum status check_next(struct check *self, struct ledger_reader *at, struct err *err) {
     struct ledger_report *report = self->report;
     enum status st = ledger_reader_seek(at, at->next_index, err);
-    if (st == STATUS_OK && !at->is_erased) { st = ledger_reader_parse(at, err); }
+    if (st != STATUS_OK) { return st; }
+    const bool is_skipped =
+        report->filter.size > 0 && ledger_kind_has_key(at->entry.kind) &&
+        memmem(at->line.data, at->line.size, report->filter.data, report->filter.size) == NULL;
+    if (!at->is_erased && !is_skipped) { st = ledger_reader_parse(at, err); }
     if (st != STATUS_OK) { return st; }
     if (!is_in_order(self, at)) { return ledger_reader_fail(at, "is out of order", err); }
     self->previous = at->entry;
-    if (at->is_erased) {
-        note_erased(self, at->next_index - 1);
-        return STATUS_OK;
-    }
+    if (at->is_erased) { note_erased(self, at->next_index - 1); }
+    if (at->is_erased || is_skipped) { return STATUS_OK; }
     if (at->entry.kind == LEDGER_START) { note_start(self, at); }
     if (at->entry.kind == LEDGER_SEAL) { report->sealed_until = at->entry.timestamp; }
     if (at->entry.kind == LEDGER_ERASE) { st = note_listed(self, at, err); }
@@ -173,5 +176,36 @@ enum status ledger_verify(struct ledger_tree *tree, const struct ledger_key *key
     }
     if (st == STATUS_OK && self.unlisted_count > 0) { st = blame_unlisted(&self, tree, err); }
     mem_free(self.states);
+    return st;
+}
+
+struct search {
+    struct slice key;
+    ledger_visit_fn visit;
+    void *ctx;
+};
+
+static enum status visit_match(void *ctx, const struct ledger_reader *at, struct err *err) {
+    const struct search *self = ctx;
+    const bool matches = ledger_kind_has_key(at->entry.kind)
+                             ? slice_equal(buf_slice(&at->record.key), self->key)
+                             : at->entry.kind == LEDGER_START;
+    return matches ? self->visit(self->ctx, at, err) : STATUS_OK;
+}
+
+// Parsing is the slow part, so lines without the key's text are skipped.
+enum status ledger_search(struct ledger_tree *tree, struct slice key, ledger_visit_fn visit,
+                          void *ctx, struct err *err) {
+    struct buf text;
+    json_t *member = json_object();
+    buf_init(&text, TEXT_BUF_MAX);
+    cli_json_bytes(member, "key", key);
+    ledger_members_format(member, &text);
+    json_decref(member);
+    struct ledger_report report = {visit_match, &(struct search){key, visit, ctx},
+                                   .filter = buf_slice(&text)};
+    const enum status st = ledger_verify(tree, NULL, &report, err);
+    json_decref(report.gaps);
+    buf_deinit(&text);
     return st;
 }

@@ -8,10 +8,13 @@
 
 #include "api/cli/ledger/ledger_reader.h"
 
+typedef enum status (*ledger_visit_fn)(void *ctx, const struct ledger_reader *at, struct err *err);
+
 struct ledger_report {
     // Optional, set by the caller: sees each record that is not erased.
     ledger_visit_fn visit;
     void *ctx;
+    struct slice filter;  // rows and changes without this text are hashed, but not parsed
     // Results.
     uint64_t erased;
     uint64_t unfinished;  // records that are listed for erasure, but were still readable
@@ -23,3 +26,6 @@ struct ledger_report {
 
 NODISCARD enum status ledger_verify(struct ledger_tree *tree, const struct ledger_key *key,
                                     struct ledger_report *report, struct err *err);
+// Checks the ledger, and visits the records of a key and every start record.
+NODISCARD enum status ledger_search(struct ledger_tree *tree, struct slice key,
+                                    ledger_visit_fn visit, void *ctx, struct err *err);

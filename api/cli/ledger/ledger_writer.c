@@ -66,6 +66,7 @@ enum status ledger_writer_open(struct ledger_writer *self, const struct ledger_d
     st = ledger_reader_open(&seal, self->tree, err);
     if (st == STATUS_OK) { st = ledger_reader_last_seal(&seal, err); }
     self->sealed_until = seal.entry.timestamp;
+    self->seal_index = seal.next_index - 1;
     self->source = seal.record.source;
     ledger_reader_close(&seal);
     for (uint64_t i = self->head.count / WIDTH * WIDTH; i < self->head.count && st == STATUS_OK;
@@ -235,5 +236,6 @@ enum status ledger_writer_seal(struct ledger_writer *self, struct ledger_source 
     if (st != STATUS_OK) { return st; }
     self->source = source;
     self->sealed_until = timestamp;
+    self->seal_index = self->head.count - 1;
     return STATUS_OK;
 }

@@ -17,6 +17,7 @@ struct ledger_writer {
     struct ledger_tree *tree;
     struct ledger_checkpoint head;  // the last that was published; all zero in a new ledger
     uint64_t sealed_until;
+    uint64_t seal_index;  // of the last seal
     struct ledger_source source;
     bool is_ready;      // it has cleaned, and no checkpoint is in doubt
     struct buf bundle;  // the entries of the right edge

@@ -244,7 +244,7 @@ static void test_an_interrupted_erasure_is_finished_and_the_key_can_be_reused(vo
         OK(verify());
         assert_int_equal(report.unfinished, step == 3 || step == 4 ? 3 : 0);
         OK(restart());
-        OK(erase("a", "request"));
+        assert_int_equal(erase("a", "request"), step == 1 ? STATUS_OK : STATUS_NOT_FOUND);
         OK(verify());
         assert_int_equal(report.erased, 3 * step);
     }
