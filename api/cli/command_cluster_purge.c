@@ -40,6 +40,13 @@ static bool is_chosen(const struct purge *self, uint32_t id) {
     return false;
 }
 
+static bool is_named(const struct cli *cli, const Lightcone__V1__Keyspace *keyspace) {
+    for (size_t i = 0; i < cli->args.operand_count; i++) {
+        if (strcmp(base_name(keyspace), args_operand(&cli->args, i)) == 0) { return true; }
+    }
+    return false;
+}
+
 // A restore leaves the former rows in a deleted keyspace of the same name.
 static enum cli_exit check_deleted(struct cli *cli) {
     Lightcone__V1__KeyspaceListRequest deleted = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
@@ -53,9 +60,7 @@ static enum cli_exit check_deleted(struct cli *cli) {
             cli,
             "the deleted keyspace %s keeps its data until `keyspace erase %s --id %" PRIu32 "`",
             it->name, it->home != NULL && it->home->removed ? it->name : base_name(it), it->id);
-        for (size_t i = 0; i < cli->args.operand_count; i++) {
-            has_copy |= strcmp(base_name(it), args_operand(&cli->args, i)) == 0;
-        }
+        has_copy |= is_named(cli, it);
     }
     if (!has_copy) { return CLI_OK; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
@@ -174,6 +179,25 @@ static enum status poll_homes(struct purge *self) {
     return STATUS_OK;
 }
 
+// A removed home may have missed a delete, and a new home or a restore may have copied the value.
+static enum status check_unchanged(struct purge *self) {
+    struct err err;
+    const Lightcone__V1__KeyspaceListResponse *list =
+        CALL(self->cli->session, KeyspaceList, NULL, &err);
+    if (list == NULL) { return note_error(self, &err); }
+    size_t count = 0;
+    bool has_new = false;
+    for (size_t k = 0; k < list->n_keyspaces; k++) {
+        if (!is_named(self->cli, list->keyspaces[k])) { continue; }
+        has_new |= !is_chosen(self, list->keyspaces[k]->id);
+        count++;
+    }
+    if (!has_new && count == self->request.n_keyspace_ids) { return STATUS_OK; }
+    (void)err_set(&err, STATUS_FAILED_PRECONDITION,
+                  "the keyspaces or their homes changed during the purge; repeat it");
+    return note_error(self, &err);
+}
+
 // Each poll leaves an audit record, so a long wait slows down.
 static bool await(struct purge *self, enum status (*poll)(struct purge *self)) {
     const uint64_t pause_ms_max = self->request.rewrite ? REWRITE_PAUSE_MS_MAX : PAUSE_MS_MAX;
@@ -182,6 +206,7 @@ static bool await(struct purge *self, enum status (*poll)(struct purge *self)) {
         wait_pause(min_u64(pause_ms, wait_left_ms(&self->wait)));
         pause_ms = min_u64(pause_ms + pause_ms / 32 + 1, pause_ms_max);
         self->status = poll(self);
+        if (self->status == STATUS_OK) { self->status = check_unchanged(self); }
     } while (may_pass(self->status) && wait_again_because(&self->wait, self->cli, self->reason));
     return self->status == STATUS_OK;
 }

@@ -179,6 +179,25 @@ class ErasureTest(unittest.TestCase):
         self.expect(purge, "purged all nodes")
         self.assertEqual(files_with(self.root, cart, setting, session), [])
 
+    def test_a_home_that_is_removed_before_it_has_the_delete(self) -> None:
+        self.cli("keyspace create baskets --everywhere")
+        self.cli("keyspace alter baskets --retention 10s")
+        first, _, last = self.cluster.nodes
+        value = secret("basket")
+        self.cli(f"kv put baskets@region1 a {value}")
+        wait(lambda: get(last, "baskets@region3", b"a"))
+        self.isolate(last)
+        first.data_service.Commit(pb.CommitRequest(keyspace="baskets@region1", mutations=[pb.Mutation(delete=pb.Delete(key=b"a"))]), timeout=30)
+        purge = self.start("cluster purge baskets --wait-seconds 60")
+        self.expect(purge, "may lack deletes from other homes")
+        wait(lambda: self.start("keyspace alter baskets --homes region1,region2 --force").wait() == 0, 60, "the removal")
+        last.admin.DevBlock(pb.DevBlockRequest(), timeout=30)
+        self.expect(purge, "changed during the purge")
+        self.assertEqual(purge.wait(), 1)
+        self.cli(re.findall(r"`(keyspace erase baskets.*)`", self.cli("cluster purge baskets", code=1))[0])
+        self.cli("cluster purge baskets")
+        self.assertEqual(files_with(self.root, value), [])
+
     def test_a_log_that_a_lagging_replica_needs_stays(self) -> None:
         self.cli("keyspace create lagging")
         first, _, last = self.cluster.nodes
