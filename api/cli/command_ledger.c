@@ -286,9 +286,9 @@ static enum cli_exit run_erase(struct cli *cli) {
     if (exit != CLI_OK) { return exit; }
     enum status st = ledger_dir_open(&dir, args_operand(args, 0), false, &err);
     if (st == STATUS_OK && !ledger_dir_is_claimed(&dir) && !args_flag(args, "moved")) {
-        st = err_set(
-            &err, STATUS_FAILED_PRECONDITION,
-            "the follower used another path, and erasing in a copy would fork the ledger; if this is the original, use --moved");
+        st = err_set(&err, STATUS_FAILED_PRECONDITION,
+                     "the follower used another path, and erasing in a copy would fork the "
+                     "ledger; if this is the original, use --moved");
     }
     if (st == STATUS_OK) {
         const struct ledger_erasure request = {buf_slice(key), reason, args_flag(args, "force")};

@@ -14,8 +14,8 @@
 struct changes;
 
 struct changes_limits {
-    size_t size_max;  // of all notes, and again of all indexes; one index gets at most half
-    uint32_t slice;   // versions that a scan visits in one turn, and changes of a page
+    size_t size_max;        // of all notes, and again of all indexes; one index gets at most half
+    uint32_t slice;         // versions that a scan visits in one turn, and changes of a page
     size_t shard_size_max;  // of one shard's notes
 };
 #define CHANGES_LIMITS ((struct changes_limits){64 << 20, 2048, 32 << 20})

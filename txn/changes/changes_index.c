@@ -133,8 +133,8 @@ static enum status add_expiry(struct changes_index *self, const struct scan *sca
     return st;
 }
 
-// Moves on from the version at `encoded`, which is a copy. `target` is the newest version of its key
-// that could still matter; zero = none. A few steps cost less than a seek.
+// Moves on from the version at `encoded`, which is a copy. `target` is the newest version of its
+// key that could still matter; zero = none. A few steps cost less than a seek.
 static void advance(struct scan *scan, struct slice encoded, struct command_place target) {
     const struct hlc_ts ts = mvcc_key_ts(encoded);
     if (scan->steps >= STEPS_BEFORE_SEEK && hlc_before(target.ts, ts)) {

@@ -40,11 +40,10 @@ static enum status finish(struct erasure *self, bool force, struct err *err) {
     }
     if (self->count == 0) {
         const enum status st = ledger_dir_sync(self->writer->dir, err);
-        return st != STATUS_OK
-                   ? st
-                   : err_set(
-                         err, STATUS_NOT_FOUND,
-                         "the ledger has no record of this key: it is already erased, or misspelled");
+        return st != STATUS_OK ? st
+                               : err_set(err, STATUS_NOT_FOUND,
+                                         "the ledger has no record of this key: "
+                                         "it is already erased, or misspelled");
     }
     enum status st = json_array_size(self->indexes) > 0 ? add_record(self, err) : STATUS_OK;
     if (st == STATUS_OK) { st = ledger_writer_commit(self->writer, err); }

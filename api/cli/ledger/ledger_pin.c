@@ -93,9 +93,8 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
             "the nodes were reset to older files, or the snapshot after a gap was interrupted");
     }
     if (st == STATUS_OK && !starts && !newest.is_pinned) {
-        cli_warn_always(
-            cli,
-            "warning: the ledger's pin is gone: if the nodes were reset to older files, run `ledger verify --live`");
+        cli_warn_always(cli, "warning: the ledger's pin is gone: if the nodes were reset to "
+                             "older files, run `ledger verify --live`");
     }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,
