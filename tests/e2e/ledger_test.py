@@ -160,6 +160,17 @@ class LedgerTest(LedgerCase):
         self.once()
         self.cli(*words, "b")
 
+    def test_a_pin_request_that_arrives_late_is_no_gap(self) -> None:
+        """A node that was paused can deliver a request long after the follower has retried it elsewhere."""
+        self.once()
+        keyspace = int(self.ask("keyspace", "show", self.name)["id"])
+        retain = self.node().admin.ShardRetain
+        old, = retain(pb.ShardRetainRequest(keyspace_id=keyspace), timeout=30).pins
+        self.commit(put(b"a"))
+        self.once()
+        retain(pb.ShardRetainRequest(keyspace_id=keyspace, pin=old, ttl_ms=7 * 24 * 3600 * 1000), timeout=30)
+        self.once()
+
     def test_a_full_disk_loses_nothing(self) -> None:
         def fail() -> None:
             self.ends(self.command(*self.following("--once"), stderr=subprocess.PIPE,

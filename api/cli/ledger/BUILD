@@ -74,6 +74,7 @@ lightcone_cc_library(
         "//api/client",
         "//dataplane/base",
         "//dataplane/codec",
+        "//dataplane/hlc",
         "//dataplane/shard",
     ],
 )

@@ -9,6 +9,7 @@
 #include "api/cli/session/call.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
 
@@ -26,6 +27,15 @@ struct newest {
     bool has_gap;
 };
 
+static bool shows_gap(const struct ledger_writer *writer, const Lightcone__V1__Pin *pin,
+                      uint64_t seen, uint64_t count) {
+    // A request from before the last seal can arrive after it, when the shard has all its changes.
+    const uint64_t stored_at = pin->until - hlc_from_wall((uint64_t)TTL_MS * 1000).v;
+    const bool is_late = count <= writer->seal_index && stored_at > writer->sealed_until;
+    // A pin above the last seal belongs to the interrupted snapshot after a gap.
+    return (seen < writer->seal_index && !is_late) || pin->at > writer->sealed_until;
+}
+
 static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     struct newest *self = ctx;
     for (size_t i = 0; i < shard->n_pins; i++) {
@@ -33,14 +43,13 @@ static void note_newest(void *ctx, const Lightcone__V1__ShardRetainResponse *sha
         struct ledger_checkpoint it;
         uint64_t seen = 0;
         if (shard->pins[i]->id != self->id || !ledger_take_prefix(&owner, LEDGER_PIN_OWNER) ||
-            !ledger_take_number(&owner, ' ', &seen)) {
+            !ledger_take_number(&owner, ' ', &seen) ||
+            !ledger_take_number(&owner, ' ', &it.count)) {
             continue;
         }
         self->is_pinned = true;
-        // A pin above the last seal belongs to the interrupted snapshot after a gap.
-        self->has_gap |=
-            seen < self->writer->seal_index || shard->pins[i]->at > self->writer->sealed_until;
-        if (ledger_take_number(&owner, ' ', &it.count) && it.count > self->checkpoint.count &&
+        self->has_gap |= shows_gap(self->writer, shard->pins[i], seen, it.count);
+        if (it.count > self->checkpoint.count &&
             ledger_unbase64(owner, it.root.bytes, LEDGER_HASH_SIZE)) {
             self->checkpoint = it;
         }
