@@ -211,13 +211,14 @@ static bool await(struct purge *self, enum status (*poll)(struct purge *self)) {
     return self->status == STATUS_OK;
 }
 
+// After a change of keyspaces, the old time would not cover the deletes in the new ones.
 static enum cli_exit give_up(const struct purge *self) {
     char hint[96];
     (void)snprintf(hint, sizeof(hint),
                    "the purge is incomplete; continue it with --before %" PRIu64,
                    self->request.before);
     return cli_fail_text(self->cli, self->status, self->reason,
-                         self->request.before != 0 ? hint : NULL);
+                         self->request.before != 0 && may_pass(self->status) ? hint : NULL);
 }
 
 // A delete gets a later timestamp in each home that it reaches, so the clocks are read again.
@@ -259,6 +260,8 @@ static enum cli_exit run_purge(struct cli *cli) {
     if (!await(&self, poll_nodes)) { return give_up(&self); }
     self.request.rewrite = true;
     if (!await(&self, poll_nodes)) { return give_up(&self); }
+    exit = check_deleted(cli);  // the wait can take hours
+    if (exit != CLI_OK) { return exit; }
     if (cli->format == CLI_JSON) {
         json_t *object = json_pack("{s:i}", "nodes", (int)self.node_count);
         cli_json_timestamp(object, "before", self.request.before);

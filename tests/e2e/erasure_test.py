@@ -242,6 +242,21 @@ class ErasureTest(unittest.TestCase):
         self.cli(erase)
         self.expect(self.start("cluster purge shop --wait-seconds 120"), "the retention period of shop")
 
+    def test_keyspaces_that_change_while_it_waits(self) -> None:
+        purges = []
+        for name in "undone", "renamed":
+            self.cli(f"keyspace create {name}")
+            purges.append(self.start(f"cluster purge {name} --wait-seconds 60"))
+            self.expect(purges[-1], "retention period")
+        for command in ("alter undone --name aside", "create undone", "delete undone", "alter aside --name undone",
+                        "alter renamed --name aside", "alter undone --retention 10s", "alter aside --retention 10s"):
+            self.cli(f"keyspace {command}")
+        undone, renamed = (purge.communicate(timeout=120)[0] for purge in purges)
+        self.assertIn("same name may hold a copy", undone)
+        self.assertIn("changed during the purge", renamed)
+        self.assertNotIn("continue it with --before", renamed)
+        self.assertEqual([purge.returncode for purge in purges], [1, 1])
+
     def test_mistakes(self) -> None:
         self.assertIn("give a KEYSPACE or --erased", self.cli("cluster purge", code=2))
         self.assertIn("use --erased", self.cli("cluster purge absent", code=1))
