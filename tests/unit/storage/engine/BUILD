@@ -66,6 +66,7 @@ lightcone_cc_test(
     name = "rocksdb_ranges_test",
     size = "medium",
     srcs = ["rocksdb_ranges_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":scratch_dir",
         "//dataplane/base",

@@ -124,8 +124,8 @@ static struct walk run_stale(struct mvcc_reader *reader, struct walk walk) {
     const struct mvcc_scan scan = {KEY(walk.start),      KEY(walk.end), {walk.ts},
                                    walk.kind == REVERSE, visit_row,     &walk,
                                    walk.tombstones};
-    const struct mvcc_above above = {scan.start,    scan.end, false,        scan.ts,
-                                     visit_version, &walk,    &walk.soonest};
+    const struct mvcc_above above = {
+        scan.start, scan.end, false, scan.ts, visit_version, &walk, .soonest = &walk.soonest};
     walk.status = walk.kind == ABOVE ? mvcc_above(reader, &above) : mvcc_scan(reader, &scan);
     return walk;
 }
