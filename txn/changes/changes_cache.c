@@ -6,6 +6,7 @@
 // which lets all readers that the current one does not cover share the next.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/changes/changes_internal.h"
 
@@ -13,6 +14,7 @@ enum {
     STEP_PAUSE_NS = 250000,
     SCANS_PER_STEP = 16,
     INDEX_SHARES = 8,
+    RELEASE_SHARES = 64,
     UNUSED_MAX = 256,  // per shard
 };
 #define WRITES_KEPT_NS UINT64_C(10000000000)
@@ -57,14 +59,17 @@ static void entry_destroy(struct changes_entry *entry) {
     mem_free(entry);
 }
 
-// Catching up takes one scan per full index of writes, and soon frees each, so those get more room.
+// Catching up takes one scan per full index of writes, so those may use spare room.
 static void enforce_budget(struct changes_entry *entry) {
     const struct changes *self = entry->shard->changes;
     const size_t all = self->config.limits.size_max;
-    const size_t share =
-        changes__share(self, self->index_size - entry->index.positions.size, self->entry_count);
-    const size_t most = entry->index.kind == CHANGES_WRITES ? all / 2 : all / INDEX_SHARES;
-    changes_index_shrink(&entry->index, share < most ? share : most);
+    const size_t others = self->index_size - entry->index.positions.size;
+    size_t most = all / INDEX_SHARES;
+    if (entry->index.kind == CHANGES_WRITES && others + most < all / 4 * 3) {
+        most = min_u64(all / 4 * 3 - others, all / 2);
+    }
+    changes_index_shrink(&entry->index,
+                         min_u64(changes__share(self, others, self->entry_count), most));
 }
 
 // --- Scans ---
@@ -136,6 +141,9 @@ static struct changes_entry *join_scan(struct changes_shard *shard,
     struct changes_entry *entry = entry_create(shard);
     entry->misses = misses;
     changes_index_init(&entry->index, query, to, &self->index_size);
+    for (struct changes_entry *it = shard->entries; it != entry; it = it->next) {
+        if (it->users == 0) { changes_index_inherit(&entry->index, &it->index); }
+    }
     DL_PREPEND2(self->scans, entry, scan_prev, scan_next);
     schedule(self);
     return entry;
@@ -244,6 +252,17 @@ static bool is_worth_keeping(const struct changes_entry *unused, uint64_t now_ns
            now_ns < unused->used_ns + CHANGES_KEPT_NS;
 }
 
+// Freeing a large index at once would stall the loop. Returns false once it is small.
+static bool release_step(struct changes_entry *unused, uint64_t now_ns) {
+    const struct changes_config *config = &unused->shard->changes->config;
+    const struct changes_set *positions = &unused->index.positions;
+    const size_t all = config->limits.size_max;
+    if (positions->size <= all / INDEX_SHARES || positions->count <= 1) { return false; }
+    changes_index_shrink(&unused->index, positions->size - all / RELEASE_SHARES);
+    timer_by(config->timers, &unused->shard->timer, now_ns + STEP_PAUSE_NS);
+    return true;
+}
+
 void changes__cache_evict(struct changes_shard *shard, struct hlc_ts slowest) {
     const uint64_t now_ns = env_now(shard->changes->config.env);
     const uint64_t kept = hlc_smaller(slowest, hlc_from_wall(CHANGES_KEPT_NS / 1000)).v;
@@ -253,6 +272,7 @@ void changes__cache_evict(struct changes_shard *shard, struct hlc_ts slowest) {
     }
     for (struct changes_entry *next, *it = shard->entries; it != NULL; it = next) {
         next = it->next;
+        if (it->users == 0 && release_step(it, now_ns)) { continue; }
         if (it->users == 0 && (unused > UNUSED_MAX || !is_worth_keeping(it, now_ns))) {
             entry_destroy(it);
             unused--;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Versions are stored by key, so a scan visits the whole range. A full index keeps the earliest
-// wanted positions, so each scan makes progress however many there are.
+// wanted positions, so each scan makes progress however many there are. Its zone map lets the next
+// scan skip the parts of the range that were written at other times.
 #include "txn/changes/changes_index.h"
 
 #include "dataplane/base/assert.h"
@@ -11,7 +12,7 @@
 
 #include <string.h>
 
-enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000 };
+enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000, ZONE_SHARE = 2 };
 
 // --- The window ---
 
@@ -33,6 +34,7 @@ void changes_index_init(struct changes_index *self, const struct changes_query *
 
 void changes_index_deinit(struct changes_index *self) {
     changes_set_clear(&self->positions);
+    changes_zones_clear(&self->zones);
     bytes_unref(self->start);
     bytes_unref(self->end);
     bytes_unref(self->resume);
@@ -57,6 +59,28 @@ void changes_index_widen(struct changes_index *self, struct command_place after,
     const uint64_t slack = hlc_smaller(self->wanted->ts, hlc_from_wall(SLACK_US)).v;
     assign(&self->from, (struct command_place){.ts = {self->wanted->ts.v - slack}});
     assign(&self->to, (struct command_place){.ts = to});
+    changes_zones_clear(&self->zones);
+    if (self->kind == CHANGES_WRITES) {
+        changes_zones_init(&self->zones, to, self->positions.total);
+    }
+}
+
+void changes_index_inherit(struct changes_index *self, struct changes_index *previous) {
+    ASSERT(self->state == CHANGES_QUEUED);
+    const struct command_place until = {.ts = hlc_smaller(previous->zones.until, self->to->ts)};
+    if (previous->state != CHANGES_LOADED || previous->kind != self->kind ||
+        command_place_compare(until, *self->wanted) <= 0 ||
+        !slice_equal(bytes_slice(previous->start), bytes_slice(self->start)) ||
+        !slice_equal(bytes_slice(previous->end), bytes_slice(self->end))) {
+        return;
+    }
+    changes_zones_clear(&self->zones);
+    self->zones = previous->zones;
+    self->zones.is_complete = true;
+    self->zones.offset = 0;
+    previous->zones = (struct changes_zones){0};
+    assign(&self->from, *self->wanted);  // the slack alone could span many zones
+    assign(&self->to, until);
 }
 
 bool changes_index_covers(const struct changes_index *self, const struct changes_query *query) {
@@ -82,6 +106,7 @@ static void evict_first(struct changes_index *self) {
 
 void changes_index_shrink(struct changes_index *self, size_t size_max) {
     struct changes_set *positions = &self->positions;
+    if (self->zones.encoded.size > size_max / ZONE_SHARE) { changes_zones_clear(&self->zones); }
     while (positions->size > size_max && positions->count > 1) {
         if (command_place_compare(changes_set_first(positions), *self->wanted) <= 0) {
             evict_first(self);
@@ -111,6 +136,7 @@ void changes_index_split(struct changes_index *self, struct slice key,
                                     .wanted = changes_place_copy(*self->wanted),
                                     .positions = {.total = self->positions.total}};
     self->end = bytes_ref(right->start);
+    changes_zones_clear(&self->zones);
     changes_set_split(&self->positions, key, &right->positions);
 }
 
@@ -120,6 +146,7 @@ struct scan {
     struct engine_cursor *cursor;
     uint32_t steps;       // within the current key
     struct hlc_ts newer;  // a newer version of that key; HLC_MAX = none was seen
+    struct changes_zone zone;
 };
 
 static enum status add_expiry(struct changes_index *self, const struct scan *scan,
@@ -133,6 +160,11 @@ static enum status add_expiry(struct changes_index *self, const struct scan *sca
     return st;
 }
 
+static void widen_zone(struct changes_zone *zone, struct hlc_ts earliest, struct hlc_ts latest) {
+    zone->earliest = hlc_smaller(zone->earliest, earliest);
+    zone->latest = hlc_larger(zone->latest, latest);
+}
+
 // Moves on from the version at `encoded`, which is a copy. `target` is the newest version of its
 // key that could still matter; zero = none. A few steps cost less than a seek.
 static void advance(struct scan *scan, struct slice encoded, struct command_place target) {
@@ -141,6 +173,7 @@ static void advance(struct scan *scan, struct slice encoded, struct command_plac
         uint8_t sought[MVCC_KEY_SIZE_MAX];
         const size_t size = mvcc_key_encode(target.key, target.ts, sought);
         engine_cursor_seek(scan->cursor, slice_make(sought, size));
+        widen_zone(&scan->zone, target.ts, ts);
     } else {
         engine_cursor_next(scan->cursor);
     }
@@ -156,6 +189,7 @@ static enum status visit(struct changes_index *self, struct scan *scan, struct s
     MARK("changes.visit");
     uint8_t key[SHARD_KEY_SIZE_MAX];
     struct command_place place = {mvcc_key_ts(encoded), {key, 0}};
+    if (!hlc_before(self->zones.until, place.ts)) { widen_zone(&scan->zone, place.ts, place.ts); }
     // Most writes lie outside the window, and stepping over them needs no decoded key.
     if (self->kind == CHANGES_WRITES && scan->steps < STEPS_BEFORE_SEEK &&
         (hlc_before(place.ts, self->from->ts) || hlc_before(self->to->ts, place.ts))) {
@@ -179,15 +213,24 @@ static struct slice encode_bound(const struct bytes *key, uint8_t out[MVCC_KEY_S
     return slice_make(out, mvcc_key_encode(bytes_slice(key), HLC_MAX, out));
 }
 
+static void resume_at(struct changes_index *self, struct slice encoded) {
+    struct bytes *copy = bytes_copy(encoded);
+    bytes_unref(self->resume);
+    self->resume = copy;
+}
+
 uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, uint32_t count) {
     ASSERT(self->state < CHANGES_LOADED);
-    uint8_t bounds[2][MVCC_KEY_SIZE_MAX];
-    const struct slice end = encode_bound(self->end, bounds[1]);
-    struct scan scan = {engine_cursor_create_below(engine, ENGINE_VERSION, end), .newer = HLC_MAX};
+    uint8_t bound[MVCC_KEY_SIZE_MAX];
+    const struct changes_zone window = {self->from->ts, self->to->ts};
+    if (self->resume == NULL) { resume_at(self, encode_bound(self->start, bound)); }
+    resume_at(self, changes_zones_skip(&self->zones, window, bytes_slice(self->resume)));
+    const struct slice end = encode_bound(self->end, bound);
+    struct scan scan = {engine_cursor_create_below(engine, ENGINE_VERSION, end), .newer = HLC_MAX,
+                        .zone.earliest = HLC_MAX};
     // Pages will soon read the values of writes, but few values that expire.
     if (self->kind == CHANGES_EXPIRIES) { engine_cursor_reach(scan.cursor, ENGINE_REACH_BULK); }
-    engine_cursor_seek(scan.cursor, self->resume != NULL ? bytes_slice(self->resume)
-                                                         : encode_bound(self->start, bounds[0]));
+    engine_cursor_seek(scan.cursor, bytes_slice(self->resume));
     uint8_t last[MVCC_KEY_SIZE_MAX];
     size_t last_size = 0;
     enum status st = STATUS_OK;
@@ -209,10 +252,8 @@ uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, u
     if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
     engine_cursor_destroy(scan.cursor);
     // After a run of tombstones the last version is visited again, which adds nothing new.
-    if (last_size > 0) {
-        bytes_unref(self->resume);
-        self->resume = bytes_copy(slice_make(last, last_size));
-    }
+    if (last_size > 0) { resume_at(self, slice_make(last, last_size)); }
+    changes_zones_add(&self->zones, scan.zone, st == STATUS_OK ? end : bytes_slice(self->resume));
     self->state = st == STATUS_OK ? CHANGES_LOADED : CHANGES_FAILED;
     if (st == STATUS_NOT_CACHED) { self->state = CHANGES_SCANNING; }
     return visited;

@@ -9,6 +9,7 @@
 
 #include "storage/engine/engine.h"
 #include "txn/changes/changes_set.h"
+#include "txn/changes/changes_zones.h"
 
 enum changes_kind { CHANGES_WRITES, CHANGES_EXPIRIES, CHANGES_KIND_COUNT };
 enum changes_index_state { CHANGES_QUEUED, CHANGES_SCANNING, CHANGES_LOADED, CHANGES_FAILED };
@@ -30,7 +31,8 @@ struct changes_index {
     struct command_place *to;
     struct command_place *wanted;  // the earliest position that a reader has asked for
     struct changes_set positions;
-    struct bytes *resume;  // the encoded key at which the scan continues
+    struct changes_zones zones;  // only of writes
+    struct bytes *resume;        // the encoded key at which the scan continues
 };
 
 // The window starts a little before the query, for readers with a slightly older checkpoint.
@@ -41,6 +43,8 @@ void changes_index_deinit(struct changes_index *self);
 void changes_index_skip_scan(struct changes_index *self, struct hlc_ts last);
 // Extends the window of a queued index to another reader.
 void changes_index_widen(struct changes_index *self, struct command_place after, struct hlc_ts to);
+// Lets a queued index take the zone map of a loaded one, if that fits its range and window.
+void changes_index_inherit(struct changes_index *self, struct changes_index *previous);
 // Protects the positions after this one from being evicted first.
 void changes_index_want(struct changes_index *self, struct command_place after);
 bool changes_index_covers(const struct changes_index *self, const struct changes_query *query);

@@ -502,6 +502,28 @@ static void test_watchers_share_a_scan(void **state) {
     assert_int_equal(mark_count("changes.visit"), FILLER_KEYS + WATCHERS);
 }
 
+// Regression: a full index was freed in one turn.
+static void test_a_large_index_is_freed_gradually(void **state) {
+    (void)state;
+    (void)write_filler();
+    world_run(world, 50);  // so that no replica buffers them
+    open_at(1, 1);
+    size_t size = 0;
+    size_t peak = 0;
+    for (int ms = 0, count = 0; count < FILLER_KEYS; ms++) {
+        assert_true(ms < 10000);
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {
+            count++;
+        }
+        const size_t before = size;
+        size = changes_memory_size(world_node(world, 1)->changes);
+        peak = size > peak ? size : peak;
+        assert_true(before <= size + 2500);  // a zone map of up to 2000 goes at once
+    }
+    assert_in_range(peak, 3500, 8000);
+}
+
 // Regression: scans ran in order of arrival.
 static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
     (void)state;
@@ -662,6 +684,7 @@ int main(void) {
             test_a_change_passes_an_idle_shard_and_an_idle_watch_costs_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_is_prepared_holds_later_changes_back, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_large_index_is_freed_gradually, setup, teardown),
         cmocka_unit_test_setup_teardown(test_walks_find_what_the_notes_have_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_expiry_comes_with_its_put_and_is_no_change, setup,
                                         teardown),
