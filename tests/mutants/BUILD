@@ -204,6 +204,7 @@ TABLE = [
     "//tests/unit/txn/participant:participant_room_test",
     "//tests/unit/txn/participant:participant_pools_test",
     "//tests/unit/txn/participant:participant_split_test",
+    "//tests/unit/txn/participant:participant_versions_test",
     "//tests/unit/txn/waitroom:waitroom_test",
     "//tests/unit/api/stream:lock_wait_test",
     "//tests/unit/txn/watch:watch_batch_test",
