@@ -142,7 +142,7 @@ static struct changes_entry *join_scan(struct changes_shard *shard,
     entry->misses = misses;
     changes_index_init(&entry->index, query, to, &self->index_size);
     for (struct changes_entry *it = shard->entries; it != entry; it = it->next) {
-        if (it->users == 0) { changes_index_inherit(&entry->index, &it->index); }
+        changes_index_inherit(&entry->index, &it->index);
     }
     DL_PREPEND2(self->scans, entry, scan_prev, scan_next);
     schedule(self);
@@ -272,8 +272,10 @@ void changes__cache_evict(struct changes_shard *shard, struct hlc_ts slowest) {
     }
     for (struct changes_entry *next, *it = shard->entries; it != NULL; it = next) {
         next = it->next;
-        if (it->users == 0 && release_step(it, now_ns)) { continue; }
-        if (it->users == 0 && (unused > UNUSED_MAX || !is_worth_keeping(it, now_ns))) {
+        const bool goes = it->users == 0 && (unused > UNUSED_MAX || !is_worth_keeping(it, now_ns));
+        const bool makes_room = it->users == 0 && is_loading(shard->entries->prev);
+        if ((goes || makes_room) && release_step(it, now_ns)) { continue; }
+        if (goes) {
             entry_destroy(it);
             unused--;
             continue;

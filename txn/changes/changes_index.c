@@ -56,6 +56,10 @@ void changes_index_want(struct changes_index *self, struct command_place after) 
 void changes_index_widen(struct changes_index *self, struct command_place after, struct hlc_ts to) {
     ASSERT(self->state == CHANGES_QUEUED);
     changes_index_want(self, after);
+    if (self->zones.is_complete && command_place_compare(after, *self->to) < 0) {
+        assign(&self->from, *self->wanted);
+        return;
+    }
     const uint64_t slack = hlc_smaller(self->wanted->ts, hlc_from_wall(SLACK_US)).v;
     assign(&self->from, (struct command_place){.ts = {self->wanted->ts.v - slack}});
     assign(&self->to, (struct command_place){.ts = to});
@@ -69,6 +73,7 @@ void changes_index_inherit(struct changes_index *self, struct changes_index *pre
     ASSERT(self->state == CHANGES_QUEUED);
     const struct command_place until = {.ts = hlc_smaller(previous->zones.until, self->to->ts)};
     if (previous->state != CHANGES_LOADED || previous->kind != self->kind ||
+        self->zones.is_complete || until.ts.v == 0 ||
         command_place_compare(until, *self->wanted) <= 0 ||
         !slice_equal(bytes_slice(previous->start), bytes_slice(self->start)) ||
         !slice_equal(bytes_slice(previous->end), bytes_slice(self->end))) {
@@ -252,8 +257,11 @@ uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, u
     if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
     engine_cursor_destroy(scan.cursor);
     // After a run of tombstones the last version is visited again, which adds nothing new.
-    if (last_size > 0) { resume_at(self, slice_make(last, last_size)); }
-    changes_zones_add(&self->zones, scan.zone, st == STATUS_OK ? end : bytes_slice(self->resume));
+    const struct slice next = st == STATUS_OK ? end : slice_make(last, last_size);
+    if (slice_compare(bytes_slice(self->resume), next) < 0) {
+        changes_zones_add(&self->zones, scan.zone, next);
+        resume_at(self, next);
+    }
     self->state = st == STATUS_OK ? CHANGES_LOADED : CHANGES_FAILED;
     if (st == STATUS_NOT_CACHED) { self->state = CHANGES_SCANNING; }
     return visited;

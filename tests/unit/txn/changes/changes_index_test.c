@@ -44,6 +44,7 @@ static uint64_t catch_up(uint64_t (*key_of)(uint64_t)) {
         struct changes_index index;
         changes_index_init(&index, &query, (struct hlc_ts){now}, &total);
         changes_index_inherit(&index, &previous);
+        changes_index_widen(&index, query.after, (struct hlc_ts){now});  // a second reader joins
         while (index.state != CHANGES_LOADED) {
             visited += changes_index_scan(&index, store, STEP);
             changes_index_shrink(&index, INDEX_SIZE);
