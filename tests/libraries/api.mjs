@@ -24,6 +24,7 @@ const CALLS = {
   settle: [randomBytes(16), 'k'], consume: ['mails'], work: ['mails', assert.fail], watch: ['k'], mirror: ['k'], lock: ['k'], campaign: ['k', 'me'],
   leader: ['k'], observe: ['k'], createKeyspace: ['k'], createTopic: ['k'], deleteTopic: ['k'], emit: ['mails', 'k', 'v'], exists: ['k'], absent: ['k'],
   equals: ['k', 'v'], versionEquals: ['k', 0n], timeOf: [0n], pack: [[]], unpack: [pack([])], connect: [undefined],
+  history: ['k'],
 };
 const methodsOf = (object) => Object.getOwnPropertyNames(Object.getPrototypeOf(object)).filter((name) => !['constructor', 'close'].includes(name));
 
