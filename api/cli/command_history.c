@@ -171,16 +171,18 @@ static void print_indented(struct cli *cli, json_t *value, const char *indent) {
 
 // All pages make up one object, which is printed as they arrive.
 static void print_json(struct cli *cli, const Lightcone__V1__KeyHistoryResponse *page,
-                       uint64_t shown, bool is_last) {
+                       uint64_t shown) {
     if (shown == 0) { (void)fputs("{\n  \"versions\": [", cli->out); }
     for (size_t i = 0; i < page->n_versions; i++) {
         (void)fputs(shown++ > 0 ? ",\n    " : "\n    ", cli->out);
         print_indented(cli, version_json(page->versions[i]), "    ");
     }
-    if (!is_last) { return; }
+}
+
+static void end_json(struct cli *cli, uint64_t shown, bool more, json_t *header) {
     (void)fprintf(cli->out, "%s],\n  \"more\": %s,\n  \"header\": ", shown > 0 ? "\n  " : "",
-                  page->more ? "true" : "false");
-    print_indented(cli, header_json(page->header), "  ");
+                  more ? "true" : "false");
+    print_indented(cli, header, "  ");
     (void)fputs("\n}\n", cli->out);
 }
 
@@ -191,6 +193,7 @@ struct listing {
     uint64_t limit;
     uint64_t shown;
     bool more;
+    json_t *header;  // of the last page that was printed as JSON
 };
 
 static enum cli_exit show_page(struct cli *cli, struct listing *self) {
@@ -208,8 +211,9 @@ static enum cli_exit show_page(struct cli *cli, struct listing *self) {
     }
     self->more = page->more != 0;
     if (cli->format == CLI_JSON) {
-        print_json(cli, page, self->shown,
-                   !self->more || self->shown + page->n_versions >= self->limit);
+        print_json(cli, page, self->shown);
+        json_decref(self->header);
+        self->header = header_json(page->header);
     } else if (page->n_versions > 0) {
         print_table(cli, page);
     } else if (self->shown == 0) {
@@ -249,6 +253,7 @@ static enum cli_exit ask(struct cli *cli, struct slice key) {
     while (exit == CLI_OK && self.more && self.shown < self.limit) {
         exit = show_page(cli, &self);
     }
+    if (self.header != NULL) { end_json(cli, self.shown, self.more, self.header); }
     if (exit == CLI_OK && self.more) {
         char time[TEXT_SIZE];
         cli_warn(cli,
