@@ -222,6 +222,7 @@ const struct changes_index *changes__cache_acquire(struct changes_shard *shard,
         if (loaded != NULL) { hold(handle, loaded); }
     }
     if (handle->entry == NULL) { hold(handle, join_scan(shard, query, handle->misses)); }
+    ASSERT(handle->entry != NULL);
     handle->waiting = is_loading(handle->entry);
     if (handle->entry->index.state == CHANGES_LOADED) {
         handle->misses = 0;
