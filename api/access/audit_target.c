@@ -2,6 +2,7 @@
 // Describes any request by its descriptor, so a new field is audited without a line here. Fields of
 // bytes are keys and show as their hash, except the prefix of a grant, which is what was granted.
 #include "api/access/audit.h"
+#include "dataplane/base/hex.h"
 
 #include <openssl/sha.h>
 
@@ -60,9 +61,7 @@ static void put_escaped(struct text *self, struct slice value) {
 void audit_hash(struct slice key, char out[AUDIT_HASH_SIZE]) {
     uint8_t digest[SHA256_DIGEST_LENGTH];
     (void)SHA256(key.data, key.size, digest);
-    for (size_t i = 0; i < AUDIT_HASH_SIZE / 2; i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", digest[i]);
-    }
+    (void)hex_format(digest, AUDIT_HASH_SIZE / 2, out);
 }
 
 static size_t size_of(ProtobufCType type) {

@@ -8,6 +8,7 @@
 #include "api/admin/admin_access.h"
 #include "api/rpc/peer.h"
 #include "controlplane/node/node_health.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "dataplane/tls/tls_revoked.h"
@@ -30,7 +31,8 @@ static Lightcone__V1__Revocation *message_of(struct admin_call *call,
     Lightcone__V1__Revocation *out = ADMIN_NEW(call, revocation);
     out->id = item->id;
     out->subject = admin__text(call, item->rule.subject);
-    out->key_sha256 = tls_key_format(item->rule.key, admin__alloc(call, TLS_KEY_TEXT_SIZE));
+    out->key_sha256 =
+        hex_format(item->rule.key, TLS_KEY_HASH_SIZE, admin__alloc(call, TLS_KEY_TEXT_SIZE));
     out->older_than_s = item->rule.cutoff_s;
     out->by = admin__text(call, item->by);
     out->at = item->at.v;

@@ -6,6 +6,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_revoked.h"
 #include "dataplane/tls/tls_set.h"
@@ -71,7 +72,7 @@ static enum cli_exit run_revoke(struct cli *cli) {
     Lightcone__V1__Revocation add = LIGHTCONE__V1__REVOCATION__INIT;
     Lightcone__V1__CertRevokeRequest request = LIGHTCONE__V1__CERT_REVOKE_REQUEST__INIT;
     add.subject = identity.subject;
-    add.key_sha256 = tls_key_format(identity.key, (char[TLS_KEY_TEXT_SIZE]){0});
+    add.key_sha256 = hex_format(identity.key, TLS_KEY_HASH_SIZE, (char[TLS_KEY_TEXT_SIZE]){0});
     add.older_than_s = args_flag(&cli->args, "older-than") ? identity.not_before_s : 0;
     request.add = &add;
     request.certificate = (ProtobufCBinaryData){pem->size, pem->data};

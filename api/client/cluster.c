@@ -2,13 +2,13 @@
 #include "api/client/cluster.h"
 
 #include "api/client/admin.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
 #include <grpc/slice.h>
 
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
 
 struct lc_cluster {
@@ -71,9 +71,7 @@ void lc__cluster_release(struct lc_cluster *self) {
 
 static void adopt(struct lc_cluster *self, const uint8_t *id) {
     char digits[2 * LC_CLUSTER_ID_SIZE + 1];
-    for (size_t i = 0; i < LC_CLUSTER_ID_SIZE; i++) {
-        (void)snprintf(digits + 2 * i, 3, "%02x", id[i]);
-    }
+    (void)hex_format(id, LC_CLUSTER_ID_SIZE, digits);
     memcpy(self->id, id, LC_CLUSTER_ID_SIZE);
     self->header.key = grpc_slice_from_static_string("lightcone-cluster");
     self->header.value = grpc_slice_from_copied_string(digits);

@@ -7,6 +7,7 @@
 #include "api/rpc/metadata.h"
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 
@@ -33,9 +34,7 @@ void rpc_cluster_set(struct rpc_server *server, const uint8_t id[RPC_CLUSTER_ID_
         return;
     }
     memcpy(self->id, id, sizeof(self->id));
-    for (size_t i = 0; i < sizeof(self->id); i++) {
-        (void)snprintf(&self->hex[2 * i], sizeof(self->hex) - 2 * i, "%02x", id[i]);
-    }
+    (void)hex_format(id, sizeof(self->id), self->hex);
     self->node = node;
     atomic_store_explicit(&self->is_set, true, memory_order_release);
 }

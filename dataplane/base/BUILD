@@ -33,6 +33,7 @@ lightcone_cc_library(
         "cluster_version.h",
         "err.h",
         "heap.h",
+        "hex.h",
         "mark.h",
         "mem.h",
         "minmax.h",

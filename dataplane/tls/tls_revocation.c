@@ -3,7 +3,6 @@
 
 #include "dataplane/base/mutant.h"
 
-#include <stdio.h>
 #include <string.h>
 
 bool tls_revocation_covers(const struct tls_revocation *self, const struct tls_identity *identity) {
@@ -27,11 +26,4 @@ bool tls_subject_is_valid(const char *subject) {
         }
     }
     return strcmp(subject, TLS_SUBJECT_NODE "*") == 0;
-}
-
-char *tls_key_format(const uint8_t key[TLS_KEY_HASH_SIZE], char out[TLS_KEY_TEXT_SIZE]) {
-    for (size_t i = 0; i < TLS_KEY_HASH_SIZE; i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", key[i]);
-    }
-    return out;
 }

@@ -35,5 +35,3 @@ struct tls_revocation {
 
 bool tls_revocation_covers(const struct tls_revocation *self, const struct tls_identity *identity);
 bool tls_subject_is_valid(const char *subject);
-// Writes the hash in hexadecimal, and returns out.
-char *tls_key_format(const uint8_t key[TLS_KEY_HASH_SIZE], char out[TLS_KEY_TEXT_SIZE]);

@@ -7,6 +7,7 @@
 #include "api/cli/ledger/ledger_text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
+#include "dataplane/base/hex.h"
 
 #include <string.h>
 
@@ -27,7 +28,7 @@ enum status ledger_cluster_ask(const struct session *session, const char *name,
     if (map->cluster_id.len != LEDGER_CLUSTER_ID_SIZE / 2) {
         return err_set(err, STATUS_UNAVAILABLE, "the node does not report a cluster id");
     }
-    (void)ledger_hex(map->cluster_id.data, map->cluster_id.len, out->source.cluster_id);
+    (void)hex_format(map->cluster_id.data, map->cluster_id.len, out->source.cluster_id);
     for (size_t i = 0; i < map->n_keyspaces; i++) {
         if (strcmp(map->keyspaces[i]->name, name) == 0) {
             out->source.keyspace_id = map->keyspaces[i]->id;

@@ -3,6 +3,7 @@
 
 #include "api/cli/ledger/ledger_text.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 
 #include <openssl/evp.h>
 #include <openssl/rand.h>
@@ -59,7 +60,7 @@ void ledger_key_format(const struct ledger_key *self, bool signing, struct buf *
     uint8_t bytes[1 + LEDGER_KEY_SIZE] = {ED25519};
     memcpy(bytes + 1, signing ? self->seed : self->public_key, LEDGER_KEY_SIZE);
     text_addf(out, "%s%s+%s+", signing ? SIGNING_PREFIX : "", self->name,
-              ledger_hex(self->id.bytes, ID_SIZE, id));
+              hex_format(self->id.bytes, ID_SIZE, id));
     text_base64(out, slice_make(bytes, sizeof(bytes)));
     text_add_string(out, "\n");
 }
@@ -76,7 +77,7 @@ enum status ledger_key_parse(struct slice text, bool signing, struct ledger_key 
         ledger_unbase64(text_trim(text), bytes, sizeof(bytes)) && bytes[0] == ED25519) {
         memcpy(signing ? out->seed : out->public_key, bytes + 1, LEDGER_KEY_SIZE);
         derive(out, signing);
-        if (slice_equal(id, slice_from_string(ledger_hex(out->id.bytes, ID_SIZE, expected)))) {
+        if (slice_equal(id, slice_from_string(hex_format(out->id.bytes, ID_SIZE, expected)))) {
             return STATUS_OK;
         }
     }

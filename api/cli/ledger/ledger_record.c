@@ -3,6 +3,7 @@
 
 #include "api/cli/ledger/ledger_text.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 
 #include <openssl/rand.h>
 
@@ -25,7 +26,7 @@ struct slice ledger_entry_format(struct ledger_entry self, struct slice line,
     char digits[HASH_DIGITS + 1];
     const struct ledger_hash hash = ledger_hash_of(line, SLICE_EMPTY);
     (void)snprintf(out, LEDGER_ENTRY_SIZE, "%s %" PRIu64 " %s\n", kinds[self.kind], self.timestamp,
-                   ledger_hex(hash.bytes, LEDGER_HASH_SIZE, digits));
+                   hex_format(hash.bytes, LEDGER_HASH_SIZE, digits));
     return slice_from_string(out);
 }
 
@@ -116,7 +117,7 @@ void ledger_record_format(struct ledger_entry entry, const json_t *members, stru
     text_addf(out, "{\"kind\":\"%s\",\"timestamp\":\"%" PRIu64 "\",\"timestamp_text\":\"%s\",",
               kinds[entry.kind], entry.timestamp, text_format_timestamp(entry.timestamp, text));
     ledger_members_format(members, out);
-    text_addf(out, ",\"salt\":\"%s\"}", ledger_hex(salt, SALT_SIZE, text));
+    text_addf(out, ",\"salt\":\"%s\"}", hex_format(salt, SALT_SIZE, text));
 }
 
 json_t *ledger_source_json(const struct ledger_source *self) {

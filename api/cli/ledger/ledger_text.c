@@ -38,13 +38,3 @@ bool ledger_unbase64(struct slice text, void *out, size_t size) {
     buf_deinit(&bytes);
     return fits;
 }
-
-char *ledger_hex(const uint8_t *bytes, size_t size, char *out) {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        out[2 * i] = digits[bytes[i] >> 4];
-        out[2 * i + 1] = digits[bytes[i] & 15];
-    }
-    out[2 * size] = '\0';
-    return out;
-}

@@ -16,5 +16,3 @@ bool ledger_take_number(struct slice *text, char end, uint64_t *out);
 
 // Returns whether the text is the base64 form of exactly `size` bytes.
 bool ledger_unbase64(struct slice text, void *out, size_t size);
-// Writes 2 * size digits and a NUL, and returns `out`.
-char *ledger_hex(const uint8_t *bytes, size_t size, char *out);

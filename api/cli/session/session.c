@@ -11,6 +11,7 @@
 #include "api/cli/session/target.h"
 #include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -254,12 +255,7 @@ enum cli_exit session_txn_id(struct cli *cli, const char *text, uint8_t out[LC_T
 // --- Results
 
 void session_txn_text(const uint8_t txn[LC_TXN_ID_SIZE], char out[2 * LC_TXN_ID_SIZE + 1]) {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < LC_TXN_ID_SIZE; i++) {
-        *out++ = digits[txn[i] >> 4];
-        *out++ = digits[txn[i] & 15];
-    }
-    *out = '\0';
+    (void)hex_format(txn, LC_TXN_ID_SIZE, out);
 }
 
 // NUL-terminated copy for struct cli_error.

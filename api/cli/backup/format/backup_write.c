@@ -4,6 +4,7 @@
 #include "api/cli/backup/format/backup_object.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 
@@ -46,9 +47,7 @@ void backup_sum_end(struct backup_sum *self, char out[BACKUP_SHA256_TEXT_SIZE]) 
     uint8_t sum[EVP_MAX_MD_SIZE] = {0};
     backup_sum_add(self, SLICE_EMPTY);
     (void)EVP_DigestFinal(self->context, sum, NULL);
-    for (size_t i = 0; i < BACKUP_SHA256_TEXT_SIZE / 2; i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", sum[i]);
-    }
+    (void)hex_format(sum, BACKUP_SHA256_TEXT_SIZE / 2, out);
     backup_sum_deinit(self);
 }
 

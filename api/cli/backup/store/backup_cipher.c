@@ -6,6 +6,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 
@@ -47,9 +48,7 @@ void backup_salt_make(char out[BACKUP_SALT_TEXT_SIZE]) {
     if (!MUTANT(NONCE_REUSED) && RAND_bytes(salt, sizeof(salt)) != 1) {
         FATAL("OpenSSL cannot generate random bytes");
     }
-    for (size_t i = 0; i < sizeof(salt); i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", salt[i]);
-    }
+    (void)hex_format(salt, sizeof(salt), out);
 }
 
 void backup_cipher_init(struct backup_cipher *self, const struct backup_key *key, const char *salt,

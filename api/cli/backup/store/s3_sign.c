@@ -4,11 +4,11 @@
 
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/hex.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-#include <stdio.h>
 #include <string.h>
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
@@ -19,9 +19,7 @@ void s3_sha256(struct slice bytes, char out[S3_SHA256_TEXT_SIZE]) {
     if (EVP_Digest(bytes.data, bytes.size, sum, NULL, EVP_sha256(), NULL) != 1) {
         FATAL("OpenSSL cannot compute SHA-256");
     }
-    for (size_t i = 0; i < sizeof(sum); i++) {
-        (void)snprintf(out + 2 * i, 3, "%02x", sum[i]);
-    }
+    (void)hex_format(sum, sizeof(sum), out);
 }
 
 // Replaces the key with the HMAC of the text.
