@@ -68,6 +68,8 @@ struct hlc_ts command_revision_ts(int64_t revision);
 
 #define COMMAND_RESERVED_PREFIX SLICE_LITERAL("\xFF\xFF")  // of user keys
 
+enum { COMMAND_RESERVED_LEASE = 'm' };  // follows the prefix in the key of a lease
+
 // Takes a full key or bound.
 static inline bool command_key_is_reserved(struct slice key) {
     return shard_key_has_record(key) && key.size >= COMMAND_RESERVED_SIZE &&

@@ -8,6 +8,7 @@
 
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
+#include "txn/command/command_meta.h"
 
 enum {
     ETCD_KEY_SIZE_MAX = 4000,  // leaves room for the prefix of an index key
@@ -22,8 +23,9 @@ enum {
 
 // The byte that follows \xff\xff. The keys of a kind end where those of `kind + 1` would begin.
 enum {
+    // + lease: holds its TTL in seconds, as a number
+    ETCD_KEY_LEASE = COMMAND_RESERVED_LEASE,
     ETCD_KEY_COMPACTED = 'c',  // holds the compacted revision, as a number
-    ETCD_KEY_LEASE = 'm',      // + lease: holds its TTL in seconds, as a number
     ETCD_KEY_RENEWAL = 'n',    // + lease: holds its deadline on the lease clock
     ETCD_KEY_QUEUE = 'q',      // + deadline + lease: empty
     ETCD_KEY_REPAIRED = 'r',   // holds the time of the last recovery whose leases were repaired

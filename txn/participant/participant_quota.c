@@ -8,8 +8,6 @@
 #include "txn/command/command_meta.h"
 #include "txn/participant/participant_internal.h"
 
-enum { LEASE_ROW = 'm' };  // ETCD_KEY_LEASE, which is fixed on disk
-
 static bool removes(const struct command_mutation *mutation) {
     return command_is_delete(mutation) || mutation->kind == COMMAND_DELETE_RANGE ||
            mutation->kind == COMMAND_CONSUME;
@@ -21,7 +19,7 @@ static bool is_upkeep(const struct command_mutation *mutation) {
     if (mutation->kind == COMMAND_PUT) {
         return shard_key_is_progress(key) ||
                (command_key_is_reserved(key) && key.size > COMMAND_RESERVED_SIZE &&
-                key.data[COMMAND_RESERVED_SIZE] != LEASE_ROW);
+                key.data[COMMAND_RESERVED_SIZE] != COMMAND_RESERVED_LEASE);
     }
     struct command_merge merge;
     return command_merge_of(mutation, &merge) &&
