@@ -207,6 +207,7 @@ TABLE = [
     "//tests/unit/txn/participant:participant_versions_test",
     "//tests/unit/txn/waitroom:waitroom_test",
     "//tests/unit/api/stream:lock_wait_test",
+    "//tests/unit/txn/changes:changes_index_test",
     "//tests/unit/txn/watch:watch_batch_test",
     "//tests/unit/txn/watch:watch_test",
 ]

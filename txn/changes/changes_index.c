@@ -65,7 +65,8 @@ void changes_index_widen(struct changes_index *self, struct command_place after,
     assign(&self->to, (struct command_place){.ts = to});
     changes_zones_clear(&self->zones);
     if (self->kind == CHANGES_WRITES) {
-        changes_zones_init(&self->zones, to, self->positions.total);
+        changes_zones_init(&self->zones, MUTANT(ZONES_COVER_LATER) ? HLC_MAX : to,
+                           self->positions.total);
     }
 }
 
@@ -178,7 +179,7 @@ static void advance(struct scan *scan, struct slice encoded, struct command_plac
         uint8_t sought[MVCC_KEY_SIZE_MAX];
         const size_t size = mvcc_key_encode(target.key, target.ts, sought);
         engine_cursor_seek(scan->cursor, slice_make(sought, size));
-        widen_zone(&scan->zone, target.ts, ts);
+        if (!MUTANT(ZONE_OMITS_SKIPPED)) { widen_zone(&scan->zone, target.ts, ts); }
     } else {
         engine_cursor_next(scan->cursor);
     }

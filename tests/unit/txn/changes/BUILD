@@ -13,6 +13,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "changes_index_test",
     srcs = ["changes_index_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         "//dataplane/base",
         "//storage/mvcc",
