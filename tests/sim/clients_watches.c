@@ -64,12 +64,8 @@ static void resize_pools(const struct sim_stream *stream) {
 // A restore takes effect at its end, so a watch that opens during one starts before its writes.
 static void take_origin(struct sim_watcher *self) {
     self->origin = watch_origin(self->watch);
-    const struct command_gap restore = watch_first_restore(self->watch);
-    const struct hlc_ts lowest =
-        command_gap_contains(restore, self->origin_min) ? restore.after : self->origin_min;
-    if (self->origin.v != 0 && hlc_before(self->origin, lowest)) {
-        sim_fail(self->stream.world,
-                 "real time: a watch from now starts before a commit that was seen");
+    if (self->origin.v != 0 && hlc_before(self->origin, self->origin_min)) {
+        sim_restores_expect(self->stream.world, self->origin, self->origin_min);
     }
 }
 
