@@ -189,6 +189,7 @@ cluster_test(
     tags = [
         "cpu:3",
         "full",
+        "qualify",
     ],
 )
 

@@ -6,7 +6,10 @@ script_test(
     src = "run",
     data = glob(["*.pml"]),
     shard_count = 6,
-    tags = ["full"],
+    tags = [
+        "full",
+        "qualify",
+    ],
 )
 
 script_test(

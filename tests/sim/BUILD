@@ -377,7 +377,7 @@ lightcone_cc_test(
     for name, args, shard_count, tags in [
         ("regressions_test", "regressions $(location regressions.txt)", None, []),
         ("current_seeds_test", "pairs 1..100", None, []),
-        ("seeds_test", "frozen $(location regressions.txt)", 9, ["full"]),
+        ("seeds_test", "frozen $(location regressions.txt)", 9, ["full", "qualify"]),
         ("more_seeds_test", "current 1001..1150", None, ["full"]),
         ("fresh_seeds_test", "fresh 2001..2020", None, ["manual"]),
         ("sanitized_seeds_test", "current 1..8 10 20 30 40", None, ["manual"]),

@@ -14,7 +14,7 @@ load("//tests/harness:defs.bzl", "script_test")
     ("pbft_rules_test", "pbft_rules_test.py", [], []),
     ("pbft_mutants_test", "pbft_mutants_test.py", [], ["full"]),
     ("seeded_runs_test", "seeded_runs_test.py", ["-Slow"], []),
-    ("seeded_runs_test_slow", "seeded_runs_test.py", ["Slow"], ["full"]),
+    ("seeded_runs_test_slow", "seeded_runs_test.py", ["Slow"], ["full", "qualify"]),
     ("bft_config_test", "bft_config_test.py", ["-Slow"], []),
     ("bft_config_test_slow", "bft_config_test.py", ["Slow"], ["full"]),
 ]]
