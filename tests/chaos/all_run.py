@@ -9,6 +9,7 @@ import shutil
 import tempfile
 import time
 import traceback
+from collections.abc import Callable, Iterable
 
 import all_checkers
 import all_features
@@ -16,7 +17,7 @@ import all_nemeses
 import netns
 import power_cut
 from all_history import Commit, History
-from all_workload import DEADLINE, GROUPS, KEYSPACE, Workload
+from all_workload import DEADLINE, GROUPS, KEYSPACE, Feature, Workload
 from cluster import Cluster
 from nemeses import Nemesis, NotHere
 from txn_nemeses import Cut
@@ -26,7 +27,7 @@ GOAL_PERIOD = 90  # seconds in which every feature has to make progress
 ALARMS = re.compile(r"^.*(?:ASSERT failed|Assertion .* failed|apply\.contradiction|replica\.digest\.(?:differs|no_majority)).*$", re.MULTILINE)
 
 
-def _prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | None, stack: contextlib.ExitStack) -> list[Nemesis]:
+def prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | None, stack: contextlib.ExitStack) -> list[Nemesis]:
     ready = []
     for name in names:
         nemesis = all_nemeses.ALL[name](random.Random(f"{seed}/{name}"))
@@ -41,7 +42,7 @@ def _prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | Non
     return ready
 
 
-def _round(nemesis: Nemesis, load: Workload) -> None:
+def run_round(nemesis: Nemesis, load: Workload) -> None:
     load.note(f"nemesis {nemesis.name}")
     try:
         nemesis.round(load.cluster, [load])
@@ -68,17 +69,17 @@ def _attack(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
             print(f"{checked - start:.0f} s: {load.counts['rounds']} rounds, {len(load.recorder.timestamps)} commits", flush=True)
         due = due or chance.sample(nemeses, len(nemeses))
         time.sleep(chance.uniform(0.5, 2))
-        _round(due.pop(), load)
+        run_round(due.pop(), load)
     if not load.failures:
         load.wait_for_goals()
 
 
-def _exercise(nemeses: list[Nemesis], load: Workload, seconds: float) -> None:
+def _exercise(load: Workload, attack: Callable[[Workload], None]) -> None:
     with load.cleanups, load.recorder.installed():
         with load.clients(draining=True):
             with load.clients(draining=False):
                 try:
-                    _attack(nemeses, load, seconds)
+                    attack(load)
                 except AssertionError as error:
                     load.failures.append(str(error))
             load.finish()
@@ -96,35 +97,47 @@ def _keep(directory: str | None, seed: int, cluster: Cluster, history: History, 
     return path
 
 
+def drive(cluster: Cluster, seed: int, kinds: Iterable[type[Feature]], attack: Callable[[Workload], None], keep: str | None) -> list[str]:
+    """Calls `attack` while the features use KEYSPACE. Then stops the nodes, checks the history, and returns the failures."""
+    history = History()
+    failures: list[str] = []
+    try:
+        load = Workload(cluster, seed, history, kinds)
+        failures = load.failures
+        _exercise(load, attack)
+        print(", ".join(f"{count} {event}" for event, count in sorted(load.counts.items())))
+    except Exception:
+        failures.append(traceback.format_exc(-3))
+    for node in cluster.nodes:
+        if not node.alive:
+            failures.append(f"node {node.number} is not running")
+        node.close()
+        failures += [f"node {node.number}: {line}" for line in ALARMS.findall(node.log_text())[:3]]
+    start = time.process_time()
+    failures += all_checkers.check(history)
+    outcomes = collections.Counter(commit.outcome for commit in history.of(Commit))
+    print(f"checked {len(history)} records in {time.process_time() - start:.1f} s", *(f"{count} {it}" for it, count in outcomes.items()), sep=", ")
+    if failures:
+        print(f"kept in {_keep(keep, seed, cluster, history, failures)}")
+    return failures
+
+
 def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str | None) -> tuple[int, int]:
     """Returns the numbers of passed and failed runs."""
-    start, history = time.monotonic(), History()
-    failures: list[str] = []
+    start = time.monotonic()
     with all_nemeses.make_net(names, distance) as net, all_nemeses.make_cluster(distance, net) as cluster, contextlib.ExitStack() as stack:
-        if not (nemeses := _prepare(names, seed, cluster, net, stack)):
+        if not (nemeses := prepare(names, seed, cluster, net, stack)):
             return 0, 0
         power_cut.arm(cluster, seed)
         for node in cluster.nodes:
             node.start()
         try:
             cluster.found(deadline=DEADLINE).create(KEYSPACE, shards=0, splits=GROUPS[2::2], options={"provenance": True})
-            load = Workload(cluster, seed, history, all_features.ALL)
-            failures = load.failures
-            _exercise(nemeses, load, seconds)
-            print(", ".join(f"{count} {event}" for event, count in sorted(load.counts.items())))
         except Exception:
-            failures.append(traceback.format_exc(-3))
-        for node in cluster.nodes:
-            if not node.alive:
-                failures.append(f"node {node.number} is not running")
-            node.close()
-            failures += [f"node {node.number}: {line}" for line in ALARMS.findall(node.log_text())[:3]]
-        failures += all_checkers.check(history)
-        if failures:
-            print(f"kept in {_keep(keep, seed, cluster, history, failures)}")
-    outcomes = collections.Counter(commit.outcome for commit in history.of(Commit))
-    print(f"{'FAILED' if failures else 'passed'} all features{' over distance' if distance else ''}: seed {seed}, {time.monotonic() - start:.0f} s",
-          *(f"{count} {outcome}" for outcome, count in outcomes.most_common()), sep=", ")
+            print(f"kept in {_keep(keep, seed, cluster, History(), [traceback.format_exc(-3)])}")
+            raise
+        failures = drive(cluster, seed, all_features.ALL, lambda load: _attack(nemeses, load, seconds), keep)
+    print(f"{'FAILED' if failures else 'passed'} all features{' over distance' if distance else ''}: seed {seed}, {time.monotonic() - start:.0f} s")
     for text in failures:
         print(f"    {text[:1500]}", flush=True)
     return (0, 1) if failures else (1, 0)
