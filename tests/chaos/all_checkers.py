@@ -143,7 +143,8 @@ def _batches(model: Model, batches: list[WatchBatch]) -> Iterator[str]:
     timestamps = [change.timestamp for change in changes]
     for batch in batches:
         between = changes[bisect.bisect_right(timestamps, batch.after):bisect.bisect_right(timestamps, batch.resolved)]
-        expected = collections.Counter(change for change in between if change.key.startswith(batch.prefix))
+        expected = collections.Counter(change for change in between
+                                       if change.key.startswith(batch.prefix) and (batch.has_expirations or not change.expired))
         found = collections.Counter(batch.changes)
         if found != expected:
             yield f"({batch.after}, {batch.resolved}] lacks {list(expected - found)} and adds {list(found - expected)}"
@@ -156,8 +157,10 @@ def writers(model: Model) -> Iterator[str]:
     expected = collections.defaultdict(set)
     for key, versions in model.versions.items():
         for version in versions[1:]:
-            expected[version.timestamp, key].add(Writer(version.commit.txn_id, version.commit.note))
+            expected[version.timestamp, key].add(Writer(version.commit.txn_id, version.commit.note, model.history.user))
     for written in model.history.of(Written):
+        if written.timestamp < model.history.writers_since and not written.writers:
+            continue
         if sorted(written.writers) != (right := sorted(expected[written.timestamp, written.key])):
             yield f"{written}, but the model has {right}"
 

@@ -15,7 +15,7 @@ from all_client import Part, rows_of
 from all_history import Change, Commit, Consume, Delivery, Done, Emit, Hold, Read, Restore, Row, View, WatchBatch, Writer, Written
 from all_homes import Homes
 from all_ledger import Ledgers
-from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload, some_note
+from all_workload import GROUPS, KEYSPACE, TIMEOUT, CommandFailed, Feature, Workload
 from cluster import LIGHTCONE, Node, cli
 from stubs import pb
 
@@ -113,7 +113,7 @@ class Transactions(Feature):
             time.sleep(chance.uniform(0, 0.1))
             return views
         with self.load.mix(chance) as parts:
-            self.load.recorder.transact(db, read, parts, some_note(chance))
+            self.load.recorder.transact(db, read, parts, self.load.some_note(chance))
         self.load.count("transactions")
 
 
@@ -124,7 +124,7 @@ class Retries(Feature):
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         if answered := self.load.recorder.answered:
             request = chance.choice((answered[-1], chance.choice(answered)))
-            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id, note="again")
+            db.commit(*request.mutations, when=request.conditions, txn_id=request.txn_id, note="again" if self.load.has_notes else "")
             self.load.count("retries")
 
 
@@ -282,12 +282,14 @@ class Watches(Feature):
     """Follows the whole keyspace from the first commit to the last."""
     goals, clients, drains = ("watch batches",), 1, True
     resolved = 1
+    expirations = True
 
     def follow(self, db: lightcone.Database, prefix: bytes, until: int, writers: bool = True) -> None:
-        for changes, resolved in db.watch(prefix, after=self.resolved, writers=writers).batches():
+        writers = writers and self.load.has_notes
+        for changes, resolved in db.watch(prefix, after=self.resolved, writers=writers, expirations=self.expirations).batches():
             self.load.history.extend([Written(it.timestamp, it.key, writers_of(it), "watch") for it in changes if writers])
             found = [Change(it.timestamp, it.key, None if it.value is None else Row(it.value, it.expires_at), it.expired) for it in changes]
-            self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found))
+            self.load.history.append(WatchBatch(prefix, self.resolved, resolved, found, self.expirations))
             self.resolved = resolved
             if changes:
                 self.load.count(self.goals[0])

@@ -2,6 +2,7 @@
 """Runs features side by side on one keyspace, and tracks their progress."""
 import collections
 import contextlib
+import math
 import random
 import threading
 import time
@@ -21,10 +22,6 @@ GROUPS = [b"%c/" % letter for letter in b"abcdefgh"]  # Every feature has keys u
 TIMEOUT = 6
 DEADLINE = 120  # for anything that must happen in a healthy cluster
 TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "NOT_LEADER", "STALE_SHARD_MAP", "CLOCK_AHEAD", "OVERLOADED", "CANCELLED", "UNKNOWN_OUTCOME"}
-
-
-def some_note(chance: random.Random) -> str:
-    return chance.choice(("", f'"café"\n{chance.getrandbits(32)}'))
 
 
 class CommandFailed(Exception):
@@ -55,6 +52,9 @@ class Feature:
 
 
 class Workload:
+    pace = 1.0  # multiplies all pauses
+    certs: str | None = None  # of `history.user`
+
     def __init__(self, cluster: Cluster, seed: int, history: History, kinds: Iterable[type[Feature]]) -> None:
         self.cluster, self.seed, self.history = cluster, seed, history
         self.recorder = Recorder(history)
@@ -62,8 +62,24 @@ class Workload:
         self.failures: list[str] = []
         self._reached: set[str] = set()
         self.cleanups = contextlib.ExitStack()  # for the processes of features
-        self.features = [kind(self) for kind in kinds]
-        self.keys = [group + key for group in GROUPS for feature in self.features for key in feature.keys]
+        self.features: list[Feature] = []
+        self.keys: list[bytes] = []
+        self.add(kinds)
+
+    def add(self, kinds: Iterable[type[Feature]]) -> list[Feature]:
+        added = []
+        for kind in kinds:  # A feature may look up earlier ones.
+            added.append(kind(self))
+            self.features.append(added[-1])
+        self.keys += [group + key for group in GROUPS for feature in added for key in feature.keys]
+        return added
+
+    @property
+    def has_notes(self) -> bool:
+        return self.history.writers_since < math.inf
+
+    def some_note(self, chance: random.Random) -> str:
+        return chance.choice(("", f'"café"\n{chance.getrandbits(32)}')) if self.has_notes else ""
 
     def count(self, event: str) -> None:
         self.counts[event] += 1
@@ -74,7 +90,7 @@ class Workload:
 
     def connect(self, chance: random.Random) -> lightcone.Database:
         nodes = chance.sample(self.cluster.nodes, len(self.cluster.nodes))
-        return lightcone.connect(f"lightcone://{','.join(node.rpc for node in nodes)}/{KEYSPACE}", timeout=TIMEOUT)
+        return lightcone.connect(f"lightcone://{','.join(node.rpc for node in nodes)}/{KEYSPACE}", timeout=TIMEOUT, certs=self.certs)
 
     @contextlib.contextmanager
     def mix(self, chance: random.Random) -> Iterator[list[Part]]:
@@ -90,7 +106,7 @@ class Workload:
         """Commits the caller's parts together with those of other features."""
         with self.mix(chance) as parts:
             mutations, conditions = separate([*own, *parts])
-            db.commit(*mutations, when=conditions, txn_id=chance.choice((None, chance.randbytes(16))), note=some_note(chance))
+            db.commit(*mutations, when=conditions, txn_id=chance.choice((None, chance.randbytes(16))), note=self.some_note(chance))
 
     @contextlib.contextmanager
     def tolerating_faults(self) -> Iterator[None]:
@@ -112,18 +128,18 @@ class Workload:
 
     def _client(self, feature: Feature, chance: random.Random, db: lightcone.Database, stop: threading.Event) -> None:
         try:
-            while not stop.wait(chance.uniform(0, 2 * feature.pause)):
+            while not stop.wait(chance.uniform(0, 2 * self.pace * feature.pause)):
                 with self.tolerating_faults():
                     feature.step(chance, db)
         except Exception:
             self.failures.append(f"{type(feature).__name__}: {traceback.format_exc(-3)}")
 
     @contextlib.contextmanager
-    def clients(self, draining: bool) -> Iterator[None]:
+    def clients(self, draining: bool, among: list[Feature] | None = None) -> Iterator[None]:
         """Runs the clients of the features that drain, or of the others."""
         stop = threading.Event()
         with contextlib.ExitStack() as stack:
-            for feature in self.features:
+            for feature in among or self.features:
                 for number in range(feature.clients if feature.drains == draining else 0):
                     chance = random.Random(f"{self.seed}/{type(feature).__name__}/{number}")
                     db = stack.enter_context(self.connect(chance))
@@ -149,6 +165,9 @@ class Workload:
     def wait_for_goals(self, deadline: float = DEADLINE) -> None:
         """Fails unless every goal is reached again after the previous call."""
         self._wait_for("void, no progress", lambda: [goal for item in self.features for goal in item.goals if goal not in self._reached], deadline)
+        self.forget_progress()
+
+    def forget_progress(self) -> None:
         self._reached.clear()
 
     def finish(self) -> None:
