@@ -48,8 +48,8 @@ def separate(parts: list[Part]) -> tuple[list[Part], list[Part]]:
 
 
 class Recorder:
-    def __init__(self, history: History) -> None:
-        self.history = history
+    def __init__(self, history: History, keyspace: str) -> None:
+        self.history, self.keyspace = history, keyspace
         self.timestamps: list[int] = []  # of the acknowledged commits
         self.answered: list[Any] = []  # the requests that were committed or refused
         self.unsettled: collections.deque[Commit] = collections.deque()
@@ -85,7 +85,7 @@ class Recorder:
                 self.history.append(Retry(first, commit))
 
     async def _commit(self, call: Any, request: Any, may_settle: bool) -> Any:
-        if "@" in request.keyspace:  # Homes are not part of the model.
+        if call.keyspace != self.keyspace:  # not part of the model
             return await send_commit(call, request, may_settle)
         commit = Commit(request.txn_id, [_op_of(part) for part in (*request.conditions, *request.mutations)], time.time(), note=request.note)
         try:

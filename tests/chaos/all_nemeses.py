@@ -27,6 +27,13 @@ def make_net(names: list[str], distance: bool) -> contextlib.AbstractContextMana
     return contextlib.closing(netns.Net(len(REGIONS)))
 
 
+def preload_shims(cluster: Cluster) -> None:
+    directory = cluster.directory.name
+    shims = [nemeses.build_shim(directory), nemeses.build_shim(directory, ROOT / "tests/upgrade/clock_shim.c")]
+    for node in cluster.nodes:
+        node.environment = {"LD_PRELOAD": ":".join(shims)}
+
+
 @contextlib.contextmanager
 def make_cluster(distance: bool, net: netns.Net | None) -> Iterator[Cluster]:
     """Yields nodes that have both shims, and are not started yet."""
@@ -34,10 +41,9 @@ def make_cluster(distance: bool, net: netns.Net | None) -> Iterator[Cluster]:
     cluster = Cluster(len(REGIONS), f"  write_buffer_mb: 4\ndisk: {{reserve_mb: {RESERVE_MB}}}\ninsecure: true\n{OFFLOAD_READS}",
                       hosts=net.hosts if net else None, advertise=[(f"127.0.0.1:{port}", None) for port in ports])
     with contextlib.ExitStack() as stack:
-        directory = stack.enter_context(cluster.directory)
-        shims = [nemeses.build_shim(directory), nemeses.build_shim(directory, ROOT / "tests/upgrade/clock_shim.c")]
+        stack.enter_context(cluster.directory)
+        preload_shims(cluster)
         for node in cluster.nodes:
-            node.environment = {"LD_PRELOAD": ":".join(shims)}
             if net:
                 node.command = net.command(node.number - 1)
             stack.callback(node.close)
@@ -75,8 +81,8 @@ class BootAhead(nemeses.Nemesis):
         wait(lambda: node.admin.NodeSkew(pb.NodeSkewRequest(), timeout=60, wait_for_ready=True).state == state, 60, pb.SkewState.Name(state))
 
     def round(self, cluster: Cluster, loads: list[Any]) -> None:
-        self.is_alone = not self.is_alone
-        victims = self.chance.sample(cluster.nodes, len(cluster.nodes) if self.is_alone else 1)
+        self.is_alone = not self.is_alone and not self.spared
+        victims = self.chance.sample(self.targets(cluster), len(cluster.nodes) if self.is_alone else 1)
         for node in victims:
             node.kill()
         wrong = victims[0]
@@ -108,9 +114,10 @@ class FullDisks(nemeses.Nemesis):
     """Two nodes have a tmpfs each. One or both shrink until the free space is below the reserve, or no byte is left."""
     name = "full-disk"
     SIZE_MB = 4096
+    reserve_mb = RESERVE_MB
 
     def mount(self, cluster: Cluster, stack: contextlib.ExitStack) -> None:
-        self.disks = self.chance.sample(cluster.nodes, 2)
+        self.disks = self.chance.sample(self.targets(cluster), 2)
         for node in self.disks:
             node.data.mkdir()
             done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={self.SIZE_MB}m,mode=700", "tmpfs", node.data], capture_output=True)
@@ -125,7 +132,7 @@ class FullDisks(nemeses.Nemesis):
     def round(self, cluster: Cluster, loads: list[Any]) -> None:
         victims = self.chance.sample(self.disks, self.chance.choice((1, 2)))
         for node in victims:
-            self.resize(node, (shutil.disk_usage(node.data).used >> 20) + RESERVE_MB // self.chance.choice((2, 5)))
+            self.resize(node, (shutil.disk_usage(node.data).used >> 20) + self.reserve_mb // self.chance.choice((2, 5)))
             if self.chance.random() < 0.7:
                 nemeses.fill_disk(node.data / "filler", 0)
         time.sleep(self.chance.uniform(3, 5))

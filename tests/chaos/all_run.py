@@ -27,10 +27,10 @@ GOAL_PERIOD = 90  # seconds in which every feature has to make progress
 ALARMS = re.compile(r"^.*(?:ASSERT failed|Assertion .* failed|apply\.contradiction|replica\.digest\.(?:differs|no_majority)).*$", re.MULTILINE)
 
 
-def prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | None, stack: contextlib.ExitStack) -> list[Nemesis]:
+def prepare(kinds: list[type[Nemesis]], seed: int, cluster: Cluster, net: netns.Net | None, stack: contextlib.ExitStack) -> list[Nemesis]:
     ready = []
-    for name in names:
-        nemesis = all_nemeses.ALL[name](random.Random(f"{seed}/{name}"))
+    for kind in kinds:
+        nemesis = kind(random.Random(f"{seed}/{kind.name}"))
         if net and type(nemesis) is Cut:
             nemesis.net, nemesis.nodes = net, len(cluster.nodes)
         try:
@@ -38,7 +38,7 @@ def prepare(names: list[str], seed: int, cluster: Cluster, net: netns.Net | None
                 nemesis.mount(cluster, stack)
             ready.append(nemesis)
         except NotHere as why:
-            print(f"!!!! NOT TESTED: {name}: {why}", flush=True)
+            print(f"!!!! NOT TESTED: {kind.name}: {why}", flush=True)
     return ready
 
 
@@ -126,7 +126,7 @@ def run(names: list[str], seed: int, seconds: float, distance: bool, keep: str |
     """Returns the numbers of passed and failed runs."""
     start = time.monotonic()
     with all_nemeses.make_net(names, distance) as net, all_nemeses.make_cluster(distance, net) as cluster, contextlib.ExitStack() as stack:
-        if not (nemeses := prepare(names, seed, cluster, net, stack)):
+        if not (nemeses := prepare([all_nemeses.ALL[name] for name in names], seed, cluster, net, stack)):
             return 0, 0
         power_cut.arm(cluster, seed)
         for node in cluster.nodes:

@@ -57,7 +57,7 @@ class Workload:
 
     def __init__(self, cluster: Cluster, seed: int, history: History, kinds: Iterable[type[Feature]]) -> None:
         self.cluster, self.seed, self.history = cluster, seed, history
-        self.recorder = Recorder(history)
+        self.recorder = Recorder(history, KEYSPACE)
         self.counts: collections.Counter[str] = collections.Counter()
         self.failures: list[str] = []
         self._reached: set[str] = set()

@@ -31,6 +31,7 @@ class Nemesis:
     name = ""
     nodes = 3
     extra = ""
+    spared = 0  # the first nodes, which must keep running
 
     def __init__(self, chance):
         self.chance = chance
@@ -39,6 +40,9 @@ class Nemesis:
 
     def make(self):
         return Cluster(self.nodes, self.extra)
+
+    def targets(self, cluster):
+        return cluster.nodes[self.spared:]
 
     def round(self, cluster, loads):
         raise NotImplementedError
@@ -75,7 +79,7 @@ class Kill(Nemesis):
         for node in victims:
             node.kill()
         self.kills += len(victims)
-        if len(victims) < len(cluster.nodes):
+        if len(victims) < len(self.targets(cluster)):
             progress(loads, 10)
         for node in victims:
             node.start()
@@ -87,7 +91,7 @@ class KillOne(Kill):
     name = "kill-one"
 
     def victims(self, cluster):
-        return [self.chance.choice(cluster.nodes)]
+        return [self.chance.choice(self.targets(cluster))]
 
 
 class KillMinority(Kill):
@@ -101,7 +105,7 @@ class KillAll(Kill):
     name = "kill-all"
 
     def victims(self, cluster):
-        return list(cluster.nodes)
+        return self.targets(cluster)
 
 
 class Pause(Nemesis):
@@ -175,7 +179,7 @@ class SyncError(Shimmed):
     extra = "  write_buffer_mb: 4"
 
     def round(self, cluster, loads):
-        node = self.chance.choice(cluster.nodes)
+        node = self.chance.choice(self.targets(cluster))
         order_syncs(node, f"eio {self.chance.randrange(1, 200)}")
         self.notes.append(self.ends(node, 20, "the end of a node whose sync failed")[-100:])
         progress(loads)
@@ -191,7 +195,8 @@ class SyncHang(Shimmed):
     GOAL = 3.0
 
     def round(self, cluster, loads):
-        node = self.chance.choice([item for item in cluster.nodes if leads(cluster, item, cluster.nodes[0])])
+        targets = self.targets(cluster)
+        node = self.chance.choice([item for item in targets if leads(cluster, item, cluster.nodes[0])] or targets)
         witness = next(item for item in cluster.nodes if item is not node)
         order_syncs(node, "hang 600000")
         begun = time.monotonic()

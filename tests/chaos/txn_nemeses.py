@@ -34,7 +34,7 @@ class KillMost(Nemesis):
 
     def round(self, cluster, loads):
         time.sleep(self.chance.uniform(0.3, 1))
-        victims = self.chance.sample(cluster.nodes, self.chance.choice((2, 3)))
+        victims = self.chance.sample(self.targets(cluster), self.chance.choice((2, 3)))
         for node in victims:  # at once, then reaped
             node.process.kill()
         for node in victims:
