@@ -288,7 +288,10 @@ class EventTest(LedgerCase):
         self.refused("older files", *early)
         self.cli(*early, "--accept-gap")
         self.assertEqual(self.cli(*early).stderr, "")
-        self.assertIn("pin is gone", self.cli(*self.following("--once")).stderr)
+        for _ in range(2):
+            self.refused("(?s)pin is gone.*--accept-gap", *self.following("--once"))
+        self.once("--accept-gap")
+        self.assertEqual(len(self.verify()["gaps"]), 1)
 
     def test_a_huge_timestamp_is_recorded_once_although_its_stream_breaks(self) -> None:
         keys = [b"%c%05d" % (first, number) + b"." * 2000 for first in b"aiq" for number in range(8000)]

@@ -6,6 +6,7 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/ledger/ledger_live.h"
 #include "api/cli/ledger/ledger_pin.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/minmax.h"
@@ -62,7 +63,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     if (st != STATUS_OK) { return st; }
     if (now.gap != NULL) { return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap); }
     self->is_renamed = now.source.keyspace_id != source.keyspace_id;
-    st = ledger_pin_check(self->options->cli, writer, needs_snapshot(self), err);
+    st = ledger_pin_check(self->options->cli, writer, needs_snapshot(self), NULL, err);
     if (st != STATUS_OK) { return st; }
     const bool moves = needs_snapshot(self) || MUTANT(LEDGER_PINS_EARLY);
     st = ledger_pin_set(self->session, writer, moves ? self->resolved : writer->sealed_until, NULL,
@@ -121,7 +122,7 @@ static enum status choose_last(struct follower *self, struct err *err) {
     if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
         return STATUS_OK;
     }
-    const enum status st = ledger_pin_check(self->options->cli, &self->writer, false, err);
+    const enum status st = ledger_pin_check(self->options->cli, &self->writer, false, NULL, err);
     if (st != STATUS_OK) { return st; }
     const uint64_t at = self->writer.sealed_until;
     return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
@@ -195,6 +196,21 @@ static enum status follow_changes(struct follower *self, struct err *err) {
 
 // --- Attempts
 
+// Without the pin, only the rows can show that the nodes were reset to older files. The error may
+// become the reason of a gap, which cannot be erased, so it must not name a key.
+static enum status compare_rows(struct follower *self, struct err *err) {
+    struct ledger_live live = {self->session, .keyspace = self->options->keyspace};
+    struct ledger_report result = {0};
+    cli_warn_always(self->options->cli, "the pin is gone; comparing the ledger with the keyspace");
+    const enum status st =
+        ledger_live_verify(&live, self->writer.tree, self->options->key, &result, err);
+    json_decref(result.gaps);
+    if (!live.differs && st != STATUS_FAILED_PRECONDITION) { return history_gone(st, err); }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
+                   "the pin is gone, and the keyspace %s the last seal",
+                   live.differs ? "differs from" : "cannot be compared with");
+}
+
 // Nothing is removed before the pin is checked, because `checkpoint` alone may be an old copy.
 static enum status attempt(struct follower *self, struct err *err) {
     struct ledger_writer *writer = &self->writer;
@@ -213,12 +229,14 @@ static enum status attempt(struct follower *self, struct err *err) {
         now.gap = "the ledger has followed another keyspace";
     }
     self->session->keyspace = now.source.keyspace_id;
-    st = ledger_pin_check(self->options->cli, writer, starts || now.gap != NULL, err);
+    bool is_unpinned = false;
+    st = ledger_pin_check(self->options->cli, writer, starts || now.gap != NULL, &is_unpinned, err);
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
     if (st == STATUS_OK) { st = ledger_dir_claim(writer->dir, err); }
+    if (st == STATUS_OK && is_unpinned) { st = compare_rows(self, err); }
     if (st == STATUS_OK && starts) { st = start(self, now.source, err); }
     return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, err);
 }

@@ -12,6 +12,7 @@ struct ledger_live {
     const struct session *session;
     const char *keyspace;
     uint64_t rows;  // result: how many were compared
+    bool differs;   // result: the error is about a key, not a file
 };
 
 // CORRUPT names the first key that differs.

@@ -79,12 +79,12 @@ static enum status ask_all(const struct session *session, uint32_t last, struct 
 }
 
 enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer, bool starts,
-                             struct err *err) {
+                             bool *out_is_gone, struct err *err) {
     struct newest newest = {ledger_pin_id(writer->key), .writer = writer};
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = cli->session->keyspace;
     enum status st = retain_walk(cli->session, request, note_newest, &newest, err);
-    if (st == STATUS_OK && !starts && newest.has_gap) {
+    if (st == STATUS_OK && !starts && (newest.has_gap || !newest.is_pinned)) {
         // A deposed leader may have answered. Releasing an unused id reads through the log.
         request.release = newest.id ^ 2;
         newest.has_gap = newest.is_pinned = false;
@@ -102,8 +102,10 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
             "the nodes were reset to older files, or the snapshot after a gap was interrupted");
     }
     if (st == STATUS_OK && !starts && !newest.is_pinned) {
-        cli_warn_always(cli, "warning: the ledger's pin is gone: if the nodes were reset to "
-                             "older files, run `ledger verify --live`");
+        if (out_is_gone == NULL) {
+            return err_set(err, STATUS_UNAVAILABLE, "the ledger's pin is gone");
+        }
+        *out_is_gone = true;
     }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,

@@ -12,8 +12,9 @@
 uint64_t ledger_pin_id(const struct ledger_key *key);
 // FAILED_PRECONDITION: the directory is an old copy, a fork, or a second ledger with the same key.
 // SNAPSHOT_TOO_OLD, unless it `starts` from a snapshot: the cluster may have lost sealed changes.
+// Without a pin it cannot tell, and sets *out_is_gone, or returns UNAVAILABLE if that is NULL.
 NODISCARD enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer,
-                                       bool starts, struct err *err);
+                                       bool starts, bool *out_is_gone, struct err *err);
 // Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
 // raised above all acknowledged commits. SNAPSHOT_TOO_OLD: that history is gone.
 NODISCARD enum status ledger_pin_set(const struct session *session,
