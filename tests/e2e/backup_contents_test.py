@@ -223,6 +223,17 @@ class AllTest(CommandCase):
         self.ask(f"{restore} --resume --tokens", says="skipping token 50")
         self.sh(read, code=1, says="token")
 
+    def test_a_restore_into_the_same_cluster_does_not_quietly_open_it(self):
+        self.use(self.enterContext(SecureCluster(1)).found())
+        for line in ("keyspace create shop", "grant add boss admin", "grant add former admin", "cluster settings auth=log",
+                     "backup create --all --to saved", "grant remove former", "cluster settings auth=on"):
+            self.ask(line)
+        before = self.ask("cluster settings")
+        said = self.sh("lightcone --quiet backup restore saved --all --replace 2>&1")
+        self.assertEqual(self.ask("cluster settings"), before)
+        self.assertIn(b"grant of former", said)
+        self.assertNotIn(b"grant of boss", said)
+
     def test_a_cluster_backup_resumes_and_is_pruned_as_a_whole(self):
         self.environment.update({name: value for name, value in os.environ.items() if name == "LIGHTCONE_MUTANT"})
         self.sh("lightcone keyspace create last --replicas 1; lightcone kv put last a $(seq -s, 9000)", says=".*")

@@ -88,6 +88,20 @@ static bool contains(const json_t *array, const json_t *item) {
     return false;
 }
 
+enum status backup_grants_warn(struct cli *cli, const struct session *session, const json_t *grants,
+                               struct err *err) {
+    json_t *held = json_array();
+    const enum status st = backup_grants_read(session, held, err);
+    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
+        const json_t *it = json_array_get(grants, i);
+        if (contains(held, it)) { continue; }
+        cli_warn_always(cli, "warning: restoring a removed grant of %s; see `lightcone grant list`",
+                        backup_json_text(it, "user"));
+    }
+    json_decref(held);
+    return st;
+}
+
 enum status backup_tokens_add(const struct session *session, const json_t *tokens, json_t *skipped,
                               struct err *err) {
     enum status st = STATUS_OK;

@@ -14,6 +14,9 @@ NODISCARD enum status backup_grants_read(const struct session *session, json_t *
 // `keyspace` is a name, or "*".
 NODISCARD enum status backup_grants_add(const struct session *session, const json_t *grants,
                                         const char *keyspace, struct err *err);
+// Names the saved grants that the cluster no longer has.
+NODISCARD enum status backup_grants_warn(struct cli *cli, const struct session *session,
+                                         const json_t *grants, struct err *err);
 NODISCARD enum status backup_tokens_read(const struct session *session, json_t *tokens,
                                          struct err *err);
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.

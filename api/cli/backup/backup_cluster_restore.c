@@ -35,6 +35,7 @@ struct restoring {
     json_t *missing;                         // the names of the keyspaces that are not restored
     json_t *incomplete;                      // and of those that are restored to an earlier time
     bool falls_short;                        // the error is that a log does not reach the time
+    bool is_own;  // this cluster wrote the backup, so its access rules are newer
     json_t *report;
     struct err err;
 };
@@ -238,6 +239,9 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
 
 static enum status restore_settings(struct restoring *self) {
     json_t *settings = json_object_get(self->cluster, "settings");
+    if (self->is_own && json_object_del(settings, "auth") == 0) {
+        cli_warn(self->cli, "the backup has auth=log; this cluster keeps its current setting");
+    }
     for (void *it = json_object_iter(settings); it != NULL;
          it = json_object_iter_next(settings, it)) {
         Lightcone__V1__Setting setting = LIGHTCONE__V1__SETTING__INIT;
@@ -256,6 +260,17 @@ static enum status restore_settings(struct restoring *self) {
     }
     (void)json_object_set(self->report, "settings", settings);
     return STATUS_OK;
+}
+
+static enum status restore_grants(struct restoring *self) {
+    const json_t *grants = json_object_get(self->cluster, "grants");
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
+    enum status st = backup_origin_ask(&self->session, cluster_id, &self->err);
+    self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
+    if (st == STATUS_OK && self->is_own) {
+        st = backup_grants_warn(self->cli, &self->session, grants, &self->err);
+    }
+    return st == STATUS_OK ? backup_grants_add(&self->session, grants, "*", &self->err) : st;
 }
 
 static enum status restore_tokens(struct restoring *self) {
@@ -295,7 +310,8 @@ static json_t *newest_revocations(const struct restoring *self) {
         err = snapshots.unreadable;
     }
     if (backup_cluster_list(self->shelf, list, &err) != STATUS_OK || !is_complete) {
-        cli_warn(self->cli, "warning: certificate revocations may be missed: %s", err.message);
+        cli_warn_always(self->cli, "warning: certificate revocations may be missed: %s",
+                        err.message);
     }
     const json_t *best = newer_of(self->cluster, snapshots.before);
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -317,16 +333,16 @@ static enum status restore_revocations(struct restoring *self) {
     const enum status st =
         backup_revocations_add(&self->session, revocations, added, skipped, &self->err);
     for (size_t i = 0; i < json_array_size(added); i++) {
-        cli_warn(self->cli,
-                 "added a revocation of %s from the backup; see `lightcone cert revoked`",
-                 backup_json_text(json_array_get(added, i), "subject"));
+        cli_warn_always(self->cli,
+                        "added a revocation of %s from the backup; see `lightcone cert revoked`",
+                        backup_json_text(json_array_get(added, i), "subject"));
     }
     json_decref(added);
     for (size_t i = 0; i < json_array_size(skipped); i++) {
         const json_t *it = json_array_get(skipped, i);
-        cli_warn(self->cli,
-                 "warning: skipping a revocation of %s, which --resume can add later: %s",
-                 backup_json_text(it, "subject"), backup_json_text(it, "reason"));
+        cli_warn_always(self->cli,
+                        "warning: skipping a revocation of %s, which --resume can add later: %s",
+                        backup_json_text(it, "subject"), backup_json_text(it, "reason"));
     }
     (void)json_object_set_new(self->report, "revocations_skipped", skipped);
     json_decref(revocations);
@@ -345,8 +361,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
         cli_flush(cli);  // a kill must not lose the undo timestamp
         if (exit != CLI_OK) { return exit; }
     }
-    enum status st = backup_grants_add(&self->session, json_object_get(self->cluster, "grants"),
-                                       "*", &self->err);
+    enum status st = restore_grants(self);
     if (st == STATUS_OK) { st = restore_tokens(self); }
     if (st == STATUS_OK) { st = restore_settings(self); }
     if (st != STATUS_OK) { return cli_fail_err(cli, &self->err, "run it again with --resume"); }
