@@ -83,6 +83,9 @@ static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint6
         .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
     // A deleted keyspace would still take a pin.
     enum status st = at != 0 ? backup_describe(&session, &moment, &self->err) : STATUS_OK;
+    if (moment.recovered_at > at) {
+        st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
+    }
     if (st == STATUS_OK) { st = backup_missing_probe(&session, until_ns, &self->err); }
     if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
     if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, place)); }

@@ -142,6 +142,12 @@ static enum status discard(struct creating *self, const struct backup_manifest *
     return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
 }
 
+static enum status check_resumable(const struct backup_manifest *backup, struct err *err) {
+    return backup->recovered_at > backup->timestamp
+               ? err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED)
+               : backup_mode_check(backup, err);
+}
+
 // Leaves the backup without an id when there is none that can go on.
 static enum status resume(struct creating *self) {
     const struct backup_manifest *found = latest(self, false);
@@ -151,7 +157,8 @@ static enum status resume(struct creating *self) {
     enum status st = backup_folder_lock(found, self->err);
     if (st == STATUS_OK) { st = backup_manifest_read(&backup, self->err); }
     struct err why;
-    if (st == STATUS_OK && backup_mode_check(&backup, &why) != STATUS_OK) {
+    backup.recovered_at = self->backup->recovered_at;
+    if (st == STATUS_OK && check_resumable(&backup, &why) != STATUS_OK) {
         backup_manifest_deinit(&backup);
         return discard(self, found, why.message, found->pin == self->order->pin);
     }
@@ -269,6 +276,9 @@ static enum status copy(struct creating *self) {
     if (omitted > 0) { cli_json_u64(self->backup->definition, "rows_with_others", omitted); }
     live->close(live);
     if (self->parent != NULL) { self->parent->close(self->parent); }
+    if (st == STATUS_OK) {
+        st = backup_check_recovery(self->order->session, moment.timestamp, self->err);
+    }
     return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;
 }
 
@@ -280,6 +290,7 @@ static uint64_t outcomes_after(const struct creating *self) {
         backup_shelf_find(self->order->shelf, self->backup->parent);
     const bool has = parent != NULL && parent->records.saved && !parent->records.inexact &&
                      parent->keyspace_id == self->backup->keyspace_id &&
+                     parent->timestamp > self->backup->recovered_at &&
                      parent->timestamp < self->backup->timestamp;
     return has ? parent->timestamp : 0;
 }

@@ -43,6 +43,23 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row) {
 
 // --- The keyspace
 
+static uint64_t last_recovery(const Lightcone__V1__MapGetResponse *map, uint32_t keyspace) {
+    uint64_t last = 0;
+    for (size_t i = 0; i < map->n_shards; i++) {
+        if (admin_json_range_of(map->shards[i]).keyspace != keyspace) { continue; }
+        last = max_u64(last, map->shards[i]->recovered_at);
+    }
+    return last;
+}
+
+enum status backup_check_recovery(const struct session *session, uint64_t at, struct err *err) {
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, BACKUP_RETRY);
+    if (map == NULL) { return err->status; }
+    if (last_recovery(map, session->keyspace) <= at) { return STATUS_OK; }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
+}
+
 enum status backup_describe(const struct session *session, struct backup_manifest *out,
                             struct err *err) {
     ARENA_SCOPE;
@@ -55,10 +72,7 @@ enum status backup_describe(const struct session *session, struct backup_manifes
         out->retention_ms = map->keyspaces[i]->retention_ms;
         out->ttl_ms = map->keyspaces[i]->ttl_ms;
     }
-    for (size_t i = 0; i < map->n_shards; i++) {
-        if (admin_json_range_of(map->shards[i]).keyspace != session->keyspace) { continue; }
-        out->recovered_at = max_u64(out->recovered_at, map->shards[i]->recovered_at);
-    }
+    out->recovered_at = last_recovery(map, session->keyspace);
     size_t count = 0;
     struct slice *keys = admin_json_split_keys(map, session->keyspace, &count);
     out->cuts = mem_alloc_array(count + 1, sizeof(struct bytes *));

@@ -31,6 +31,10 @@ void backup_pace(struct backup_pace *self, const struct backup_row *row);
 // Fills in name, id, retention, ttl, cuts and definition of the session's keyspace.
 NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
                                       struct err *err);
+// SNAPSHOT_TOO_OLD: the keyspace was recovered after `at`, so that snapshot may have changed.
+#define BACKUP_RECOVERED "an unsafe recovery may have lost commits"
+NODISCARD enum status backup_check_recovery(const struct session *session, uint64_t at,
+                                            struct err *err);
 
 struct backup_pin_spec {
     uint64_t id;
