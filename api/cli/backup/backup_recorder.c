@@ -16,6 +16,7 @@
 #include <string.h>
 
 #define CONFIRM_NS UINT64_C(60000000000)
+#define RESET_NS   UINT64_C(10000000000)
 
 void backup_recorder_deinit(struct backup_recorder *self) {
     json_decref(self->names);
@@ -179,6 +180,20 @@ static enum status read_keyspaces(const struct backup_recorder *self,
     return st;
 }
 
+// A node that reaches the catalog's leader soon catches up, unless all nodes were reset to older
+// files. The saved versions then say nothing about the present catalog.
+static void note_reset(struct backup_recorder *self, struct moment now) {
+    const uint64_t saved = max_u64(backup_json_number(self->names, "version"),
+                                   backup_json_number(self->access, "version"));
+    const bool is_behind = now.has_leader && now.version != 0 && now.version < saved;
+    if (!is_behind || self->behind_ns == 0) { self->behind_ns = is_behind ? progress_now_ns() : 0; }
+    self->was_reset = is_behind && progress_now_ns() > self->behind_ns + RESET_NS;
+}
+
+static bool is_undone(const struct backup_recorder *self, const json_t *last, uint64_t version) {
+    return self->was_reset && version < backup_json_number(last, "version");
+}
+
 // Returns whether `last` differs in a field of `now`.
 static bool has_changed(const json_t *last, json_t *now) {
     for (void *it = json_object_iter(now); it != NULL; it = json_object_iter_next(now, it)) {
@@ -197,9 +212,10 @@ static enum status compare_names(struct backup_recorder *self, struct moment mom
     if (map == NULL) { return err->status; }
     json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !moment.has_stamps);
     enum status st = STATUS_OK;
-    if (map->version >= backup_json_number(self->names, "version")) {
+    const bool undone = is_undone(self, self->names, map->version);
+    if (undone || map->version >= backup_json_number(self->names, "version")) {
         st = read_keyspaces(self, map, json_object_get(now, "keyspaces"), err);
-        if (st == STATUS_OK && has_changed(self->names, now)) {
+        if (st == STATUS_OK && (undone || has_changed(self->names, now))) {
             add_number(now, "version", map->version);
             add_number(now, "unchanged_until", self->observed);
             if (!moment.has_leader || map->version < moment.version) {
@@ -255,8 +271,10 @@ static enum status update(struct backup_recorder *self, struct err *err) {
     struct moment now = {0};
     enum status st = check_store(self, err);
     if (st == STATUS_OK) { st = ask_moment(self, &now, err); }
+    note_reset(self, now);
     // The version is hidden from a user without a cluster-wide role.
-    if (st == STATUS_OK && (now.version != self->version || now.version == 0)) {
+    if (st == STATUS_OK && (now.version != self->version || now.version == 0 ||
+                            is_undone(self, self->names, now.version))) {
         st = compare_names(self, now, err);
     }
     if (st == STATUS_OK) { st = note_contact(self, now, err); }
@@ -276,7 +294,10 @@ enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timesta
 
 enum status backup_recorder_list(struct backup_recorder *self, json_t **out, struct err *err) {
     (void)pthread_mutex_lock(&self->lock);
-    const enum status st = update(self, err);
+    enum status st = update(self, err);
+    if (st == STATUS_OK && self->behind_ns != 0 && !self->was_reset) {
+        st = err_set(err, STATUS_UNAVAILABLE, "the node's catalog is older than the saved one");
+    }
     if (st == STATUS_OK) { *out = json_deep_copy(json_object_get(self->names, "keyspaces")); }
     (void)pthread_mutex_unlock(&self->lock);
     return st;
@@ -304,14 +325,16 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
     (void)pthread_mutex_lock(&self->lock);
     const uint64_t version = self->version;
-    const bool due = version > self->access_version;
+    const bool due =
+        (version != 0 && version != self->access_version) || is_undone(self, self->access, version);
     (void)pthread_mutex_unlock(&self->lock);
     if (!due) { return STATUS_OK; }
     json_t *now = json_pack("{s:{},s:[],s:[]}", "settings", "grants", "tokens");
     enum status st = read_access(self, now, err);
     (void)pthread_mutex_lock(&self->lock);
-    if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
-        has_changed(self->access, now)) {
+    if (st == STATUS_OK && (is_undone(self, self->access, version) ||
+                            (version >= backup_json_number(self->access, "version") &&
+                             has_changed(self->access, now)))) {
         (void)json_object_set_new(now, "version", backup_json_from_number(version));
         st = save(self, BACKUP_HISTORY_ACCESS, now, &self->access, err);
     }

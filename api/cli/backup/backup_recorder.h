@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_recorder.h - watches the catalog, and adds its changes to the catalog history.
 // Invariants: a list of keyspaces is handed out only once it is durable. A node whose catalog is
-//             older than the last snapshot is ignored. One of another cluster is an error,
-//             and so is a user who may not see all keyspaces.
+//             older than the last snapshot is ignored, unless all nodes were reset. One of another
+//             cluster is an error, and so is a user who may not see all keyspaces.
 // Ownership:  a recorder borrows its session and its store, which nobody else may use.
 // Thread:     any.
 // See:        docs/internals/protocols/backup.md "Catalog history";
@@ -30,6 +30,8 @@ struct backup_recorder {
     uint64_t reached;         // all earlier changes of names are durable, or marked as in doubt
     uint64_t observed;        // the last time at which the node's catalog was current
     uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
+    uint64_t behind_ns;       // since when a node with a leader is behind the snapshots; 0 = is not
+    bool was_reset;           // that has lasted too long
 };
 void backup_recorder_deinit(struct backup_recorder *self);
 
