@@ -278,8 +278,7 @@ static void data_item_start(struct data_item *item) {
     if (item->settles) { data__settle_begin(&item->settle, &item->call, item->txn); }
     data__count(data, item->call.kind);
     item->running = true;
-    if (gateway_rate_takes(data->config.gateway, &item->call, GATEWAY_RATE_NEW)) { return; }
-    gateway_share_start(data->config.gateway, &item->call);
+    gateway_admit(data->config.gateway, &item->call, GATEWAY_RATE_NEW);
 }
 
 static void data_batch_run(struct loop_task *task) {

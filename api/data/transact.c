@@ -159,6 +159,7 @@ uint64_t data__transact_deadline(const struct data_transact *state) {
 
 // Only a transaction's first call can be refused.
 static enum gateway_rate_mode rate_mode(const struct data_transact *state) {
+    if (state->is_catching_up) { return GATEWAY_RATE_FREE; }
     if (state->first_read_ns == 0) { return GATEWAY_RATE_NEW; }
     return state->call.kind == COMMAND_COMMIT || state->call.holds_claims ? GATEWAY_RATE_URGENT
                                                                           : GATEWAY_RATE_ONGOING;
@@ -180,11 +181,7 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     }
     state->running = true;
     data__count(state->data, kind);
-    if (!state->is_catching_up &&
-        gateway_rate_takes(state->data->config.gateway, &state->call, rate_mode(state))) {
-        return;
-    }
-    gateway_share_start(state->data->config.gateway, &state->call);
+    gateway_admit(state->data->config.gateway, &state->call, rate_mode(state));
 }
 
 struct command_snapshot data__transact_snapshot(const struct data_transact *state) {

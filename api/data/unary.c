@@ -97,8 +97,7 @@ static void data_unary_run(struct loop_task *task) {
     }
     if (state->settles) { data__settle_begin(&state->settle, &state->call, state->txn); }
     data__count(state->data, state->call.kind);
-    if (gateway_rate_takes(state->data->config.gateway, &state->call, GATEWAY_RATE_NEW)) { return; }
-    gateway_share_start(state->data->config.gateway, &state->call);
+    gateway_admit(state->data->config.gateway, &state->call, GATEWAY_RATE_NEW);
 }
 
 // --- On a poller ---

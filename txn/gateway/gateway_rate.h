@@ -43,6 +43,7 @@ enum gateway_rate_mode {
     GATEWAY_RATE_NEW,      // may wait, and may be refused
     GATEWAY_RATE_ONGOING,  // continues admitted work: may wait, but is never refused
     GATEWAY_RATE_URGENT,   // only pays
+    GATEWAY_RATE_FREE,     // a gateway call that the client did not ask for
 };
 
 // What one request pays.

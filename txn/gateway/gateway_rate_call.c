@@ -64,6 +64,7 @@ static uint64_t request_ops(const struct router_call *call) {
     if (call->kind == COMMAND_READ && command_read_open(&read, call->payload) == STATUS_OK) {
         return read.snapshot.ignores_fence ? 0 : read.key_count;
     }
+    if (call->kind == COMMAND_VERSIONS) { return 1; }
     return (call->kind == COMMAND_SCAN || call->kind == COMMAND_COUNT_ROWS) &&
            command_snapshot_peek(call->payload, &snapshot) == STATUS_OK && !snapshot.ignores_fence;
 }
@@ -200,7 +201,7 @@ __attribute__((noinline)) static bool take(struct gateway *self, struct router_c
 
 bool gateway_rate_takes(struct gateway *self, struct router_call *call,
                         enum gateway_rate_mode mode) {
-    return self->share.rate.buckets != NULL && take(self, call, mode);
+    return self->share.rate.buckets != NULL && mode != GATEWAY_RATE_FREE && take(self, call, mode);
 }
 
 void gateway__rate_cancel_calls(struct gateway *self) {

@@ -32,6 +32,12 @@ void gateway_share_start(struct gateway *self, struct router_call *call);
 // Notes that a keyspace is in use, possibly through another gateway.
 void gateway_share_note(struct gateway *self, uint32_t keyspace);
 
+// Starts the call of a client, subject to its keyspace's rate limits and then to fair sharing.
+static inline void gateway_admit(struct gateway *self, struct router_call *call,
+                                 enum gateway_rate_mode mode) {
+    if (!gateway_rate_takes(self, call, mode)) { gateway_share_start(self, call); }
+}
+
 // --- Private to the gateway ---
 
 struct gateway_share {
