@@ -552,6 +552,27 @@ class ForkTest(JobCase):
             """
         run(sys.executable, "-c", textwrap.dedent(program))
 
+    # Regression: on a busy machine, gRPC's fork handler deadlocked on work that gRPC's threads had not started yet.
+    def test_a_fork_waits_for_runnable_native_threads(self):
+        program = f"""
+            import ctypes, os, sys, threading
+            {GRPC_STARTED}
+            import lightcone
+
+            lightcone.fork_guard._BUSY_MAX = 120
+            libc, lock, released = ctypes.CDLL(None), ctypes.byref(ctypes.c_int()), threading.Event()
+            with lightcone.connect(sys.argv[1]) as db:
+                db.get("a")
+                libc.pthread_spin_init(lock, 0)
+                libc.pthread_spin_lock(lock)
+                assert libc.pthread_create(ctypes.byref(ctypes.c_ulong()), None, libc.pthread_spin_lock, lock) == 0
+                threading.Timer(1, lambda: (released.set(), libc.pthread_spin_unlock(lock))).start()
+                if not os.fork():
+                    os._exit(not released.is_set())
+                assert os.wait()[1] == 0, "forked too early"
+            """
+        run(sys.executable, "-c", textwrap.dedent(program), self.url(), env=dict(os.environ))
+
     # Regression: after a warning, the child hung in gRPC's fork handler.
     def test_fork_warns_if_the_handlers_cannot_be_turned_off(self):
         program = """

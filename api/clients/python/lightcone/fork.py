@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import threading
 import time
 import weakref
 from typing import Any, TypeVar
@@ -44,6 +45,20 @@ def _has_shut_down() -> bool:
     with contextlib.suppress(OSError):
         return not any((task / "comm").read_text(errors="replace").startswith(_GRPC_THREADS) for task in pathlib.Path("/proc/self/task").iterdir())
     return False
+
+
+def has_busy_threads() -> bool:
+    """Tells whether one of gRPC's threads is running or waiting for a CPU. Until it first runs, a thread has the name of its creator."""
+    own = threading.get_native_id()
+    python_threads = {own, *(thread.native_id for thread in threading.enumerate())}
+    tasks = {}
+    with contextlib.suppress(OSError):
+        for task in pathlib.Path("/proc/self/task").iterdir():
+            with contextlib.suppress(OSError):  # It has exited.
+                name, _, fields = (task / "stat").read_text(errors="replace").partition("(")[2].rpartition(") ")
+                tasks[int(task.name)] = name, fields.startswith(("R", "D"))
+    names = (*_GRPC_THREADS, *tasks.get(own, ())[:1])
+    return any(is_busy and name.startswith(names) for task_id, (name, is_busy) in tasks.items() if task_id not in python_threads)
 
 
 def _disable_grpc_handlers() -> bool:

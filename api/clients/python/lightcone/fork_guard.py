@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Quiesces the client before a fork, if gRPC's own fork handlers could not be turned off.
 
-Those of gRPC's core can deadlock the parent while a channel is connecting or closing. GRPC_ENABLE_FORK_SUPPORT=1 adds Python handlers,
-which hang the child if a call is in progress, and can make it exit if a channel is open. This uses an audit hook because an at-fork hook
-cannot raise.
+Those of gRPC's core can deadlock the parent if its threads have work left, even from a finished call. GRPC_ENABLE_FORK_SUPPORT=1 adds Python
+handlers, which hang the child if a call is in progress, and can make it exit if a channel is open. This uses an audit hook because an at-fork
+hook cannot raise.
 """
 import os
 import sys
@@ -18,6 +18,7 @@ from .errors import FailedPrecondition
 _NEVER_MS = 2**31 - 1
 _SETTLE = 0.1  # seconds for gRPC's threads to finish connecting or closing a channel
 _DRAIN = 1.0  # seconds for calls in progress to finish
+_BUSY_MAX = 4.0  # seconds for gRPC's threads to go idle
 _PAUSE_MAX = 10.0
 _FORK_TIME = 1.0  # The pause then ends by itself, since some forks run no at-fork hooks.
 _POLL = 0.005
@@ -83,6 +84,9 @@ def _quiesce() -> None:
             _disconnect()
         deadline = time.monotonic() + _DRAIN
         while time.monotonic() < min(_changed_at + _SETTLE, deadline):
+            time.sleep(_POLL)
+        deadline = time.monotonic() + _BUSY_MAX
+        while fork.has_busy_threads() and time.monotonic() < deadline:
             time.sleep(_POLL)
     except BaseException:
         _resume()
