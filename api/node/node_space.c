@@ -9,6 +9,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/rocksdb_engine.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -152,4 +153,5 @@ void node__space_turn(struct node *self, uint64_t now_ns) {
                              is_draining(log) || is_draining(ballast_status(space->data)));
     self->room = replica_table_room(node_core_table(self->core));
     rocksdb_engine_set_full(self->data_store, self->room != REPLICA_ROOM_ENOUGH);
+    apply_sweep_set_full(node_core_apply(self->core), self->room != REPLICA_ROOM_ENOUGH);
 }

@@ -256,6 +256,20 @@ class FullDiskTest(unittest.TestCase):
         self.eventually("kv put shop after 1")
         self.assertTrue(all(node.alive for node in nodes))
 
+    # Regression: only RocksDB's own compactions dropped removed messages, and they had no space to start.
+    def test_removed_messages_free_their_space_on_a_full_disk(self) -> None:
+        self.start()
+        nodes = self.cluster.nodes
+        self.eventually("outbox topics create t mail")
+        for _ in range(12):
+            self.eventually("txn run t -", "".join(f"emit mail {number} {os.urandom(30_000).hex()}\n" for number in range(16)))
+        wait(lambda: all((node.data / "data/ballast").stat().st_size >= 16 << 20 for node in nodes), 60, "the ballasts")
+        with self.no_byte_free():
+            wait(lambda: not any(serves(node) for node in nodes), 60, "three full disks")
+            wait(lambda: all(table_megabytes(node) >= 10 for node in nodes), 60, "flushes")
+            self.eventually("outbox topics delete t mail --force")
+            wait(lambda: all(table_megabytes(node) < 2 for node in nodes), 120, "garbage collection")
+
     # Regression: each retry logged its payload, until the nodes could neither lead nor vote.
     def test_retries_do_not_use_up_the_log(self):
         self.start()

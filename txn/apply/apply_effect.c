@@ -36,8 +36,9 @@ void apply__set_effect(struct apply *self, const struct apply_shard *shard,
     const struct slice key = outbox_key_encode(effect, space);
     const bool there = tail.size > 0;
     apply__journal_effect(self, shard, effect, head, tail);
-    if (shard->garbage.effects_compacted) {
-        apply__shard(self, shard->id)->garbage.effects_compacted = false;
+    if (shard->garbage.effects_swept) {
+        struct apply_garbage *garbage = &apply__shard(self, shard->id)->garbage;
+        garbage->effects_swept = garbage->effects_compacted = false;
     }
     if (there) {
         engine_put_parts(self->batch, ENGINE_EFFECT, key, head, tail);

@@ -34,4 +34,5 @@ struct apply_garbage {
     bool is_urgent;           // see apply_sweep_urge
     bool versions_compacted;  // their latest sweep was urgent
     bool effects_compacted;   // none has changed since an urgent sweep
+    bool effects_swept;       // none has changed since any sweep of them
 };

@@ -92,6 +92,7 @@ struct apply {
     struct shard_id *unswept;       // shards that wait for a sweep
     uint32_t unswept_count;
     bool flushed_since;  // they were listed
+    bool disk_is_full;
     struct hlc_ts recent[APPLY_RECENT_SLOTS];
 };
 

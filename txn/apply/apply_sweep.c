@@ -65,8 +65,10 @@ static bool versions_are_due(const struct apply_shard *shard) {
            (garbage->is_urgent && !garbage->versions_compacted && garbage->flushed.gc.v != 0);
 }
 
-static bool effects_are_due(const struct apply_shard *shard) {
-    return shard->garbage.is_urgent && !shard->garbage.effects_compacted;
+static bool effects_are_due(const struct apply *self, const struct apply_shard *shard) {
+    if (shard->garbage.is_urgent) { return !shard->garbage.effects_compacted; }
+    return self->disk_is_full && !shard->garbage.effects_swept && !shard->hollow &&
+           shard->range_start != NULL;
 }
 
 static bool outcomes_are_due(const struct apply *self, const struct apply_shard *shard) {
@@ -76,7 +78,7 @@ static bool outcomes_are_due(const struct apply *self, const struct apply_shard 
 }
 
 static bool is_due(const struct apply *self, const struct apply_shard *shard) {
-    return versions_are_due(shard) || outcomes_are_due(self, shard) || effects_are_due(shard);
+    return versions_are_due(shard) || outcomes_are_due(self, shard) || effects_are_due(self, shard);
 }
 
 void apply_sweep_urge(struct apply *self, struct shard_id id) {
@@ -87,8 +89,14 @@ void apply_sweep_urge(struct apply *self, struct shard_id id) {
     }
 }
 
+void apply_sweep_set_full(struct apply *self, bool is_full) {
+    self->flushed_since |= is_full && !self->disk_is_full;  // an idle node does not flush again
+    self->disk_is_full = is_full;
+}
+
 bool apply_sweep_needs_flush(struct apply *self) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        if (effects_are_due(self, it)) { return true; }
         const struct hlc_ts gc = it->held.gc;
         if (!it->hollow && hlc_before(it->garbage.flushed.gc, gc) &&
             (has_passed(gc, it->garbage.versions_due) || has_passed(gc, it->garbage.expiry_due))) {
@@ -142,7 +150,8 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         garbage->outcomes_due =
             next_due(garbage, (struct hlc_ts){garbage->flushed.aging.v - kept - 1});
     }
-    sweep->wanted[APPLY_SPAN_EFFECTS] = effects_are_due(shard);
+    sweep->wanted[APPLY_SPAN_EFFECTS] = effects_are_due(self, shard);
+    garbage->effects_swept |= sweep->wanted[APPLY_SPAN_EFFECTS];
     sweep->is_urgent = garbage->is_urgent;
     garbage->effects_compacted |= garbage->is_urgent;
     garbage->is_urgent = false;
@@ -187,7 +196,9 @@ static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
     const struct hlc_ts overdue = {1};
     if (sweep->wanted[APPLY_SPAN_VERSIONS]) { garbage->versions_due = overdue; }
     if (sweep->wanted[APPLY_SPAN_OUTCOMES]) { garbage->outcomes_due = overdue; }
-    if (sweep->wanted[APPLY_SPAN_EFFECTS]) { garbage->effects_compacted = false; }
+    if (sweep->wanted[APPLY_SPAN_EFFECTS]) {
+        garbage->effects_swept = garbage->effects_compacted = false;
+    }
     self->flushed_since = true;
 }
 
@@ -318,6 +329,24 @@ static bool is_dead(const struct stretch *stretch) {
            stretch->dead_size >= stretch->size / DEAD_SHARE;
 }
 
+// Live messages count uncompressed, so this may underestimate the garbage.
+static bool is_mostly_removed(const struct apply_sweep *self, const struct snapshot_span *span,
+                              uint64_t stored_size) {
+    if (stored_size < DEAD_SIZE_MIN) { return false; }
+    struct engine_cursor *cursor =
+        engine_cursor_create_below(self->engine, span->family, span->end);
+    engine_cursor_reach(cursor, ENGINE_REACH_BULK);
+    uint64_t live_size = 0;
+    for (engine_cursor_seek(cursor, span->start);
+         live_size < stored_size / 2 && engine_cursor_valid(cursor) &&
+         slice_compare(engine_cursor_key(cursor), span->end) < 0;
+         engine_cursor_next(cursor)) {
+        live_size += engine_cursor_key(cursor).size + engine_cursor_value(cursor).size;
+    }
+    engine_cursor_destroy(cursor);
+    return live_size < stored_size / 2;
+}
+
 // Returns whether the stretch is worth a compaction.
 static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
                     struct stretch *out) {
@@ -325,7 +354,7 @@ static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
         keep_key(&out->first, span->start);
         keep_key(&out->last, span->end);
         out->size = engine_approximate_size(self->engine, span->family, span->start, span->end);
-        return out->size > 0;
+        return self->is_urgent ? out->size > 0 : is_mostly_removed(self, span, out->size);
     }
     walk(self, span, out);
     return is_dead(out) || (self->is_urgent && span->family == ENGINE_VERSION &&

@@ -35,7 +35,10 @@ struct apply_sweep_stretch {
 // Makes the shard's next sweep compact even small garbage, and removed outbox messages. A keyspace
 // over its quota gets no writes that would trigger those compactions. Ignores an unknown shard.
 void apply_sweep_urge(struct apply *self, struct shard_id id);
-// Returns whether a flush would let a sweep drop more versions.
+// While the disk is full, sweeps also compact outboxes that are mostly removed messages, because
+// the store has no space for its own compactions.
+void apply_sweep_set_full(struct apply *self, bool is_full);
+// Returns whether a flush would let a sweep drop more versions or messages.
 bool apply_sweep_needs_flush(struct apply *self);
 // Returns NULL when no shard waits for one.
 struct apply_sweep *apply_sweep_begin(struct apply *self);

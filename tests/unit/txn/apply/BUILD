@@ -93,6 +93,12 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "apply_sweep_test",
+    srcs = ["apply_sweep_test.c"],
+    deps = [":apply_fixture"],
+)
+
+lightcone_cc_test(
     name = "apply_purge_test",
     srcs = ["apply_purge_test.c"],
     deps = [":apply_fixture"],
