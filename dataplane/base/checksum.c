@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// CRC32C by the SSE4.2 instruction, eight bytes a step, with a
+// CRC32C by the SSE4.2 or ARMv8 instruction, eight bytes a step, with a
 // table of one byte a step for machines without it. A three-way interleave of the instruction was
 // left out: records are small, and the checksum is far from the profile's top. The table is a
 // constant, not built at start: no initialisation order to think of; the unit test derives each of
@@ -17,6 +17,9 @@
 #include <nmmintrin.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#elif defined(__aarch64__)
+#include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 // clang-format off
@@ -79,6 +82,20 @@ __attribute__((target("sse4.2"))) static uint32_t crc32c_by_instruction(uint32_t
     }
     return state;
 }
+#elif defined(__aarch64__)
+__attribute__((target("+crc"))) static uint32_t crc32c_by_instruction(uint32_t state,
+                                                                      const uint8_t *at,
+                                                                      size_t size) {
+    for (; size >= sizeof(uint64_t); size -= sizeof(uint64_t), at += sizeof(uint64_t)) {
+        uint64_t word;
+        memcpy(&word, at, sizeof(word));
+        state = __crc32cd(state, word);
+    }
+    for (; size > 0; size--, at++) {
+        state = __crc32cb(state, *at);
+    }
+    return state;
+}
 #endif
 
 uint32_t crc32c_extend_portable(uint32_t crc, struct slice data) {
@@ -102,11 +119,15 @@ static bool has_instruction(void) {
     }
     return known == PRESENT;
 }
+#elif defined(__aarch64__)
+static bool has_instruction(void) {
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
+}
 #endif
 
 uint32_t crc32c_extend(uint32_t crc, struct slice data) {
     ASSERT(data.data != NULL || data.size == 0);
-#if defined(__x86_64__)
+#if defined(__x86_64__) || defined(__aarch64__)
     if (has_instruction()) { return ~crc32c_by_instruction(~crc, data.data, data.size); }
 #endif
     return crc32c_extend_portable(crc, data);
