@@ -17,8 +17,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/pidfd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -76,7 +76,7 @@ static void read_boot(char out[DEV_BOOT_SIZE]) {
 enum status dev_process_of(pid_t pid, struct dev_process *out) {
     char state = 0;
     uint64_t start = 0;
-    int handle = pidfd_open(pid, 0);
+    int handle = (int)syscall(SYS_pidfd_open, pid, 0);  // glibc 2.34 has no wrapper
     if (handle < 0) { return STATUS_NOT_FOUND; }
     const bool lives = read_stat(pid, &state, &start) && !has_ended(handle);
     dev_process_close(&handle);
@@ -126,7 +126,7 @@ int dev_process_open(const struct dev_process *process) {
     char boot[DEV_BOOT_SIZE];
     read_boot(boot);
     if (strcmp(boot, process->boot) != 0) { return -1; }
-    int handle = pidfd_open(process->pid, 0);
+    int handle = (int)syscall(SYS_pidfd_open, process->pid, 0);
     if (handle < 0) { return -1; }
     char state = 0;
     uint64_t start = 0;
@@ -167,7 +167,7 @@ enum dev_state dev_process_state(const char *pid_path, struct dev_process *out_p
 enum status dev_process_signal(const struct dev_process *process, int signal) {
     int handle = dev_process_open(process);
     if (handle < 0) { return STATUS_NOT_FOUND; }
-    int sent = pidfd_send_signal(handle, signal, NULL, 0);
+    int sent = (int)syscall(SYS_pidfd_send_signal, handle, signal, NULL, 0);
     int reason = errno;
     dev_process_close(&handle);
     if (sent == 0) { return STATUS_OK; }

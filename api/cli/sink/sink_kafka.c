@@ -4,17 +4,24 @@
 // their messages go again through a second producer that does not batch. That cannot reorder a key,
 // which has one message in flight.
 #include "api/cli/base/progress.h"
+#include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
 
 #include <librdkafka/rdkafka.h>
+#include <openssl/provider.h>
+#include <openssl/x509.h>
 
+#include <dlfcn.h>
+#include <limits.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { SCRAM_FIXED_VERSION = 0x02060100, NOTE_NS = 1000000000 };
+enum { SCRAM_FIXED_VERSION = 0x02060100, NOTE_NS = 1000000000, SASL_PATH_TYPE_PLUGIN = 0 };
 
 typedef int32_t (*partitioner_fn)(const rd_kafka_topic_t *topic, const void *key, size_t size,
                                   int32_t count, void *ctx, void *parcel);
@@ -233,6 +240,39 @@ static void wrap_partitioner(struct kafka *self) {
     rd_kafka_topic_conf_set_partitioner_cb(settings, partition_of);
 }
 
+static bool is_set(const struct kafka *self, const char *name) {
+    return rd_kafka_conf_get(self->settings, name, NULL, &(size_t){0}) == RD_KAFKA_CONF_OK;
+}
+
+// The tarball's OpenSSL looks for CAs in a directory that only Debian and its relatives have.
+static void default_to_system_cas(struct kafka *self) {
+    if (is_set(self, "ssl.ca.location") || is_set(self, "ssl.ca.pem") ||
+        getenv("SSL_CERT_FILE") != NULL || getenv("SSL_CERT_DIR") != NULL ||
+        access(X509_get_default_cert_dir(), F_OK) == 0 || access(system_ca_file(), F_OK) != 0) {
+        return;
+    }
+    (void)set(self, "ssl.ca.location", system_ca_file());
+}
+
+// The tarball keeps the Kerberos plugin and OpenSSL's legacy provider next to its libraries.
+// Environment variables would also reach the system's kinit, which librdkafka runs.
+static void use_bundled_modules(void) {
+    void *symbol = dlsym(RTLD_DEFAULT, "sasl_set_path");
+    Dl_info library;
+    if (symbol == NULL || dladdr(symbol, &library) == 0) { return; }
+    const int size = (int)(basename(library.dli_fname) - library.dli_fname);
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%.*smodules/sasl2", size, library.dli_fname);
+    if (access(path, F_OK) != 0) { return; }
+    int (*set_sasl_path)(int type, char *path);
+    *(void **)&set_sasl_path = symbol;
+    if (getenv("SASL_PATH") == NULL) { (void)set_sasl_path(SASL_PATH_TYPE_PLUGIN, path); }
+    (void)snprintf(path, sizeof(path), "%.*smodules/ossl-modules", size, library.dli_fname);
+    if (getenv("OPENSSL_MODULES") == NULL) {
+        (void)OSSL_PROVIDER_set_default_search_path(NULL, path);
+    }
+}
+
 static enum status configure(struct kafka *self, const struct sink_options *options,
                              struct err *err) {
     const char *slash = strrchr(options->target, '/');
@@ -261,6 +301,8 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
     rd_kafka_conf_set_error_cb(self->settings, on_error);
     self->topic = slash + 1;
     wrap_partitioner(self);
+    default_to_system_cas(self);
+    use_bundled_modules();
     return renew(self, &self->batched, err);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One POST an effect, signed as Standard Webhooks has it. No reason shows the URL or the body of an
 // answer: either may hold a secret.
+#include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "api/cli/sink/sink.h"
@@ -153,9 +154,8 @@ static void start(struct sink *sink, struct parcel *parcel) {
     (void)curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, self->error);
     // libcurl's built-in directory would add to --ca-file, and turns off its cache of parsed CAs.
     (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    if (webhook->options.authorities != NULL) {
-        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, webhook->options.authorities);
-    }
+    const char *ca_file = webhook->options.authorities;
+    (void)curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file != NULL ? ca_file : system_ca_file());
     if (curl_multi_add_handle(webhook->multi, easy) != CURLM_OK) { FATAL("out of memory"); }
 }
 

@@ -37,6 +37,9 @@ package(default_visibility = ["//visibility:public"])
     "zstd": ["-lzstd"],
 }.items()]
 
+# std::condition_variable::wait. Its newer version only adds thread cancellation, and RHEL 9 lacks it.
+WAIT = "_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE"
+
 # The system's RocksDB, with three libc calls redirected to storage/engine/rocksdb_io.c. Run
 # `bazel clean` after upgrading librocksdb-dev.
 genrule(
@@ -49,7 +52,7 @@ genrule(
             "statvfs",
             "write",
         ]
-    ]),
+    ] + ["--redefine-sym %s=%s@GLIBCXX_3.4.11" % (WAIT, WAIT)]),
     tags = ["no-cache"],
 )
 

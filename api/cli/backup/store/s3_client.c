@@ -4,6 +4,7 @@
 
 #include "api/cli/backup/store/s3_error.h"
 #include "api/cli/backup/store/s3_sign.h"
+#include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -175,6 +176,8 @@ static void prepare(struct s3_client *self) {
     if (config->values[S3_CA_BUNDLE] != NULL) {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->values[S3_CA_BUNDLE]);
         (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);  // or the system's CAs stay trusted
+    } else {
+        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, system_ca_file());
     }
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");
