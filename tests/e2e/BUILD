@@ -142,6 +142,7 @@ SLOW = {
         "ChainTest",
         "ClockTest",
         "RecoveryTest",
+        "ResetTest",
     ],
     "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
     "delete_test": ["DeleteTest.test_space_returns_on_every_node_and_no_neighbour_notices"],

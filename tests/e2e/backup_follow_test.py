@@ -5,6 +5,7 @@ import json
 import os
 import re
 import resource
+import shutil
 import signal
 import subprocess
 
@@ -264,6 +265,57 @@ class ClockTest(FollowCase):
         self.assertEqual(self.ask("backup", "prune", self.saved, "--older-than", "1us")["removed"], [])
 
 
+class ResetTest(FollowCase):
+    """All nodes go back to copies of their files."""
+
+    def restart(self, change):
+        for node in self.cluster.nodes:
+            node.kill()
+        for number, node in enumerate(self.cluster.nodes):
+            change(node.data, self.folder / f"copy{number}")
+            node.start()
+        self.cluster.wait_until_whole()
+
+    def copy(self):
+        self.restart(lambda data, copy: subprocess.run(["cp", "-a", "--sparse=always", data, copy], check=True))
+
+    def reset(self):
+        self.restart(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+
+    def test_undone_commits_do_not_return(self):
+        self.follow()
+        self.save(put(b"kept"))
+        for bases, keeps_running in (1, False), (2, True):
+            self.copy()
+            undone = self.save(put(b"undone"))
+            self.assertEqual(len(self.backups()), bases)
+            if not keeps_running:
+                self.stop()
+            self.reset()
+            if not keeps_running:
+                self.follow()
+            self.save(put(b"new"))
+            self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
+            self.assertIn(b"undone", self.rows(self.restore(undone)))
+
+    def test_later_keyspaces_and_grants_are_saved(self):
+        def follow_all(name, backups):
+            self.cluster.create(name, shards=1)
+            self.cli("grant", "add", name, "admin")
+            self.follower = self.command("backup", "follow", "--all", "--to", self.saved)
+            wait(lambda: len(list(self.saved.glob("*/MANIFEST"))) == backups, 60, "a new backup of each keyspace")
+            self.stop()
+            for kind in "names", "access":
+                self.assertIn(f'"{name}"'.encode(), max(self.saved.glob(f"catalog.*/{kind}-*")).read_bytes())
+        self.copy()
+        for number in range(100):  # raises the catalog's version
+            self.alter(deliveries_max=number + 1)
+        follow_all("undone", 2)
+        self.reset()
+        self.cluster.create("reuses-the-id", shards=1)
+        follow_all("later", 5)
+
+
 class RecoveryTest(FollowCase):
     def test_commits_that_an_unsafe_recovery_lost_do_not_return(self):
         survivor, *others = self.cluster.nodes
@@ -272,7 +324,15 @@ class RecoveryTest(FollowCase):
         self.save(put(b"kept"))
         wait(lambda: survivor.data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"kept"], consistency=pb.CONSISTENCY_ANY)).rows[0].found)
         survivor.stop()
-        self.save(put(b"lost"))
+        self.save(put(b"lost", bytes(100000)))
+        interrupted = {scope: self.folder / f"partial{scope}" for scope in (self.name, "--all")}
+        for scope, folder in interrupted.items():
+            slow = self.command("backup", "create", scope, "--to", folder, "--rate", 100)
+            wait(lambda: list(folder.glob("*/progress")))
+            slow.kill()
+        txn = os.urandom(16)
+        last = self.commit(put(b"lost"), txn_id=txn).timestamp
+        self.cli("backup", "create", self.name, "--to", self.folder / "chain")
         for node in others:
             node.kill()
         survivor.start()
@@ -282,3 +342,11 @@ class RecoveryTest(FollowCase):
         self.save(put(b"new"))
         self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
         self.assertEqual(list(self.rows(self.restore(re.search(r"--until (\S+)", self.warnings)[1]))), [b"kept", b"lost"])
+        for scope, folder in interrupted.items():
+            with self.subTest("a backup from before the recovery is not completed with the survivor's rows", scope=scope):
+                self.cli("backup", "create", scope, "--to", folder, "--resume")
+                times = [int(it["timestamp"]) for it in self.ask("backup", "list", folder)["backups"] if it["finished"]]
+                self.assertGreater(min(times), last)
+        self.cli("backup", "create", self.name, "--to", self.folder / "chain", "--since", "last")
+        self.cli("backup", "restore", self.folder / "chain", "--into", "chained")
+        self.assertFalse(survivor.data_service.TxnStatus(pb.TxnStatusRequest(keyspace="chained", txn_id=txn, key=b"lost"), timeout=30).known)

@@ -15,6 +15,7 @@
 #include "api/client/home_state.h"
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
 #include <stdlib.h>
@@ -37,6 +38,38 @@ enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uin
                               struct err *err) {
     *out_present = 0;
     return set_pin(self, at, retain_note_present, out_present, err);
+}
+
+struct reset_search {
+    const struct backup_follow *follow;
+    bool found;
+};
+
+// Every shard renews the pin after the end of a segment, and before that segment is durable.
+static void note_reset(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct reset_search *self = ctx;
+    const uint64_t until =
+        hlc_add_us((struct hlc_ts){self->follow->saved}, PIN_TTL_MS * UINT64_C(1000)).v;
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        self->found |=
+            shard->pins[i]->id == self->follow->log->pin && shard->pins[i]->until < until;
+    }
+}
+
+// A shard without the pin has no journal, so it fails the next segment anyway.
+enum status backup_follow_check(const struct backup_follow *self, struct err *err) {
+    struct reset_search search = {.follow = self};
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = self->session->keyspace;
+    enum status st = retain_walk(self->session, request, note_reset, &search, err);
+    if (st == STATUS_OK && search.found) {
+        // A deposed leader may have answered. Releasing an unused id reads through the log.
+        request.release = self->log->pin ^ 2;
+        search.found = false;
+        st = retain_walk(self->session, request, note_reset, &search, err);
+    }
+    if (st != STATUS_OK || !search.found || MUTANT(LOG_SPANS_RECOVERY)) { return st; }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "a reset of the nodes or " BACKUP_RECOVERED);
 }
 
 // --- One segment
@@ -117,7 +150,7 @@ static enum status add_settings(struct segment *self, struct err *err) {
     self->deleted = st == STATUS_NOT_FOUND;
     if (self->deleted) { st = backup_definition_read_deleted(follow->session, &now, err); }
     if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
-        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "an unsafe recovery may have lost commits");
+        st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
     }
     if (st == STATUS_OK) {
         json_t *settings =
@@ -151,6 +184,7 @@ static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     const uint64_t kept = MUTANT(PIN_BEFORE_SEGMENT) ? self->resolved : follow->saved;
     enum status st = fan_out(follow->session, add_records, self, err);
+    if (st == STATUS_OK) { st = backup_follow_check(follow, err); }
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
     if (st == STATUS_OK) { st = set_pin(follow, kept, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
@@ -175,6 +209,12 @@ struct schedule {
     uint64_t last;  // the timestamp at which to stop; UINT64_MAX until that is asked for
 };
 
+static enum status choose_last(const struct backup_follow *follow, struct schedule *schedule,
+                               struct err *err) {
+    const enum status st = backup_follow_check(follow, err);
+    return st == STATUS_OK ? backup_follow_pin(follow, follow->saved, &schedule->last, err) : st;
+}
+
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
                                  struct schedule *schedule, struct err *err) {
     enum status st = backup_home_update_version(follow->session, err);
@@ -190,9 +230,8 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
     while (st == STATUS_OK &&
            (self.resolved == follow->saved ||
             (self.resolved < schedule->last && progress_now_ns() < schedule->due_ns))) {
-        st = follow->stopping && schedule->last == UINT64_MAX
-                 ? backup_follow_pin(follow, follow->saved, &schedule->last, err)
-                 : add_changes(&self, watch, err);
+        st = follow->stopping && schedule->last == UINT64_MAX ? choose_last(follow, schedule, err)
+                                                              : add_changes(&self, watch, err);
     }
     schedule->due_ns = progress_now_ns() + follow->interval_ns;
     if (st == STATUS_OK) { st = finish(&self, err); }
