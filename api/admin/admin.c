@@ -13,6 +13,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <string.h>
 
@@ -130,14 +131,18 @@ void admin__read(struct admin_call *call, enum command_kind kind, struct slice k
         .privileged = rpc_call_is_privileged(call->call),
         .done = done,
     };
-    gateway_start(node_core_gateway(admin__core(call)), &call->router);
+    struct gateway *gateway = node_core_gateway(admin__core(call));
+    if (gateway_rate_takes(gateway, &call->router, GATEWAY_RATE_NEW)) { return; }
+    gateway_start(gateway, &call->router);
 }
 
 struct admin_call *admin__told(struct router_call *router, const struct router_result *result) {
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     if (result->status == STATUS_OK) { return call; }
-    admin__fail_with(call, (struct rpc_error){.status = result->status, .message = result->detail});
+    admin__fail_with(call, (struct rpc_error){.status = result->status,
+                                              .retry_after_ms = result->retry_after_ms,
+                                              .message = result->detail});
     return NULL;
 }
 

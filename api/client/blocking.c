@@ -23,6 +23,7 @@
 
 enum { LC_TARGETS_MAX = 2 * LC_ADDRESSES_MAX, LC_STANDBY_WAIT_MS = 2000 };
 enum { LC_PATH_SIZE = 128, LC_CONNECT_SHARE = 4, LC_HEAD_START_MS = 200, LC_LOOK_MS = 5 };
+enum { LC_RATE_PAUSE_MS = 250, LC_RATE_ATTEMPT_MS_MIN = 500 };
 static const uint64_t LC_MS = UINT64_C(1000000);
 
 struct slice lc__slice(const grpc_slice *slice) {
@@ -346,8 +347,21 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
 enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                      ProtobufCMessage **out_response, struct err *err) {
     uint8_t *memory = NULL;
-    const enum status st =
-        lc__call_packed(self, call, lc_pack(call->request, &memory), out_response, err);
+    const struct slice request = lc_pack(call->request, &memory);
+    char reason[LC_REASON_SIZE] = "";
+    struct lc_admin_call attempt = *call;
+    if (attempt.out_reason == NULL) { attempt.out_reason = reason; }
+    if (attempt.timeout_ms == 0) { attempt.timeout_ms = self->timeout_ms; }
+    const uint64_t until_ns = lc__now_ns() + attempt.timeout_ms * LC_MS;
+    enum status st = lc__call_packed(self, &attempt, request, out_response, err);
+    while (st == STATUS_OVERLOADED && strcmp(attempt.out_reason, PROTO_REASON_RATE_LIMITED) == 0) {
+        // A retry just before the deadline could time out, which would hide the cause.
+        const uint64_t retry_ns = lc__now_ns() + LC_RATE_PAUSE_MS * LC_MS;
+        if (retry_ns + LC_RATE_ATTEMPT_MS_MIN * LC_MS > until_ns) { break; }
+        system_sleep_ns(LC_RATE_PAUSE_MS * LC_MS);
+        attempt.timeout_ms = (uint32_t)((until_ns - retry_ns) / LC_MS);
+        st = lc__call_packed(self, &attempt, request, out_response, err);
+    }
     mem_free(memory);
     return st;
 }

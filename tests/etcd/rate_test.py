@@ -106,6 +106,19 @@ class RateTest(unittest.TestCase):
         self.assertEqual(db.get("large"), bytes(200_000))
         self.assert_refused(lambda: get(self.node, "bytes", b"a"), "--max-bandwidth")
 
+    def test_history_is_limited(self) -> None:
+        db = self.create("past")
+        db.put("large", bytes(200_000))
+        self.limit("past", "2KiB", "--max-bandwidth")
+        self.assertEqual(len(list(db.history("large"))), 1)
+        self.assert_refused(lambda: list(db.history("large", timeout=2)), "--max-bandwidth")
+        self.assertIn("--max-bandwidth", self.cluster.lightcone("--timeout", "3s", "history", "past", "large", check=False).stderr)
+        before = self.refusals("past")
+        command = self.pool.submit(self.cluster.lightcone, "history", "past", "large")
+        wait(lambda: self.refusals("past") > before, DEADLINE, "a refusal")
+        self.limit("past", "none", "--max-bandwidth")
+        command.result()
+
     def finish_in_debt(self, name: str, *options: str) -> None:
         db = self.create(name, *options)
         db.create_topic("mail")
