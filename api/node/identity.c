@@ -38,6 +38,7 @@ enum {
     DIR_MODE = 0700,
     FILE_MODE = 0600,
     PID_TEXT_SIZE_MAX = 24,
+    TEMP_NAME_SIZE = 32,
 };
 
 struct identity {
@@ -172,19 +173,34 @@ static bool write_all(int fd, struct slice bytes) {
     return true;
 }
 
-// The new contents, durable under the temporary name.
-static enum status write_temp(const struct identity *self, struct slice bytes, struct err *err) {
-    int fd = openat(self->dir_fd, IDENTITY_FILE_TEMP,
-                    O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
-    if (fd < 0) { return system_error(self, "cannot create " IDENTITY_FILE_TEMP, err); }
+static enum status temp_error(const struct identity *self, const char *verb, const char *temp,
+                              struct err *err) {
+    char what[2 * TEMP_NAME_SIZE];
+    (void)snprintf(what, sizeof(what), "cannot %s %s", verb, temp);
+    return system_error(self, what, err);
+}
+
+enum status identity_replace_file(const struct identity *self, const char *name, struct slice bytes,
+                                  struct err *err) {
+    char temp[TEMP_NAME_SIZE];
+    const int size = snprintf(temp, sizeof(temp), "%s.tmp", name);
+    ASSERT(size < TEMP_NAME_SIZE);
+    const int fd = openat(self->dir_fd, temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW,
+                          FILE_MODE);
+    if (fd < 0) { return temp_error(self, "create", temp, err); }
     enum status st = STATUS_OK;
-    if (!write_all(fd, bytes) || fsync(fd) != 0) {
-        st = system_error(self, "cannot write " IDENTITY_FILE_TEMP, err);
+    if (!write_all(fd, bytes) || fsync(fd) != 0) { st = temp_error(self, "write", temp, err); }
+    if (close(fd) != 0 && st == STATUS_OK) { st = temp_error(self, "write", temp, err); }
+    if (st == STATUS_OK && renameat(self->dir_fd, temp, self->dir_fd, name) != 0) {
+        st = temp_error(self, "rename", temp, err);
     }
-    if (close(fd) != 0 && st == STATUS_OK) {
-        st = system_error(self, "cannot write " IDENTITY_FILE_TEMP, err);
+    if (st != STATUS_OK) {
+        (void)unlinkat(self->dir_fd, temp, 0);
+    } else if (fsync(self->dir_fd) != 0) {
+        // Whether the rename lasts is unknown, so what this process believes may not be what the
+        // next one finds.
+        FATAL("%s: cannot sync the directory: %s", self->path, strerrordesc_np(errno));
     }
-    if (st != STATUS_OK) { (void)unlinkat(self->dir_fd, IDENTITY_FILE_TEMP, 0); }
     return st;
 }
 
@@ -192,20 +208,9 @@ static enum status identity_store(const struct identity *self, struct err *err) 
     struct buf bytes;
     buf_init(&bytes, FILE_SIZE_MAX);
     identity_encode(self, &bytes);
-    enum status st = write_temp(self, buf_slice(&bytes), err);
+    const enum status st = identity_replace_file(self, IDENTITY_FILE, buf_slice(&bytes), err);
     buf_deinit(&bytes);
-    if (st != STATUS_OK) { return st; }
-    if (renameat(self->dir_fd, IDENTITY_FILE_TEMP, self->dir_fd, IDENTITY_FILE) != 0) {
-        st = system_error(self, "cannot rename " IDENTITY_FILE_TEMP, err);
-        (void)unlinkat(self->dir_fd, IDENTITY_FILE_TEMP, 0);
-        return st;
-    }
-    if (fsync(self->dir_fd) != 0) {
-        // Whether the rename lasts is unknown, so what this process believes may not be what the
-        // next one finds: an identity may be used only when it is certain.
-        FATAL("%s: cannot sync the directory: %s", self->path, strerrordesc_np(errno));
-    }
-    return STATUS_OK;
+    return st;
 }
 
 static enum status read_file(const struct identity *self, int fd, struct buf *out,

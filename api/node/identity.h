@@ -29,6 +29,11 @@ NODISCARD enum status identity_open(const char *data_dir, struct identity **out_
                                     struct err *err);
 void identity_close(struct identity *self);
 
+// Replaces a file of the directory atomically and durably, through NAME.tmp. After IO or NO_SPACE,
+// the file is unchanged. Threads may replace different files concurrently.
+NODISCARD enum status identity_replace_file(const struct identity *self, const char *name,
+                                            struct slice bytes, struct err *err);
+
 // The other nodes know of a later state of this directory: it is never opened again, unless another
 // process has opened it since, which then is the later state.
 void identity_condemn(struct identity *self);

@@ -17,8 +17,7 @@
 #include <unistd.h>
 
 #define FILE_NAME "revoked"
-#define TEMP_NAME FILE_NAME ".tmp"
-enum { FORMAT = 1, KIND = 0xC9, FILE_SIZE_MAX = 256 << 10, FILE_MODE = 0600 };
+enum { FORMAT = 1, KIND = 0xC9, FILE_SIZE_MAX = 256 << 10 };
 
 static void enforce(struct node *self, const struct catalog_revocations *list) {
     struct tls_revocation *rules = mem_alloc_array(list->count + 1, sizeof(*rules));
@@ -94,18 +93,6 @@ void node__revoked_follow(struct node *self) {
     self->revoked.unsaved = encode(list);
 }
 
-static enum status write_file(int dir, struct slice file) {
-    const int fd =
-        openat(dir, TEMP_NAME, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, FILE_MODE);
-    if (fd >= 0) { errno = ENOSPC; }  // the cause of a short write
-    const bool is_saved = fd >= 0 && write(fd, file.data, file.size) == (ssize_t)file.size &&
-                          fsync(fd) == 0 && renameat(dir, TEMP_NAME, dir, FILE_NAME) == 0 &&
-                          fsync(dir) == 0;
-    const enum status failure = errno == ENOSPC || errno == EDQUOT ? STATUS_NO_SPACE : STATUS_IO;
-    if (fd >= 0) { (void)close(fd); }
-    return is_saved ? STATUS_OK : failure;
-}
-
 void node__revoked_save_begin(struct node *self) {
     ASSERT(self->revoked.saving == NULL);
     node__revoked_follow(self);
@@ -115,16 +102,14 @@ void node__revoked_save_begin(struct node *self) {
 
 void node__revoked_save(struct node *self) {
     if (self->revoked.saving == NULL) { return; }
-    const int dir = open(self->data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    enum status st = STATUS_IO;
-    if (dir >= 0) {
-        do {
-            st = write_file(dir, bytes_slice(self->revoked.saving));
-        } while (node__make_space(self, st));
-        (void)close(dir);
-    }
+    const struct slice file = bytes_slice(self->revoked.saving);
+    struct err err;
+    enum status st = STATUS_OK;
+    do {
+        st = identity_replace_file(self->identity, FILE_NAME, file, &err);
+    } while (node__make_space(self, st));
     if (st != STATUS_OK) {
-        LOG_WARN("node.revoked.not_stored", LOG_STATUS("status", st));
+        LOG_WARN("node.revoked.not_stored", LOG_STATUS("status", st), LOG_STR("why", err.message));
         return;
     }
     bytes_unref(self->revoked.saving);
