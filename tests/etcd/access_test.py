@@ -3,6 +3,7 @@
 """Certificates, tokens, grants and the audit log on both etcd ports."""
 import pathlib
 import re
+import socket
 import ssl
 import unittest
 from typing import Any
@@ -110,6 +111,26 @@ class GrantTest(AccessCase):
         self.assertRaises(grpc.RpcError, busy.receive)
         self.assertEqual((outcome(busy.call), outcome(idle.call)), (DENIED, INVALID_TOKEN))
         self.assertEqual(next_chunk(response)["error"]["message"], DENIED[1])
+
+    def test_no_port_resumes_a_session(self) -> None:
+        """Resuming would skip the check of a certificate that has expired since."""
+        root = self.cluster.root
+        for address in (self.cluster.nodes[0].rpc, self.cluster.endpoints[0], self.cluster.http_endpoints[0]):
+            host, port = address.rsplit(":", 1)
+            for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+                context, session = ssl.create_default_context(cafile=root / "ca.crt"), None
+                context.load_cert_chain(root / "client.crt", root / "client.key")
+                context.set_alpn_protocols(["h2", "http/1.1"])
+                context.maximum_version = version
+                for _ in range(2):
+                    plain = socket.create_connection((host, int(port)), DEADLINE)
+                    tls = self.enterContext(context.wrap_socket(plain, server_hostname="node.lightcone", session=session))
+                    if tls.selected_alpn_protocol() != "h2":
+                        tls.sendall(b"GET /version HTTP/1.1\r\nHost: node\r\n\r\n")
+                    self.assertTrue(tls.recv(1))  # Tickets arrive before any data.
+                    session = tls.session
+                with self.subTest(address=address, version=version):
+                    self.assertFalse(tls.session_reused)
 
     def test_invalid_certificates(self) -> None:
         pki = self.cluster.pki
