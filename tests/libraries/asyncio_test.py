@@ -102,6 +102,21 @@ class CallsTest(JobCase):
         await asyncio.wait([worker])
         self.assertEqual((worker.cancelled(), list(map(type, causes))), (False, [asyncio.CancelledError]))
 
+    # Regression: the messages were acknowledged, although their jobs never ran.
+    @in_loop
+    async def test_a_handler_that_returns_an_unstarted_job_fails(self, db, relay):
+        async def steps():
+            yield
+
+        async def handle(message):
+            stop.set()
+            return job
+        await db.commit(*(emit("mails", key) for key in "abc"))
+        for job in (asyncio.sleep(0), steps(), (it for it in ())):
+            stop, errors = asyncio.Event(), []
+            await db.work("mails", handle, stop=stop, on_error=lambda error, _: errors.append(type(error)))
+            self.assertEqual((errors, len(self.waiting())), ([TypeError], 3))
+
     # Regression: while messages were prefetched, a loop body without `await` let no acknowledgment or renewal out.
     @in_loop
     async def test_an_acknowledgment_is_sent_before_the_next_job_blocks(self, db, relay):

@@ -117,6 +117,13 @@ test('a worker retries a failing message up to the delivery limit', async () => 
   assert.deepEqual([await db.deleteTopic('poison', { force: true }), await db.deleteTopic('poison')], [true, false]);
 });
 
+test('a handler that returns a generator fails', async () => {
+  await fill('lazy', 'a');
+  const [stop, errors] = [new AbortController(), []];
+  await db.work('lazy', () => stop.abort() ?? (async function* job() {})(), { signal: stop.signal, onError: (error) => errors.push(error.name) });
+  assert.deepEqual([errors, (await db.backlog('lazy')).pending], [['TypeError'], 1]);
+});
+
 test('a worker reports outages and outlasts them', async (t) => {
   const proxy = await startProxy(t);
   await fill('outage', 'a');

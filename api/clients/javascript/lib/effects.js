@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox messages, and the two loops that process them: `consume` and `work`.
 'use strict';
-const { inspect } = require('node:util');
+const { inspect, types } = require('node:util');
 const { Notifier, onAbort } = require('./abort.js');
 const { DISPOSE } = require('./dispose.js');
 const { DeadlineExceeded, InvalidArgument, ResourceExhausted } = require('./errors.js');
@@ -124,7 +124,7 @@ async function work(call, topic, handler, { concurrency = 1, room = concurrency,
   let lateFailure; // thrown by onError for an overdue job
   async function run(lease, effect, overdue) {
     try {
-      await handler(effect);
+      if (types.isGeneratorObject(await handler(effect))) throw new TypeError('the handler returned a generator instead of running it');
       const mayHaveStopped = overdue.isReported && overdue.isWatched; // Returning is a usual way to obey a signal.
       if (!lease.isAnswered && !mayHaveStopped) effect.done();
     } catch (error) {

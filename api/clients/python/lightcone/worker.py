@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import dataclasses
 import functools
+import inspect
 import signal
 import threading
 import time
@@ -164,12 +165,14 @@ class Worker:
 
     async def _invoke(self, slot: _Slot, message: Effect) -> None:
         try:
-            await self._runtime.invoke(self._handler, message)
+            result = await self._runtime.invoke(self._handler, message)
         except asyncio.CancelledError as error:
             await self._runtime.yield_now()  # If all tasks were canceled together, `run` notices now.
             if self._is_canceled or slot in self._overdue:
                 raise
             raise Cancelled("the handler awaited something that was canceled") from error
+        if inspect.iscoroutine(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError(f"the handler returned {result!r} instead of running it; await it or iterate over it")
 
     async def _handle(self, slot: _Slot, message: Effect) -> None:
         try:
