@@ -208,18 +208,7 @@ static void seal_large_lease(struct request *request) {
     assert_int_equal(keep_alive(1, -1), 0);
 }
 
-static void test_the_keeper_finishes_a_revocation(void **state) {
-    (void)state;
-    struct request request;
-    seal_large_lease(&request);
-    request.call.cancel(&request.call);
-    assert_int_equal(time_to_live(-1)->ttl, 0);
-    etcds[1]->config.is_in_use = NULL;
-    AWAIT(time_to_live(-1)->ttl == -1)
-    assert_null(get(1, "k4099"));
-}
-
-static bool delete_has_writer(const char *key) {
+static struct mvcc_version deletion_of(const char *key) {
     uint8_t full[SHARD_KEY_SIZE_MAX];
     struct mvcc_version version;
     fleet_run(fleet, SECOND);
@@ -227,7 +216,27 @@ static bool delete_has_writer(const char *key) {
                                       etcd_full_key(keyspace, slice_from_string(key), full),
                                       HLC_MAX, &version),
                      STATUS_NOT_FOUND);
-    return version.writers.size > 0;
+    return version;
+}
+
+static bool was_deleted_by_ann(const char *key) {
+    struct codec_reader r;
+    struct command_writer writer;
+    codec_reader_init(&r, deletion_of(key).writers);
+    return command_writers_next(&r, &writer) && slice_equal(writer.user, SLICE_LITERAL("ann"));
+}
+
+static void test_the_keeper_finishes_a_revocation(void **state) {
+    (void)state;
+    struct request request;
+    command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
+    seal_large_lease(&request);
+    request.call.cancel(&request.call);
+    assert_int_equal(time_to_live(-1)->ttl, 0);
+    etcds[1]->config.is_in_use = NULL;
+    AWAIT(time_to_live(-1)->ttl == -1)
+    assert_null(get(1, "k4099"));
+    assert_true(was_deleted_by_ann("k4099"));
 }
 
 static void test_a_reused_id_names_a_new_lease(void **state) {
@@ -235,13 +244,14 @@ static void test_a_reused_id_names_a_new_lease(void **state) {
     struct request request;
     command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
     seal_large_lease(&request);
+    command_stamp_init(&request_caller.stamp, SLICE_LITERAL("bob"), SLICE_EMPTY);
     grant(-1, HOUR);
     run_paused(SECOND);
     assert_non_null(request.response);
     assert_null(get(1, "k4099"));
     assert_int_equal(time_to_live(-1)->grantedttl, HOUR);
-    assert_true(delete_has_writer("k0000"));
-    assert_false(delete_has_writer("k4099"));  // the grant only finished the revocation
+    assert_true(was_deleted_by_ann("k0000"));
+    assert_true(was_deleted_by_ann("k4099"));  // the grant only finished the revocation
 }
 
 static bool permits_k(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
@@ -266,7 +276,7 @@ static void test_revocation_needs_permission_for_every_key(void **state) {
     revoke_lease(1);
     assert_null(get(1, "k0000"));
     assert_null(get(1, "k4099"));
-    assert_true(delete_has_writer("k4099"));
+    assert_true(was_deleted_by_ann("k4099"));
 }
 
 static void test_values_larger_than_a_read_are_revoked(void **state) {

@@ -31,6 +31,7 @@ static struct slice copy_to(uint8_t *out, struct slice from) {
 static struct etcd_row copy_row(struct slice key, const struct command_row *row, uint8_t *out) {
     struct etcd_row copy = etcd_row_of(row);
     copy.key = key;
+    copy.writers = SLICE_EMPTY;
     copy.value = copy_to(out, row->value);
     copy.mod_revision = etcd_revision(row->version);  // a deletion has one too
     return copy;

@@ -91,7 +91,7 @@ struct etcd_revocation {
     // Private.
     etcd_op_fn done;
     uint32_t conflicts;
-    bool has_sealed;
+    struct command_stamp sealer;  // of a sealed lease
     bool only_seals;
     bool is_last;
 };

@@ -21,7 +21,6 @@ static void on_commit(struct etcd_op *op) {
     struct etcd_revocation *self = (struct etcd_revocation *)op;
     if (op->status == STATUS_OK) { self->was_found = true; }
     if (op->status == STATUS_OK && !self->is_last) {
-        self->has_sealed |= self->lease.ttl != 0;
         // From now on, a live lease with this id is a new one.
         if (!MUTANT(ETCD_REVOKES_SUCCESSOR)) { self->due_ms = ETCD_LEASE_SEALED; }
         if (self->has_no_deadline) { op->deadline_ns = etcd_now(op->etcd) + ETCD_ATTEMPT_NS; }
@@ -68,11 +67,10 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
         if (!MUTANT(ETCD_KEY_UNVALIDATED)) { reads[commit.read_count++].start = key; }
         writes[commit.mutation_count++] = (struct command_mutation){COMMAND_DELETE, .key = key};
     }
-    // Finishing someone else's revocation does not make the caller the writer of these deletes.
-    const uint8_t stamp_size = page->op.stamp.size;
-    if (self->lease.ttl == 0 && !self->has_sealed) { page->op.stamp.size = 0; }
+    const struct command_stamp own = page->op.stamp;
+    if (self->lease.ttl == 0) { page->op.stamp = self->sealer; }
     etcd_op_commit(&page->op, &commit, on_commit);
-    page->op.stamp.size = stamp_size;
+    page->op.stamp = own;
     mem_free(writes);
     mem_free(reads);
     etcd__index_release(page);
@@ -109,13 +107,47 @@ static void on_page(struct etcd_op *op) {
     }
 }
 
+static void on_sealer(struct etcd_op *op) {
+    struct etcd_revocation *self = (struct etcd_revocation *)op;
+    if (op->status != STATUS_OK) {
+        self->done(op);
+        return;
+    }
+    struct etcd_row row = {0};
+    struct codec_reader r;
+    struct command_writer writer;
+    (void)etcd_op_next_row(op, &row);
+    codec_reader_init(&r, row.writers);
+    self->sealer.size = 0;
+    if (command_writers_next(&r, &writer)) {
+        command_stamp_init(&self->sealer, writer.user, writer.note);
+    }
+    etcd__index_next(&self->page, on_page);
+}
+
+// Whoever sealed the lease is the writer of all its deletes. That is taken from the provenance of
+// the deadline row, because a raw commit could put any name into a value.
+static void read_sealer(struct etcd_revocation *self) {
+    struct etcd_op *op = &self->page.op;
+    uint8_t key[ETCD_LEASE_KEY_SIZE + 1] = {0};
+    const struct command_scan scan = {
+        .snapshot.at = self->page.at,
+        .start = etcd_lease_key(op->keyspace, ETCD_KEY_RENEWAL, self->lease.id, key),
+        .end = slice_make(key, sizeof(key)),
+        .row_limit = 1,
+        .writers = true};
+    etcd_op_scan(op, &scan, on_sealer);
+}
+
 static void on_lease(struct etcd_op *op) {
     struct etcd_revocation *self = (struct etcd_revocation *)op;
     if (op->status == STATUS_OK) { (void)etcd__leases_take(op, &self->lease, 1); }
     if (op->status != STATUS_OK || self->lease.deadline_ms == 0 ||
         self->lease.deadline_ms > self->due_ms) {
         self->done(op);
-    } else if (self->lease.ttl != 0 && self->conflicts >= CONFLICTS_MAX && self->caller == NULL &&
+    } else if (self->lease.ttl == 0) {
+        read_sealer(self);
+    } else if (self->conflicts >= CONFLICTS_MAX && self->caller == NULL &&
                !MUTANT(ETCD_REVOKE_STARVES)) {
         commit_page(self, false);
     } else {

@@ -362,7 +362,8 @@ struct etcd_row etcd_row_of(const struct command_row *row) {
                              .create_revision = meta.create_revision,
                              .mod_revision = etcd_revision(row->version),
                              .version = meta.version,
-                             .lease = meta.lease};
+                             .lease = meta.lease,
+                             .writers = row->writers};
 }
 
 Etcdpb__KeyValue etcd_row_message(const struct etcd_row *row) {

@@ -27,6 +27,7 @@ struct etcd_row {
     int64_t mod_revision;
     int64_t version;
     int64_t lease;
+    struct slice writers;  // only from a scan that asks for them
 };
 
 struct etcd_op {
