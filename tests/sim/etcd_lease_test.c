@@ -293,6 +293,34 @@ static void test_values_larger_than_a_read_are_revoked(void **state) {
     assert_null(get(1, "c"));
 }
 
+static void expect_atomic_revocation(void) {
+    (void)put(1, "a", "", 1);
+    (void)put(1, "z", "", 1);
+    revoke_lease(1);
+    assert_int_not_equal(deletion_of("a").ts.v, 0);
+    assert_int_equal(deletion_of("a").ts.v, deletion_of("z").ts.v);
+    assert_int_equal(reserved_count(ETCD_KEY_INDEX), 0);
+}
+
+static void test_former_keys_do_not_divide_a_revocation(void **state) {
+    (void)state;
+    stop_keeper();
+    grant(1, HOUR);
+    put_many(1, MANY_KEYS);
+    put_many(0, MANY_KEYS);
+    expect_atomic_revocation();
+    assert_non_null(get(1, "k0000"));
+}
+
+static void test_a_split_index_does_not_divide_a_revocation(void **state) {
+    (void)state;
+    uint8_t key[SHARD_KEY_SIZE_MAX];
+    grant(1, HOUR);
+    start_split(etcd_index_key(keyspace, 1, SLICE_LITERAL("k"), key), false);
+    AWAIT(catalog_shard(fleet_catalog(fleet, 1), (struct shard_id){THIRD + 1}) != NULL)
+    expect_atomic_revocation();
+}
+
 static void test_pruning_spares_a_reattached_key(void **state) {
     (void)state;
     pause_keeper();
@@ -459,6 +487,8 @@ int main(void) {
         LEASE_TEST(test_a_reused_id_names_a_new_lease),
         LEASE_TEST(test_revocation_needs_permission_for_every_key),
         LEASE_TEST(test_values_larger_than_a_read_are_revoked),
+        LEASE_TEST(test_former_keys_do_not_divide_a_revocation),
+        LEASE_TEST(test_a_split_index_does_not_divide_a_revocation),
         LEASE_TEST(test_pruning_spares_a_reattached_key),
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),

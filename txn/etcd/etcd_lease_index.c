@@ -10,9 +10,11 @@
 enum {
     BATCH_MAX = 512,
     HASH_PRIME = 1000003,
+    KEYS_SIZE_ENOUGH = 1 << 20,  // no further scan is added to the page
     VALUES_SIZE_MAX = 32 << 20,  // ends a page, which might otherwise never meet its deadline
 };
 
+static void scan_next(struct etcd_index_page *self);
 static void compare_next(struct etcd_index_page *self);
 
 static void resume_at(struct etcd_index_page *self, struct slice key) {
@@ -21,8 +23,10 @@ static void resume_at(struct etcd_index_page *self, struct slice key) {
 }
 
 void etcd__index_release(struct etcd_index_page *self) {
-    if (self->entries == NULL) { return; }
-    fair_pool_release(&self->op.etcd->memory, self->op.owner, self->charged);
+    if (self->charged > 0) {
+        fair_pool_release(&self->op.etcd->memory, self->op.owner, self->charged);
+    }
+    self->charged = 0;
     buf_deinit(&self->rows);
     mem_free(self->entries);
     self->entries = NULL;
@@ -113,57 +117,78 @@ static void compare_next(struct etcd_index_page *self) {
     }
 }
 
-static void take_entries(struct etcd_index_page *self) {
-    struct etcd_op *op = &self->op;
-    self->rows = etcd_op_steal_rows(op);
-    // The keys follow the array. Each is shorter than its row.
-    const size_t size = op->count * sizeof(*self->entries) + self->rows.size;
-    self->entries = mem_alloc(size);
-    self->charged = size + self->rows.size;
-    fair_pool_charge(&op->etcd->memory, op->owner, self->charged);
-    uint8_t *space = (uint8_t *)(self->entries + op->count);
-    for (struct etcd_row row; etcd_op_next_row(op, &row);) {
-        ASSERT(self->count < op->count);
-        const struct slice key =
-            etcd_full_key(op->keyspace, etcd_user_key_of_index(row.key), space);
-        self->entries[self->count++] = (struct etcd_index_entry){row.key, key, false};
-        space += key.size;
-    }
+static void charge(struct etcd_index_page *self, size_t size) {
+    fair_pool_charge(&self->op.etcd->memory, self->op.owner, size);
+    self->charged += size;
 }
 
+static void take_entries(struct etcd_index_page *self) {
+    // The keys follow the array. Each is shorter than its row.
+    const size_t size = self->count * sizeof(*self->entries) + self->rows.size;
+    self->entries = mem_alloc(size);
+    charge(self, size);
+    uint8_t *space = (uint8_t *)(self->entries + self->count);
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&self->rows));
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct slice row = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
+        const struct slice key =
+            etcd_full_key(self->op.keyspace, etcd_user_key_of_index(row), space);
+        self->entries[i] = (struct etcd_index_entry){row, key, false};
+        space += key.size;
+    }
+    ASSERT(r.status == STATUS_OK);
+}
+
+static enum status keep_rows(struct etcd_index_page *self) {
+    struct codec_writer w;
+    codec_writer_init(&w, &self->rows);
+    for (struct etcd_row row; etcd_op_next_row(&self->op, &row); self->count++) {
+        codec_put_slice(&w, row.key);
+    }
+    charge(self, self->rows.capacity - self->charged);
+    return w.status == STATUS_OK ? STATUS_OK : STATUS_OVERLOADED;
+}
+
+// A scan ends with its shard, but the page goes on, so that one commit can revoke a small lease.
 static void on_index(struct etcd_op *op) {
     struct etcd_index_page *self = (struct etcd_index_page *)op;
+    if (op->status == STATUS_OK) { op->status = keep_rows(self); }
     if (op->status != STATUS_OK) {
+        etcd__index_release(self);
         self->done(op);
         return;
     }
     resume_at(self, op->more ? op->resume : SLICE_EMPTY);
-    if (op->count > 0) {
-        take_entries(self);
-        compare_next(self);
-    } else if (op->more) {
-        etcd__index_next(self, self->done);
-    } else {
-        self->done(op);
+    if (op->more && self->count < self->limit && self->rows.size < KEYS_SIZE_ENOUGH) {
+        scan_next(self);
+        return;
     }
+    if (self->count > 0) { take_entries(self); }
+    compare_next(self);
 }
 
-void etcd__index_next(struct etcd_index_page *self, etcd_op_fn done) {
+static void scan_next(struct etcd_index_page *self) {
     const uint32_t keyspace = self->op.keyspace;
     uint8_t start[ETCD_LEASE_KEY_SIZE];
     uint8_t end[ETCD_LEASE_KEY_SIZE];
-    etcd__index_release(self);
-    self->done = done;
-    self->compared = 0;
-    self->values_size = 0;
-    self->batch = BATCH_MAX;
     // As keys, lease ids run from 0 to -1.
     struct command_scan scan = {
         .snapshot.at = self->at,
         .start = etcd_lease_key(keyspace, ETCD_KEY_INDEX, self->lease, start),
         .end = etcd_index_end(keyspace, self->lease != 0 ? self->lease : -1, end),
-        .row_limit = self->limit,
+        .row_limit = self->limit - self->count,
         .keys_only = true};
     if (self->resume != NULL) { scan.start = bytes_slice(self->resume); }
     etcd_op_scan(&self->op, &scan, on_index);
+}
+
+void etcd__index_next(struct etcd_index_page *self, etcd_op_fn done) {
+    etcd__index_release(self);
+    buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
+    self->done = done;
+    self->compared = 0;
+    self->values_size = 0;
+    self->batch = BATCH_MAX;
+    scan_next(self);
 }

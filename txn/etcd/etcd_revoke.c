@@ -35,6 +35,16 @@ static void on_commit(struct etcd_op *op) {
     begin(self);
 }
 
+// Stale rows must not spread a small lease's deletes over several revisions. If they fill a quarter
+// of a page that is not the last, they are deleted first.
+static bool only_prunes(const struct etcd_revocation *self) {
+    uint32_t stale = 0;
+    for (uint32_t i = 0; i < self->page.count; i++) {
+        stale += !self->page.entries[i].is_attached;
+    }
+    return !self->is_last && 4 * stale >= self->page.count;
+}
+
 // Deletes the keys of the page, if any, and seals or deletes the lease.
 static void commit_page(struct etcd_revocation *self, bool has_read_index) {
     struct etcd_index_page *page = &self->page;
@@ -57,13 +67,15 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
         reads[commit.read_count++].start = etcd_lease_key(keyspace, ETCD_KEY_RENEWAL, id, keys[2]);
     }
     if (has_read_index && !MUTANT(ETCD_INDEX_UNVALIDATED)) { reads[commit.read_count++] = index; }
-    if (page->count > 0) {
+    const bool prunes = only_prunes(self);
+    if (page->count > 0 && !prunes) {
         writes[commit.mutation_count++] =
             (struct command_mutation){COMMAND_DELETE_RANGE, index.start, .value = index.end};
     }
     for (uint32_t i = 0; i < page->count; i++) {
-        const struct slice key = page->entries[i].key;
-        if (!page->entries[i].is_attached) { continue; }
+        const struct etcd_index_entry *entry = &page->entries[i];
+        if (prunes ? entry->is_attached : !entry->is_attached) { continue; }
+        const struct slice key = prunes ? entry->index_key : entry->key;
         if (!MUTANT(ETCD_KEY_UNVALIDATED)) { reads[commit.read_count++].start = key; }
         writes[commit.mutation_count++] = (struct command_mutation){COMMAND_DELETE, .key = key};
     }
