@@ -18,6 +18,7 @@
 #include "dataplane/shard/shard_mode.h"
 #include "txn/etcd/etcd_layout.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +29,7 @@
 static bool is_in_use(void *core, uint32_t id) {
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(node_core_catalog(core), id);
     return keyspace != NULL && !catalog_keyspace_is_deleted(keyspace) &&
-           !slice_has_prefix(slice_from_string(keyspace->name), SLICE_LITERAL("restoring-"));
+           fnmatch("restoring-*-????????", keyspace->name, 0) != 0;
 }
 
 static void start_services(struct etcd_server *self) {

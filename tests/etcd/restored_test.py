@@ -64,3 +64,8 @@ class RestoredTest(unittest.TestCase):
         self.cluster.wait_until_served()
         wait(lambda: self.client.Range(key=b"brief").count == 0, DEADLINE, "the end of the lease")
         self.assertEqual(self.client.Range(key=b"leased").count, 1)
+
+    def test_leases_expire_under_a_name_that_resembles_staging(self) -> None:
+        self.client.Put(key=b"brief", lease=self.client.LeaseGrant(TTL=2).ID)
+        self.command("keyspace alter etcd --name restoring-drill")
+        wait(lambda: "brief" not in self.cluster.lightcone("kv", "scan", "restoring-drill").stdout, DEADLINE, "the end of the lease")
