@@ -23,6 +23,7 @@ def _change_of(record: Any) -> Change:
 class Ledgers(Feature):
     """Starts under load, so that the snapshot has rows. Each checkpoint must extend the one before the previous kill."""
     goals, clients, pause = ("ledger kills",), 1, 0.5
+    attempts = 0
 
     def __init__(self, load: Workload) -> None:
         super().__init__(load)
@@ -42,7 +43,8 @@ class Ledgers(Feature):
     def step(self, chance: random.Random, db: lightcone.Database) -> None:
         words = [LIGHTCONE, "--address", self.load.cluster.addresses, "ledger", *self.follow, "--interval", "1s"]
         with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as follower:
-            time.sleep(chance.uniform(0, min(20, 3 + self.load.counts["ledger kills"])))
+            time.sleep(chance.uniform(0, min(20, 3 + self.attempts)))
+            self.attempts += 1
             has_stopped = follower.poll() is not None
             follower.kill()
             assert not has_stopped, f"the follower has stopped: {follower.communicate()[0]}"

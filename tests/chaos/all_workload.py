@@ -20,6 +20,7 @@ from cluster import Cluster, detail, wait
 KEYSPACE = "t"
 GROUPS = [b"%c/" % letter for letter in b"abcdefgh"]  # Every feature has keys under each prefix, and so in most shards.
 TIMEOUT = 6
+PACED_MAX = 8
 DEADLINE = 120  # for anything that must happen in a healthy cluster
 TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "NOT_LEADER", "STALE_SHARD_MAP", "CLOCK_AHEAD", "OVERLOADED", "CANCELLED", "UNKNOWN_OUTCOME"}
 
@@ -52,7 +53,8 @@ class Feature:
 
 
 class Workload:
-    pace = 1.0  # multiplies all pauses
+    pace = 1.0  # multiplies the pauses, but adds at most PACED_MAX to one
+    is_held = False  # clients start no new steps
     certs: str | None = None  # of `history.user`
 
     def __init__(self, cluster: Cluster, seed: int, history: History, kinds: Iterable[type[Feature]]) -> None:
@@ -128,7 +130,9 @@ class Workload:
 
     def _client(self, feature: Feature, chance: random.Random, db: lightcone.Database, stop: threading.Event) -> None:
         try:
-            while not stop.wait(chance.uniform(0, 2 * self.pace * feature.pause)):
+            while not stop.wait(chance.uniform(0, 2 * min(self.pace * feature.pause, feature.pause + PACED_MAX))):
+                while self.is_held:
+                    time.sleep(0.5)
                 with self.tolerating_faults():
                     feature.step(chance, db)
         except Exception:

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Takes the soak's samples, between faults and while the clients wait. They are raw; soak_trends.py interprets them."""
+import collections
+import contextlib
+import os
+import pathlib
+import random
+import re
+import time
+from collections.abc import Callable
+from typing import Any
+
+import scrape
+from all_features import scan
+from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, Workload
+from cluster import Cluster, Node, get, transfer
+from power_cut import PageCache
+from resharding import shard_at
+from secure import SecureCluster
+from soak_features import OPTIONS, persist
+from stubs import pb
+
+PROBE = "probe"
+HOT_KEY = GROUPS[-1] + b"counter"  # has the longest history
+CALLS = 21
+METRICS = ("memory_", "store_size", "quota_used", "txn_commits", "replicas")
+
+
+def use_defaults(cluster: Cluster) -> None:
+    for node in cluster.nodes:
+        node.config.write_text(node.config.read_text().replace("limits:\n  cache_mb: 16\n", ""))
+        assert "limits" not in node.config.read_text()
+
+
+def found(cluster: Cluster) -> None:
+    cluster.found(deadline=DEADLINE)
+    cluster.create(KEYSPACE, shards=0, splits=GROUPS[2::2], options=OPTIONS)
+    cluster.create(PROBE, shards=0, splits=[b"b"], options=OPTIONS, policy={"regions": "region1,region2,region3", "leaders": "region1"})
+
+
+def _probes(cluster: Cluster) -> dict[str, Callable[[], object]]:
+    """Every call goes to its leader, so that the number of hops is always the same. The first node leads PROBE."""
+    first = cluster.nodes[0]
+    number = next(number for number, node in cluster.node_ids().items() if node is first)
+    for shard in cluster.shards(PROBE, first):
+        if shard.leader != number:
+            transfer(cluster, shard.id, number)
+    leader = cluster.node_ids().get(shard_at(first, KEYSPACE, HOT_KEY).leader, first)
+
+    def commit(*keys: bytes) -> None:
+        first.data_service.Commit(pb.CommitRequest(keyspace=PROBE, mutations=[{"put": {"key": key}} for key in keys]), TIMEOUT)
+    return {"put": lambda: commit(b"a"), "commit on two shards": lambda: commit(b"a2", b"b"), "get": lambda: get(first, PROBE, b"a"),
+            "scan of a hot key": lambda: scan(leader, KEYSPACE, HOT_KEY)}
+
+
+def _latencies(load: Workload) -> dict[str, Any]:
+    """Alternates between the cluster and a new one, which shares the machine's load but has no age. Returns microseconds."""
+    control = SecureCluster(3, http=True)
+    use_defaults(control)
+    first = load.cluster.nodes[0]
+    for node in control.nodes:  # The shims take time too.
+        node.environment, node.page_cache = first.environment, PageCache(node.data, first.page_cache.library, random.Random())
+    times: dict[str, Any] = collections.defaultdict(lambda: {"soak": [], "control": []})
+    with control:
+        found(control)
+        sides = [("control", _probes(control)), ("soak", persist(load, lambda: _probes(load.cluster)))]
+        for name in list(sides[0][1]) * CALLS:
+            for side, probes in random.sample(sides, 2):
+                start = time.monotonic()
+                persist(load, probes[name])
+                times[name][side].append(round((time.monotonic() - start) * 1e6))
+    return times
+
+
+def _resources(node: Node) -> dict[str, Any]:
+    """Files are grouped by their names without numbers."""
+    assert node.process is not None
+    process = pathlib.Path(f"/proc/{node.process.pid}")
+    metrics = {name: value for name, value in scrape.series(node).items() if name.startswith(METRICS)}
+    status = {name: int(value) for name, value in re.findall(r"(RssAnon|VmSwap|Threads):\s+(\d+)", (process / "status").read_text())}
+    descriptors: collections.Counter[str] = collections.Counter()
+    files: collections.Counter[str] = collections.Counter()
+    for path in (process / "fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            name = os.readlink(path).removeprefix(f"{node.data}/")
+            descriptors[re.sub(r"\d+", "N", name)] += 1
+            files["deleted"] += path.stat().st_size if name.endswith("(deleted)") else 0
+    counts: collections.Counter[str] = collections.Counter()
+    for path in (pathlib.Path(folder, name) for folder, _, names in os.walk(node.data) for name in names):
+        with contextlib.suppress(FileNotFoundError):
+            name = re.sub(r"\d[\da-f]*", "N", str(path.relative_to(node.data)))
+            files[name] += path.stat().st_size
+            counts[name] += 1
+    return {"pid": node.process.pid, "memory": (status["RssAnon"] + status["VmSwap"]) << 10, "threads": status["Threads"],
+            "descriptors": descriptors, "sizes": files, "files": counts, "metrics": metrics}
+
+
+def take(load: Workload) -> dict[str, Any]:
+    latencies, first = _latencies(load), load.cluster.nodes[0]
+    names = [it.name for it in persist(load, lambda: first.admin.KeyspaceList(pb.KeyspaceListRequest(), TIMEOUT)).keyspaces]
+    shards = persist(load, lambda: {name: [len(it.replicas) for it in load.cluster.shards(name, first)] for name in names})
+    return {"time": time.time(), "latencies": latencies, "replicas": shards, "nodes": [_resources(node) for node in load.cluster.nodes]}

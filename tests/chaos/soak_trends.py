@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Subtracts legitimate growth from the soak's samples, and decides whether the rest has a trend.
+
+The tolerances cover noise and do not depend on the run's length, so a longer run finds slower leaks.
+"""
+import collections
+import itertools
+import statistics
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+MIB = 1 << 20
+SAMPLES_MIN = 12
+CACHES = ("block_cache", "memtables", "log_cache", "changes")  # may fill their budgets
+SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
+# What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
+BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 24 * MIB}
+OUTCOME_SIZE = 3 * 60  # per commit and shard, on all replicas; see docs/how-to/hardware.md
+SHORT_RETENTION = "tenant"  # this keyspace has no reason to grow
+
+
+class Series(NamedTuple):
+    name: str
+    values: list[float]
+    tolerance: float
+
+    def levels(self) -> list[float]:
+        """Returns the lower quartile of each quarter of the run. Bursts and the teeth of a sawtooth lie above it, but a leak lifts it."""
+        ends = [len(self.values) * quarter // 4 for quarter in range(5)]
+        return [sorted(self.values[start:end])[(end - start + 1) // 4] for start, end in itertools.pairwise(ends)]
+
+    def rises(self) -> bool:
+        """A trend exceeds the tolerance after the warm-up, and has not stopped by the last quarter."""
+        _, second, third, last = self.levels()
+        return last - second > self.tolerance and last - third > self.tolerance / 4
+
+
+def _metric(node: Any, name: str) -> dict[str, float]:
+    """Returns the values by their label."""
+    return {key.split('"')[1]: value for key, value in node["metrics"].items() if key.startswith(name + "{")}
+
+
+def _of_process(nodes: list[Any]) -> Iterator[Series]:
+    def cached(node: Any) -> float:
+        used, budgets = _metric(node, "memory_used_bytes"), _metric(node, "memory_budget_bytes")
+        return sum(min(size, budgets[owner]) for owner, size in used.items() if owner in CACHES)
+
+    def pooled(node: Any) -> float:
+        return sum(size for owner, size in _metric(node, "memory_used_bytes").items() if owner not in CACHES)
+    yield Series("memory beyond caches, MiB", [(node["memory"] - cached(node)) / MIB for node in nodes], 8)
+    yield Series("memory in pools, MiB", [pooled(node) / MIB for node in nodes], 1)
+    # Each table and segment may be open, a table twice.
+    yield Series("open files", [sum(max(0, count - node["files"].get(name, 0) * {TABLES: 2, SEGMENTS: 1}.get(name, 0))
+                                    for name, count in node["descriptors"].items()) for node in nodes], 12)
+    yield Series("threads", [node["threads"] for node in nodes], 2)
+
+
+def _retained(samples: list[Any]) -> Iterator[float]:
+    """Yields the size of all replicas' history and outcomes. A shard briefly counts as empty after a split, so the largest report stands."""
+    sizes: dict[str, float] = collections.defaultdict(float)
+    outcomes: dict[int, float] = {}  # by process, since a restart resets the counters
+    for sample in samples:
+        for node in sample["nodes"]:
+            commits = _metric(node, "txn_commits_total")
+            outcomes[node["pid"]] = commits.get("one", 0) + 3 * commits.get("many", 0)
+            for name, size in _metric(node, "quota_used_bytes").items():
+                sizes[name] = max(sizes[name], size)
+        history = sum(sizes[name] * max(counts, default=0) for name, counts in sample["replicas"].items() if name != SHORT_RETENTION)
+        yield history + OUTCOME_SIZE * sum(outcomes.values())
+
+
+def _of_disks(samples: list[Any]) -> Iterator[Series]:
+    """Sums over all nodes, because files survive restarts and replicas move."""
+    def excess(sample: Any, kind: str | None) -> float:
+        return float(sum(max(0, size - BOUNDS.get(name, 0)) for node in sample["nodes"] for name, size in node["sizes"].items()
+                         if kind == (name if name in (SEGMENTS, TABLES) else None))) / MIB
+    yield Series("tables beyond retained data, MiB", [excess(it, TABLES) - size / MIB for it, size in zip(samples, _retained(samples))], 12)
+    yield Series("Raft logs, MiB", [excess(it, SEGMENTS) for it in samples], 32)
+    yield Series("other files, MiB", [excess(it, None) for it in samples], 4)
+    yield Series("number of files", [sum(count for node in it["nodes"] for name, count in node["files"].items() if name != EVENTS)
+                                     for it in samples], 24)
+    yield Series("replicas beyond the shard map", [sum(sum(_metric(node, "replicas").values()) for node in it["nodes"]) -
+                                                   sum(map(sum, it["replicas"].values())) for it in samples], 24)
+
+
+def _of_latencies(latencies: list[Any]) -> Iterator[Series]:
+    for name in latencies[0]:
+        ratios = [statistics.median(it[name]["soak"]) / statistics.median(it[name]["control"]) for it in latencies]
+        yield Series(f"{name} / control", ratios, statistics.median(ratios[:len(ratios) // 2]) / 2)
+
+
+def check(samples: list[Any]) -> tuple[list[str], list[str]]:
+    """Returns the lines of a table, and the failures."""
+    first = [sample["nodes"][0] for sample in samples]
+    if len(samples) < SAMPLES_MIN:
+        return [], [f"void: trends need {SAMPLES_MIN} samples, but there are {len(samples)}"]
+    if len({node["pid"] for node in first}) > 1:
+        return [], ["void: the first node was restarted, which hides its leaks"]
+    table = [f"{f'{len(samples)} samples, by quarter':34}" + "".join(f"{it:>10}" for it in ("warm-up", "2nd", "3rd", "4th", "rise", "tolerance"))]
+    failures = []
+    for series in (*_of_process(first), *_of_disks(samples), *_of_latencies([it["latencies"] for it in samples])):
+        levels = series.levels()
+        numbers = "".join(f"{it:10.2f}" for it in (*levels, levels[3] - levels[1], series.tolerance))
+        table.append(f"{series.name:34}{numbers}  {'TREND' if series.rises() else 'ok'}")
+        if series.rises():
+            failures.append(f"{series.name}: rose from {levels[1]:.2f} to {levels[3]:.2f}, and has not leveled off")
+    return table, failures
