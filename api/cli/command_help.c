@@ -3,7 +3,13 @@
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
 #include "api/cli/help.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/release.h"
+
+// deploy/package defines it.
+#ifndef LIGHTCONE_COMMIT
+#define LIGHTCONE_COMMIT "unknown"
+#endif
 
 static enum cli_exit run_help(struct cli *cli) {
     const char *noun = args_operand(&cli->args, 0);
@@ -44,9 +50,12 @@ static enum cli_exit run_version(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         json_t *object = json_object();
         cli_json_string(object, "version", RELEASE_VERSION);
+        cli_json_string(object, "commit", LIGHTCONE_COMMIT);
+        json_object_set_new(object, "cluster_version_max", json_integer(CLUSTER_VERSION_MAX));
         cli_print_json(cli, object);
     } else {
-        (void)fprintf(cli->out, "lightcone %s\n", RELEASE_VERSION);
+        (void)fprintf(cli->out, "lightcone %s (commit %s, cluster versions up to %d)\n",
+                      RELEASE_VERSION, LIGHTCONE_COMMIT, CLUSTER_VERSION_MAX);
     }
     return CLI_OK;
 }

@@ -6,6 +6,7 @@
 #include "api/cli/base/reason.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
 #include <setjmp.h>
@@ -246,6 +247,9 @@ static void test_cli_run_prints_json(void **state) {
     assert_int_equal(run.exit, CLI_OK);
     json_t *root = json_loads(run.out, 0, NULL);
     assert_true(json_is_string(json_object_get(root, "version")));
+    assert_true(json_is_string(json_object_get(root, "commit")));
+    assert_int_equal(json_integer_value(json_object_get(root, "cluster_version_max")),
+                     CLUSTER_VERSION_MAX);
     json_decref(root);
     end(&run);
 }
