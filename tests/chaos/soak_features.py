@@ -15,7 +15,7 @@ from cluster import detail, put_request
 from secure import SecureCluster
 from stubs import pb
 
-# Never reached, but every request is counted, and nodes report the size of such a keyspace.
+# Never reached, but every request is counted.
 OPTIONS = {"provenance": True, "max_size": 1 << 40, "max_ops": 10**6, "max_bandwidth": 1 << 30}
 
 
@@ -102,23 +102,26 @@ class Access(Feature):
             found = persist(self.load, lambda: write(key))
             assert found == status, f"{goal}: {user} got {found} instead of {status} for {key!r} at node {node.number}"
 
-        def revoke(method: str, request: Any, status: str) -> None:
+        def revoke(method: str, request: Any, status: str) -> bool:
             """A repeated call may find nothing left to revoke, and then confirms nothing."""
             def attempt() -> bool:
                 call = getattr(chance.choice(self.cluster.nodes).admin, method).future(request, TIMEOUT)
                 return call.code() != grpc.StatusCode.NOT_FOUND and number not in call.result().nodes_behind
-            if persist(self.load, attempt):
+            if is_confirmed := persist(self.load, attempt):
                 expect(b"own", status)
-                self.load.count(goal)
+            return bool(is_confirmed)
 
         expect(b"own", "OK")
         expect(b"other", "PERMISSION_DENIED")
-        if token:
-            revoke("TokenRevoke", pb.TokenRevokeRequest(id=token.token.id), "UNAUTHENTICATED")
+        if token and revoke("TokenRevoke", pb.TokenRevokeRequest(id=token.token.id), "UNAUTHENTICATED"):
+            self.load.count(goal)
         elif goal == "revoked certificates":
             self.confirm("cert", "revoke", certs / "client.crt")
             expect(b"own", "UNAUTHENTICATED")
-        revoke("GrantRemove", pb.GrantRemoveRequest(user=user), "PERMISSION_DENIED" if goal == "removed grants" else "UNAUTHENTICATED")
+            self.load.count(goal)
+        is_valid = goal == "removed grants"
+        if revoke("GrantRemove", pb.GrantRemoveRequest(user=user), "PERMISSION_DENIED" if is_valid else "UNAUTHENTICATED") and is_valid:
+            self.load.count(goal)
         for entry in node.admin.RevocationList(pb.RevocationListRequest(), TIMEOUT).revocations[:-3]:
             command(self.load, "cert", "revoked", "--remove", entry.id)
 
@@ -171,8 +174,6 @@ class Limits(Feature):
         for key in self.hashes:
             persist(load, lambda: self.write(chance, load.cluster.nodes[0].data_service, key))
         self.alter("--retention", "10s", "--max-bandwidth", "80kB")
-        for name in ("shop", PointsInTime.TARGET):  # so that nodes report their sizes too
-            command(load, "keyspace", "alter", name, "--max-size", "1TiB")
 
     def alter(self, *words: str) -> None:
         command(self.load, "keyspace", "alter", self.NAME, *words)

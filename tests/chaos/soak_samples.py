@@ -11,9 +11,8 @@ from collections.abc import Callable
 from typing import Any
 
 import scrape
-from all_features import scan
 from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, Workload
-from cluster import Cluster, Node, get, transfer
+from cluster import Cluster, Node, get, put, transfer
 from power_cut import PageCache
 from resharding import shard_at
 from secure import SecureCluster
@@ -23,7 +22,7 @@ from stubs import pb
 PROBE = "probe"
 HOT_KEY = GROUPS[-1] + b"counter"  # has the longest history
 CALLS = 21
-METRICS = ("memory_", "store_size", "quota_used", "txn_commits", "replicas")
+METRICS = ("memory_", "txn_commits", "replicas")
 
 
 def use_defaults(cluster: Cluster) -> None:
@@ -45,12 +44,14 @@ def _probes(cluster: Cluster) -> dict[str, Callable[[], object]]:
     for shard in cluster.shards(PROBE, first):
         if shard.leader != number:
             transfer(cluster, shard.id, number)
-    leader = cluster.node_ids().get(shard_at(first, KEYSPACE, HOT_KEY).leader, first)
+    views = [shard_at(node, KEYSPACE, HOT_KEY) for node in cluster.nodes]  # A node without a replica may know an old leader.
+    leader = cluster.node_ids().get(max(views, key=lambda it: (it.epoch, it.term)).leader, first)
+    scan = pb.ScanRequest(keyspace=KEYSPACE, start=HOT_KEY, end=HOT_KEY + b"\0")  # No split can divide it.
 
     def commit(*keys: bytes) -> None:
         first.data_service.Commit(pb.CommitRequest(keyspace=PROBE, mutations=[{"put": {"key": key}} for key in keys]), TIMEOUT)
     return {"put": lambda: commit(b"a"), "commit on two shards": lambda: commit(b"a2", b"b"), "get": lambda: get(first, PROBE, b"a"),
-            "scan of a hot key": lambda: scan(leader, KEYSPACE, HOT_KEY)}
+            "scan of a hot key": lambda: list(leader.data_service.Scan(scan, TIMEOUT))}
 
 
 def _latencies(load: Workload) -> dict[str, Any]:
@@ -63,6 +64,7 @@ def _latencies(load: Workload) -> dict[str, Any]:
     times: dict[str, Any] = collections.defaultdict(lambda: {"soak": [], "control": []})
     with control:
         found(control)
+        put(control.nodes[0], KEYSPACE, HOT_KEY, b"0", DEADLINE)
         sides = [("control", _probes(control)), ("soak", persist(load, lambda: _probes(load.cluster)))]
         for name in list(sides[0][1]) * CALLS:
             for side, probes in random.sample(sides, 2):
@@ -95,8 +97,19 @@ def _resources(node: Node) -> dict[str, Any]:
             "descriptors": descriptors, "sizes": files, "files": counts, "metrics": metrics}
 
 
+def _shards(node: Node) -> dict[str, list[dict[str, int]]]:
+    """Returns the shards of each keyspace, with the sizes that their leaders report."""
+    shards = collections.defaultdict(list)
+    for keyspace in node.admin.KeyspaceList(pb.KeyspaceListRequest(), TIMEOUT).keyspaces:
+        for shard in Cluster.shards(keyspace.name, node):
+            call = node.admin.ShardRetain.future(pb.ShardRetainRequest(keyspace_id=keyspace.id, key=shard.start[4:]), TIMEOUT)
+            space = pb.ShardRetainResponse() if call.exception() else call.result()  # It may just have been deleted.
+            shards[keyspace.name].append({"replicas": len(shard.replicas), "history": space.versions_size + space.effects_size,
+                                          "outcomes": space.outcomes_size})
+    return shards
+
+
 def take(load: Workload) -> dict[str, Any]:
-    latencies, first = _latencies(load), load.cluster.nodes[0]
-    names = [it.name for it in persist(load, lambda: first.admin.KeyspaceList(pb.KeyspaceListRequest(), TIMEOUT)).keyspaces]
-    shards = persist(load, lambda: {name: [len(it.replicas) for it in load.cluster.shards(name, first)] for name in names})
-    return {"time": time.time(), "latencies": latencies, "replicas": shards, "nodes": [_resources(node) for node in load.cluster.nodes]}
+    nodes = load.cluster.nodes
+    return {"time": time.time(), "latencies": _latencies(load), "shards": persist(load, lambda: _shards(nodes[0])),
+            "nodes": [_resources(node) for node in nodes]}

@@ -3,7 +3,6 @@
 
 The tolerances cover noise and do not depend on the run's length, so a longer run finds slower leaks.
 """
-import collections
 import itertools
 import statistics
 from collections.abc import Iterator
@@ -15,8 +14,8 @@ CACHES = ("block_cache", "memtables", "log_cache", "changes")  # may fill their 
 SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 24 * MIB}
-OUTCOME_SIZE = 3 * 60  # per commit and shard, on all replicas; see docs/how-to/hardware.md
-SHORT_RETENTION = "tenant"  # this keyspace has no reason to grow
+RESHARDED = "t"  # Its shards share the outcomes of their ancestors, which each node stores once.
+SHORT_RETENTION = "tenant"  # Its history has no reason to grow.
 
 
 class Series(NamedTuple):
@@ -49,38 +48,40 @@ def _of_process(nodes: list[Any]) -> Iterator[Series]:
         return sum(size for owner, size in _metric(node, "memory_used_bytes").items() if owner not in CACHES)
     yield Series("memory beyond caches, MiB", [(node["memory"] - cached(node)) / MIB for node in nodes], 8)
     yield Series("memory in pools, MiB", [pooled(node) / MIB for node in nodes], 1)
-    # Each table and segment may be open, a table twice.
-    yield Series("open files", [sum(max(0, count - node["files"].get(name, 0) * {TABLES: 2, SEGMENTS: 1}.get(name, 0))
-                                    for name, count in node["descriptors"].items()) for node in nodes], 12)
     yield Series("threads", [node["threads"] for node in nodes], 2)
 
 
-def _retained(samples: list[Any]) -> Iterator[float]:
-    """Yields the size of all replicas' history and outcomes. A shard briefly counts as empty after a split, so the largest report stands."""
-    sizes: dict[str, float] = collections.defaultdict(float)
-    outcomes: dict[int, float] = {}  # by process, since a restart resets the counters
-    for sample in samples:
-        for node in sample["nodes"]:
-            commits = _metric(node, "txn_commits_total")
-            outcomes[node["pid"]] = commits.get("one", 0) + 3 * commits.get("many", 0)
-            for name, size in _metric(node, "quota_used_bytes").items():
-                sizes[name] = max(sizes[name], size)
-        history = sum(sizes[name] * max(counts, default=0) for name, counts in sample["replicas"].items() if name != SHORT_RETENTION)
-        yield history + OUTCOME_SIZE * sum(outcomes.values())
+def _open_files(node: Any) -> int:
+    """Each table and segment may be open, a table twice."""
+    return sum(max(0, count - node["files"].get(name, 0) * {TABLES: 2, SEGMENTS: 1}.get(name, 0)) for name, count in node["descriptors"].items())
 
 
-def _of_disks(samples: list[Any]) -> Iterator[Series]:
-    """Sums over all nodes, because files survive restarts and replicas move."""
+def _retained(sample: Any) -> float:
+    """Returns the MiB of history and outcomes on all replicas."""
+    size = 0
+    for name, shards in sample["shards"].items():
+        size += sum(it["replicas"] * it["history"] for it in shards if name != SHORT_RETENTION)
+        if name == RESHARDED:
+            size += len(sample["nodes"]) * max(it["outcomes"] for it in shards)
+        else:
+            size += sum(it["replicas"] * it["outcomes"] for it in shards)
+    return size / MIB
+
+
+def _of_cluster(samples: list[Any]) -> Iterator[Series]:
+    """Sums over all nodes, because replicas and clients move between them."""
     def excess(sample: Any, kind: str | None) -> float:
         return float(sum(max(0, size - BOUNDS.get(name, 0)) for node in sample["nodes"] for name, size in node["sizes"].items()
                          if kind == (name if name in (SEGMENTS, TABLES) else None))) / MIB
-    yield Series("tables beyond retained data, MiB", [excess(it, TABLES) - size / MIB for it, size in zip(samples, _retained(samples))], 12)
+    yield Series("open files", [sum(map(_open_files, it["nodes"])) for it in samples], 12)
+    yield Series("tables beyond retained data, MiB", [excess(it, TABLES) - _retained(it) for it in samples], 12)
     yield Series("Raft logs, MiB", [excess(it, SEGMENTS) for it in samples], 32)
     yield Series("other files, MiB", [excess(it, None) for it in samples], 4)
     yield Series("number of files", [sum(count for node in it["nodes"] for name, count in node["files"].items() if name != EVENTS)
                                      for it in samples], 24)
-    yield Series("replicas beyond the shard map", [sum(sum(_metric(node, "replicas").values()) for node in it["nodes"]) -
-                                                   sum(map(sum, it["replicas"].values())) for it in samples], 24)
+    mapped = [sum(shard["replicas"] for shards in it["shards"].values() for shard in shards) for it in samples]
+    running = [sum(sum(_metric(node, "replicas").values()) for node in it["nodes"]) for it in samples]
+    yield Series("replicas beyond the shard map", [count - wanted for count, wanted in zip(running, mapped)], 24)
 
 
 def _of_latencies(latencies: list[Any]) -> Iterator[Series]:
@@ -98,7 +99,7 @@ def check(samples: list[Any]) -> tuple[list[str], list[str]]:
         return [], ["void: the first node was restarted, which hides its leaks"]
     table = [f"{f'{len(samples)} samples, by quarter':34}" + "".join(f"{it:>10}" for it in ("warm-up", "2nd", "3rd", "4th", "rise", "tolerance"))]
     failures = []
-    for series in (*_of_process(first), *_of_disks(samples), *_of_latencies([it["latencies"] for it in samples])):
+    for series in (*_of_process(first), *_of_cluster(samples), *_of_latencies([it["latencies"] for it in samples])):
         levels = series.levels()
         numbers = "".join(f"{it:10.2f}" for it in (*levels, levels[3] - levels[1], series.tolerance))
         table.append(f"{series.name:34}{numbers}  {'TREND' if series.rises() else 'ok'}")

@@ -15,7 +15,7 @@ def rises(shape, count, seed):
 
 def samples(change, count=24):
     """`change` gets the time, a sample and its first node."""
-    made = [{"replicas": {"t": [3], "tenant": [3]}, "latencies": {"put": {"soak": [900], "control": [800]}},
+    made = [{"shards": {}, "latencies": {"put": {"soak": [900], "control": [800]}},
              "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": 30, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {}}]}
             for _ in range(count)]
     for at, sample in enumerate(made):
@@ -60,11 +60,15 @@ class SamplesTest(unittest.TestCase):
         self.expect(growing("locks", 256), "memory beyond caches, MiB", "memory in pools, MiB")
 
     def test_only_retained_data_explains_tables(self):
-        def growing(keyspace):
-            return lambda t, sample, node: node.update(sizes={"data/N.sst": 300 * MIB * t},
-                                                       metrics={f'quota_used_bytes{{keyspace="{keyspace}"}}': 100 * MIB * t})
-        self.expect(growing("t"))
-        self.expect(growing("tenant"), "tables beyond retained data, MiB")
+        def growing(keyspace, kind):
+            def change(t, sample, node):
+                node["sizes"]["data/N.sst"] = 200 * MIB * t
+                sample["shards"][keyspace] = 2 * [{"replicas": 1, "history": 0, "outcomes": 0, kind: 100 * MIB * t}]
+            return change
+        self.expect(growing("t", "history"))
+        self.expect(growing("tenant", "outcomes"))
+        self.expect(growing("tenant", "history"), "tables beyond retained data, MiB")
+        self.expect(growing("t", "outcomes"), "tables beyond retained data, MiB")
 
     def test_latency_is_relative_to_the_control(self):
         self.expect(lambda t, sample, node: sample["latencies"]["put"].update(soak=[900 + 9000 * t], control=[800 + 8000 * t]))
