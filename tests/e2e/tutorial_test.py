@@ -20,8 +20,9 @@ class TutorialTest(unittest.TestCase):
         steps = re.findall(r"(?s)```sh\n(.*?)```\n(?:```text\n(.*?)```)?", page)
         self.assertEqual(2 * sum(bool(block) for step in steps for block in step), page.count("```"), "a block would be ignored")
         steps *= 2  # the cleanup must allow a second run
+        path = os.pathsep.join([os.path.dirname(LIGHTCONE), os.path.dirname(sys.executable), os.environ["PATH"]])
         done = subprocess.run(["bash", "-ec", "printf '\\f'\n".join(script for script, _ in steps)],
-                              env={"PATH": f"{os.path.dirname(LIGHTCONE)}:{os.environ['PATH']}", "LIGHTCONED": LIGHTCONED},
+                              env={"PATH": path, "LIGHTCONED": LIGHTCONED, "PYTHONPATH": PACKAGE, "PYTHONDONTWRITEBYTECODE": "1"},
                               cwd=self.enterContext(tempfile.TemporaryDirectory()), stdout=subprocess.PIPE, text=True, timeout=300)
         self.assertEqual(done.returncode, 0, done.stdout)
         for (script, shown), printed in zip(steps, done.stdout.split("\f"), strict=True):

@@ -9,3 +9,12 @@ script_test(
         "//deploy/reference",
     ],
 )
+
+script_test(
+    name = "frontiers_test",
+    src = "frontiers_test.py",
+    data = [
+        "//:docs/internals/frontiers.md",
+        "//tests/data/raft:scripts",
+    ],
+)
