@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures commit, strong-read and follower-read latency by replica and region count, beside etcd and the speed of light.
 
-Run it with tests/harness/run. It prints a Markdown table in milliseconds; docs/how-to/topology.md explains the method.
+Run it with tests/harness/run. It prints a Markdown table in milliseconds; README.md explains the method.
 """
 import argparse
 import collections

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from signposts import LINK, Finding
 
 PAGE_BYTES_MAX = 11_000
-VOCABULARY = "docs/internals/source-terms.md"  # explains these words
 GENERATED = "docs/reference/cli/"  # the page of a large command group is its index
 TERMS = {
     "anew": "again",
@@ -37,7 +36,7 @@ def wording(line: int, text: str) -> Iterator[Finding]:
 
 
 def wording_of_page(path: str, text: str) -> Iterator[Finding]:
-    if path != VOCABULARY and path.startswith(("docs/", "README.md")):
+    if path.startswith(("docs/", "README.md")):
         for number, line in enumerate(text.splitlines(), 1):
             yield from wording(number, line)
 
