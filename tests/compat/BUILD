@@ -8,7 +8,7 @@ load(":paths.bzl", "released_paths")
     data = glob(
         [
             "*.py",
-            "baseline/*",
+            "baseline/*/*",
         ],
         exclude = ["*_test.py"],
     ) + [
@@ -30,10 +30,7 @@ load(":paths.bzl", "released_paths")
 
 cluster_test(
     name = "output_test",
-    data = [
-        "baseline/output.txt",
-        "output.py",
-    ],
+    data = ["output.py"] + glob(["baseline/*/output.txt"]),
 )
 
 # Released labels whose headers have moved, with those headers and one of their functions.

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The public interfaces of this checkout, and their released baselines. As a program, it rewrites the baselines (see `update`)."""
+"""The public interfaces of this checkout, and their released baselines. As a program, it records a release's baselines (see `update`)."""
 import pathlib
+import sys
 from typing import Callable, Iterable
 
 import lightcone
@@ -14,7 +15,7 @@ import tables
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "tests/compat/baseline"
-ABI = FOLDER / "liblightcone.abi"
+ABIS = sorted(FOLDER.glob("*/liblightcone.abi"))
 CLI = ROOT / "bazel-bin/api/cli/lightcone"
 DAEMON = ROOT / "bazel-bin/api/daemon/lightconed"
 HEADER = ROOT / "bazel-bin/api/client/public/include/lightcone.h"
@@ -38,7 +39,8 @@ INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
 
 
 def released(name: str) -> list[str]:
-    return (FOLDER / f"{name}.txt").read_text().splitlines()
+    """Returns the facts of all releases."""
+    return [fact for release in FOLDER.iterdir() for fact in (release / f"{name}.txt").read_text().splitlines()]
 
 
 def lost(before: Iterable[str], now: Iterable[str]) -> str:
@@ -49,14 +51,15 @@ def lost(before: Iterable[str], now: Iterable[str]) -> str:
     return "\n".join(sorted(facts - set(now)))
 
 
-def main() -> None:
+def record(folder: pathlib.Path) -> None:
     import output  # needs the cluster harness, which compat_test lacks
 
+    folder.mkdir(exist_ok=True)
     for name, facts in INTERFACES.items():
-        (FOLDER / f"{name}.txt").write_text("".join(f"{fact}\n" for fact in sorted(set(facts()))))
-    (FOLDER / "output.txt").write_text("".join(f"{line}: {' '.join(members)}\n" for line, members in output.shapes(str(CLI)).items()))
-    ABI.write_text(abi.record(LIBRARY, HEADER.read_text()))
+        (folder / f"{name}.txt").write_text("".join(f"{fact}\n" for fact in sorted(set(facts()))))
+    (folder / "output.txt").write_text("".join(f"{line}: {' '.join(members)}\n" for line, members in output.shapes(str(CLI)).items()))
+    (folder / "liblightcone.abi").write_text(abi.record(LIBRARY, HEADER.read_text()))
 
 
 if __name__ == "__main__":
-    main()
+    record(FOLDER / sys.argv[1])

@@ -12,7 +12,7 @@ import clients
 import commands
 import schema
 import tables
-from baselines import ABI, CLI, DAEMON, HEADER, ROOT, TYPINGS, lost, released, table_sources
+from baselines import ABIS, CLI, DAEMON, HEADER, ROOT, TYPINGS, lost, released, table_sources
 
 PASSES = None
 PUBLIC = """enum status { STATUS_OK, STATUS_IO, STATUS_COUNT };
@@ -116,7 +116,7 @@ class CheckersTest(unittest.TestCase):
         ])
 
     def test_the_abi_baseline_has_the_layout_of_the_structs(self):
-        before = ABI.read_text()
+        before = ABIS[-1].read_text()
         self.check(lambda text: abi.breaks(before, text), before, [('name="lc_row" size-in-bits="', 'name="lc_row" size-in-bits="1', "lc_row")])
 
     def test_a_library_without_types_is_an_error(self):

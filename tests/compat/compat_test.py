@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every public interface of the last release still exists unchanged."""
+"""Every public interface of every release still exists unchanged."""
 import unittest
 
 import abi
-from baselines import ABI, HEADER, INTERFACES, LIBRARY, lost, released
+from baselines import ABIS, HEADER, INTERFACES, LIBRARY, lost, released
 
 
 class CompatTest(unittest.TestCase):
@@ -14,5 +14,8 @@ class CompatTest(unittest.TestCase):
                     self.fail(f"released, but now removed or changed:\n{report}")
 
     def test_the_library_keeps_its_abi(self):
-        if report := abi.breaks(ABI.read_text(), abi.record(LIBRARY, HEADER.read_text())):
-            self.fail(report)
+        current = abi.record(LIBRARY, HEADER.read_text())
+        for baseline in ABIS:
+            with self.subTest(baseline.parent.name):
+                if report := abi.breaks(baseline.read_text(), current):
+                    self.fail(report)

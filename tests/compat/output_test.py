@@ -6,13 +6,13 @@ import unittest
 import output
 from cluster import LIGHTCONE
 
-BASELINE = pathlib.Path(__file__).parent / "baseline/output.txt"
+BASELINES = pathlib.Path(__file__).parent / "baseline"
 
 
 class OutputTest(unittest.TestCase):
     def test_released_members_stay(self):
         now = output.shapes(LIGHTCONE)
-        for line in BASELINE.read_text().splitlines():
+        for line in (line for release in BASELINES.iterdir() for line in (release / "output.txt").read_text().splitlines()):
             command, members = line.split(": ")
             with self.subTest(command):
                 self.assertEqual(output.missing(members.split(), now[command]), [])
