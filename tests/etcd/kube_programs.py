@@ -96,8 +96,8 @@ class ApiServer(Program):
 class ControllerManager(Program):
     """It exits if it loses its leader election, which only a long outage may cause."""
 
-    def __init__(self, server: ApiServer) -> None:
+    def __init__(self, server: ApiServer, controllers: str = "deployment,replicaset,garbagecollector") -> None:
         super().__init__()
         self.command = [f"{programs()}/kube-controller-manager", f"--kubeconfig={server.kubeconfig}", "--secure-port=0", "--bind-address=127.0.0.1",
-                        "--controllers=deployment,replicaset,garbagecollector,serviceaccount", f"--flex-volume-plugin-dir={self.folder}",
+                        f"--controllers={controllers},serviceaccount", f"--flex-volume-plugin-dir={self.folder}",
                         "--leader-elect-lease-duration=300s", "--leader-elect-renew-deadline=240s"]

@@ -19,11 +19,29 @@ cluster_test(
     data = [":fixtures"],
 )
 
+KUBERNETES = [
+    ":fixtures",
+    "//:docs/how-to/kubernetes.md",
+    "//dataplane/base:release_header",
+    "//deploy:kubernetes_files",
+    "//tests/etcd:support",
+]
+
+cluster_test(
+    name = "admission_test",
+    src = "rollout_test.py",
+    args = ["Manifests"],
+    data = KUBERNETES,
+    tags = ["full"],
+)
+
 cluster_test(
     name = "rollout_test",
-    data = [
-        ":fixtures",
-        "//deploy:kubernetes_files",
+    args = ["-Manifests"],
+    data = KUBERNETES,
+    tags = [
+        "full",
+        "qualify",
     ],
 )
 
@@ -44,12 +62,7 @@ cluster_test(
 
 cluster_test(
     name = "manifests_test",
-    data = [
-        ":fixtures",
-        "//:docs/how-to/kubernetes.md",
-        "//dataplane/base:release_header",
-        "//deploy:kubernetes_files",
-    ],
+    data = KUBERNETES,
     tags = ["full"],
 )
 
@@ -69,12 +82,7 @@ cluster_test(
 
 cluster_test(
     name = "kubernetes_test",
-    data = [
-        ":fixtures",
-        "//:docs/how-to/kubernetes.md",
-        "//dataplane/base:release_header",
-        "//deploy:kubernetes_files",
-    ],
+    data = KUBERNETES,
     tags = [
         "external",
         "full",

@@ -9,7 +9,7 @@ import unittest
 
 import packages
 from image import Image
-from kubectl import Kubernetes
+from kubelet import Kubernetes
 from packages import OBSTACLE, VERSION
 from programs import CHECKOUT, PATIENCE_S, documented, run, until
 
@@ -68,7 +68,8 @@ class Pods(unittest.TestCase):
         self.cluster.command("kubectl create secret generic app --from-file=certs/app")
         admin = self.cluster.pods["lightcone-admin"]
         volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}, {"name": "scratch", "emptyDir": {}}]
-        self.cluster.create({"name": "app", "labels": {}}, {**admin.spec, "volumes": volumes}, {})
+        self.cluster.plane.call("POST", "pods", {"metadata": {"name": "app", "labels": {"app": "shop"}}, "spec": {**admin.spec, "volumes": volumes}})
+        self.cluster.reconcile()
         app = (*self.cluster.pods["app"].enter(), "lightcone", "--address", "lightcone.db.svc:7401", "--timeout", PATIENCE_S * 1000)
         run(*app, "kv", "import", "shop", "-", input="key,value\n" + "".join(f"{key},{value}\n" for key, value in ROWS.items()))
         self.assertIn("PERMISSION_DENIED", run(*app, "--format", "json", "keyspace", "create", "more", code=1))
@@ -89,7 +90,9 @@ class Pods(unittest.TestCase):
         with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as client:
             print("get 0001", file=client.stdin, flush=True)
             self.assertIn("value 1", client.stdout.readline())
+            before = [self.cluster.pods[name] for name in self.cluster.members()]
             self.follow("restart all nodes")
+            self.assertTrue(all(self.cluster.pods[pod.name] is not pod and self.cluster.pods[pod.name].probe("readinessProbe") for pod in before))
             self.assertIn("value 2", client.communicate("get 0002\n", PATIENCE_S)[0])
         self.check_rows("lightcone-1")
         for name in self.cluster.members():
@@ -106,7 +109,7 @@ class Pods(unittest.TestCase):
 
     def test_7_a_pod_without_its_volume_founds_no_second_cluster_and_joins_as_a_new_node(self):
         self.cluster.delete("lightcone-0", signal.SIGKILL)
-        self.cluster.command("kubectl delete pvc data-lightcone-0")
+        self.cluster.plane.shell("kubectl delete pvc data-lightcone-0; kubectl delete pod lightcone-0")
         self.cluster.reconcile()
         refusal = self.lightcone("--address", "lightcone-0.lightcone-peers:7401", "cluster", "init", "--replicas", 3, code=1)
         self.assertRegex(refusal, "belongs to a cluster already|already belongs to a cluster")  # before or after the pod has joined

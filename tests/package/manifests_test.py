@@ -1,23 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The manifests have the shape that the Kubernetes API gives them, and their selectors, ports and names fit together."""
-import copy
+"""The manifests' selectors, ports and names fit together. rollout_test.py gives them to a real API server."""
 import re
 import unittest
 
 import yaml
-from kubernetes.client import models
 
-from kubectl import selects
+from kubelet import selects
 from packages import VERSION
 from programs import CHECKOUT
 
 MANIFESTS = {(each["kind"], each["metadata"]["name"]): each
              for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())}
-API_VERSIONS = {"Service": "v1", "Pod": "v1", "StatefulSet": "apps/v1", "Deployment": "apps/v1", "PodDisruptionBudget": "policy/v1"}
-SCALARS = {"str": (str,), "int": (int,), "bool": (bool,), "object": (int, str)}
-# Fields that are newer than the models of Kubernetes 1.22, with their values.
-NEWER = {("V1TopologySpreadConstraint", "nodeTaintsPolicy"): ("Honor", "Ignore"),
-         ("V1PodDisruptionBudgetSpec", "unhealthyPodEvictionPolicy"): ("IfHealthyBudget", "AlwaysAllow")}
 SET = MANIFESTS["StatefulSet", "lightcone"]["spec"]
 NODE, ADMIN = SET["template"], MANIFESTS["Pod", "lightcone-admin"]
 BACKUP = MANIFESTS["Deployment", "lightcone-backup-shop"]
@@ -25,41 +18,7 @@ PODS = NODE, ADMIN, BACKUP["spec"]["template"]
 (CONTAINER,) = NODE["spec"]["containers"]
 
 
-def build(kind, value):
-    """Returns the value as an object of the API's models, whose constructors refuse a missing field."""
-    if found := re.fullmatch(r"list\[(.*)\]", kind):
-        return [build(found[1], each) for each in expect(value, list)]
-    if found := re.fullmatch(r"dict\(str, (.*)\)", kind):
-        return {key: build(found[1], each) for key, each in expect(value, dict).items()}
-    if kind in SCALARS:
-        return expect(value, *SCALARS[kind])
-    model = getattr(models, kind)
-    names = {field: name for name, field in model.attribute_map.items()}
-    value = {field: each for field, each in expect(value, dict).items() if each not in NEWER.get((kind, field), ())}
-    if unknown := value.keys() - names.keys():
-        raise ValueError(f"{kind} has no field {unknown}")
-    return model(**{names[field]: build(model.openapi_types[names[field]], each) for field, each in value.items() if each is not None})
-
-
-def expect(value, *types):
-    if type(value) not in types:
-        raise ValueError(f"{value!r} is not of {types}")
-    return value
-
-
 class Manifests(unittest.TestCase):
-    def test_each_object_fits_the_api(self):
-        for (kind, _), manifest in MANIFESTS.items():
-            self.assertEqual(manifest["apiVersion"], API_VERSIONS[kind])
-            build(f"V1{kind}", manifest)
-
-    def test_the_check_finds_a_wrong_name_a_wrong_type_and_a_missing_field(self):
-        for spoil in (lambda spec: spec.update(replica=3), lambda spec: spec.update(replicas="3"), lambda spec: spec.pop("serviceName"),
-                      lambda spec: spec["template"]["spec"]["containers"][0]["ports"][0].update(port=1)):
-            spec = copy.deepcopy(SET)
-            spoil(spec)
-            self.assertRaises(ValueError, build, "V1StatefulSetSpec", spec)
-
     def test_each_selector_takes_the_nodes_and_not_the_administrators_pod(self):
         selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each not in (ADMIN, BACKUP)]
         selectors += [each["labelSelector"] for each in NODE["spec"]["topologySpreadConstraints"]]

@@ -1,18 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """The network of the pods: a bridge and a name server in a namespace that has no link to this machine."""
 import concurrent.futures
+import contextlib
 import ctypes
 import http.client
 import os
 import pathlib
 import signal
 import subprocess
+from collections.abc import Iterator
 
 from programs import run, until
 
 DOMAIN = "cluster.local"
 SUBNET = "10.74.0"
 CLONE_NEWNET = 0x40000000
+
+
+def move_thread(pid: int) -> None:
+    """Moves the calling thread, and all that it starts from now on, to the network of a process."""
+    with open(f"/proc/{pid}/ns/net", "rb") as file:
+        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), CLONE_NEWNET) != 0:
+            raise OSError(os.strerror(ctypes.get_errno()))
 
 
 class Namespace:
@@ -22,6 +31,14 @@ class Namespace:
         self.holder = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--uts", "sleep", "infinity"])
         until("a namespace", lambda: pathlib.Path(f"/proc/{self.holder.pid}/comm").read_text() == "sleep\n")
         self.enter = ("nsenter", f"--target={self.holder.pid}", "--net", "--uts")
+
+    @contextlib.contextmanager
+    def entered(self) -> Iterator[None]:
+        move_thread(self.holder.pid)
+        try:
+            yield
+        finally:
+            move_thread(os.getppid())
 
     def ip(self, *lines: str) -> None:
         run(*self.enter, "ip", "-batch", "-", input="\n".join(lines) + "\n")
@@ -47,12 +64,7 @@ class Network:
                                        stderr=subprocess.DEVNULL)
         until("the name server", self.readings)
         self.prober = concurrent.futures.ThreadPoolExecutor(1)
-        self.prober.submit(self.move_thread).result()
-
-    def move_thread(self) -> None:
-        with open(f"/proc/{self.hub.holder.pid}/ns/net", "rb") as file:
-            if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), CLONE_NEWNET) != 0:
-                raise OSError(os.strerror(ctypes.get_errno()))
+        self.prober.submit(move_thread, self.hub.holder.pid).result()
 
     def readings(self) -> int:
         return self.log.read_text().count(f"read {self.hosts}")

@@ -81,10 +81,9 @@ class Pod:
             if "emptyDir" in volume:
                 (self.folder / volume["name"]).mkdir(exist_ok=True)
                 (self.folder / volume["name"]).chmod(0o777)
-                continue
-            source = volume["secret"]
-            project_secret(self.folder / volume["name"], secrets[source["secretName"]], source.get("defaultMode", 0o644),
-                           self.spec["securityContext"]["fsGroup"])
+            elif source := volume.get("secret"):
+                project_secret(self.folder / volume["name"], secrets[source["secretName"]], source["defaultMode"],
+                               self.spec["securityContext"]["fsGroup"])
 
     def start(self, image: Image, claims: dict[str, pathlib.Path]) -> None:
         mounts = [f"{self.folder / name}:/etc/{name}:ro" for name in ("hosts", "resolv.conf")]
