@@ -41,12 +41,12 @@ class Writer:
         return int(answer.timestamp)
 
     def keyspace(self, name: str, **more: Any) -> None:
-        self.cluster.create(name, 1, replicas=1, **more)
+        self.cluster.create(name, 1, replicas=len(self.cluster.nodes), **more)
         put(self.node, name, b"key", name.encode())
 
     def catalogue(self) -> None:
         node = self.node
-        self.cluster.create("main", 3, replicas=1, splits=[b"h", b"p"])
+        self.cluster.create("main", 3, replicas=len(self.cluster.nodes), splits=[b"h", b"p"])
         if self.version >= 3:
             for name in "mail", "paused":
                 admin(node, "TopicCreate", keyspace="main", name=name)
@@ -55,7 +55,7 @@ class Writer:
             admin(node, "TopicAlter", keyspace="main", name="paused", paused=True, visibility_ms=7000, bytes_max=1 << 24)
         if self.version >= 6:
             admin(node, "ClusterSettings", set=[{"name": "balance", "value": "off"}, {"name": "ranges.size_max_mb", "value": "77"}])
-            admin(node, "KeyspaceAlter", keyspace="main", policy={"voters": 1, "leaders": "region1"})
+            admin(node, "KeyspaceAlter", keyspace="main", policy={"voters": len(self.cluster.nodes), "leaders": "region1"})
         if self.version >= 7:
             admin(node, "ClusterSettings", set=[{"name": "keyspaces.keep_ms", "value": str(2 * DAY_MS)}])
             for name in "deleted", "erased":
@@ -155,7 +155,7 @@ def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:xz") as archive:
         for path in sorted(folder.rglob("*")):
-            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "ballast", "node1.")):
+            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "ballast", "node")):
                 content = path.read_bytes()
                 assert folder.name.encode() not in content and socket.gethostname().encode() not in content, f"{path} names this machine"
                 entry = tarfile.TarInfo(str(path.relative_to(folder)))

@@ -10,17 +10,18 @@ from typing import Any, Iterable
 
 from google.protobuf.json_format import MessageToDict  # type: ignore[import]
 
-from cluster import Node
+from cluster import Node, get, wait
 from stubs import pb, rpc
 from versions import HERE, Former
 
 WRITTEN_AT_S = 1704067200  # 2024-01-01
 DAY_MS = 86400000
 TIMEOUT = 30
+HOMES = "carts@region1", "carts@region2"
 
 
-def archive_of(former: Former) -> pathlib.Path:
-    return HERE / "data" / f"{former.version:02}-{former.commit}.tar.xz"
+def archive_of(former: Former, nodes: int = 1) -> pathlib.Path:
+    return HERE / "data" / f"{former.version:02}-{former.commit}{'-cluster' * (nodes > 1)}.tar.xz"
 
 
 def clock_at(age_s: int) -> dict[str, str]:
@@ -69,6 +70,8 @@ def admin(node: Node, method: str, **fields: Any) -> Any:
 
 def observe(node: Node, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
     """Reads everything that a directory of this version holds. `inputs` has the commits to retry and the timestamp of a past snapshot."""
+    if "followed" in inputs:
+        wait(lambda: all(get(node, home, other.encode(), TIMEOUT) for home in HOMES for other in HOMES), 120, "replication between the homes")
     keyspaces = admin(node, "KeyspaceList").keyspaces
     ids = {keyspace.name: keyspace.id for keyspace in keyspaces}
     retried = [node.data_service.Commit(pb.CommitRequest.FromString(base64.b64decode(text)), timeout=TIMEOUT) for text in inputs["commits"]]
@@ -96,4 +99,7 @@ def observe(node: Node, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
     if version >= 9:
         seen["grants"] = pick(admin(node, "GrantList").grants, "id user role keyspace prefix by at")
         seen["tokens"] = pick(admin(node, "TokenList").tokens, "id user expires expired by at")
+    if "followed" in inputs:
+        reads = [node.data_service.Read(pb.ReadRequest(keyspace=home, keys=[b"conflict"]), timeout=TIMEOUT) for home in HOMES]
+        seen["concurrent values"] = pick((other for read in reads for other in read.rows[0].others), "value")
     return seen

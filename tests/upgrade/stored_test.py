@@ -8,37 +8,40 @@ import unittest
 import grpc
 
 from cluster import LIGHTCONE, Cluster, get, wait
-from stored import DAY_MS, TIMEOUT, WRITTEN_AT_S, admin, archive_of, clock_at, command, messages, observe, rows
+from stored import DAY_MS, HOMES, TIMEOUT, WRITTEN_AT_S, admin, archive_of, clock_at, command, messages, observe, rows
 from stubs import pb
-from versions import FORMER, LATEST, TABLE
+from versions import FORMER, LATEST, RELEASES, TABLE
 
 MINUTES_S, YEAR_S = 600, 365 * DAY_MS // 1000
 
 
 def unpack(former, cluster, prefix):
     """Extracts the files with this prefix into the cluster's folder, and returns expected.json."""
-    with tarfile.open(archive_of(former)) as archive:
+    with tarfile.open(archive_of(former, len(cluster.nodes))) as archive:
         archive.extractall(cluster.directory.name, [entry for entry in archive if entry.name.startswith(prefix)])
         return json.load(archive.extractfile("expected.json"))
 
 
-def wait_until_open(cluster):
-    node = cluster.nodes[0]
+def unversioned(found):
+    return [{**row, "version": 0} for row in found]
 
+
+def wait_until_open(cluster):
     def has_new_address():
-        if not node.alive:
-            raise AssertionError("the node has exited")
+        if not all(node.alive for node in cluster.nodes):
+            raise AssertionError("a node has exited")
         with contextlib.suppress(grpc.RpcError):
-            return [item.rpc_address for item in admin(node, "NodeList").nodes] == [node.rpc]
-    wait(has_new_address)
+            return all({it.rpc_address for it in admin(node, "NodeList").nodes} == {it.rpc for it in cluster.nodes} for node in cluster.nodes)
+    wait(has_new_address, 120)
     cluster.wait_until_whole()
 
 
 @contextlib.contextmanager
-def opened(former, age_s):
-    cluster = Cluster(1)
-    cluster.nodes[0].environment = clock_at(age_s)
-    expected = unpack(former, cluster, "data1/")
+def opened(former, age_s, nodes=1):
+    cluster, environment = Cluster(nodes), clock_at(age_s)
+    for node in cluster.nodes:
+        node.environment = environment
+    expected = unpack(former, cluster, "")
     with cluster:
         wait_until_open(cluster)
         yield cluster, expected
@@ -53,21 +56,52 @@ class StoredTest(unittest.TestCase):
     def test_a_directory_opens_upgrades_and_restarts_with_all_its_data(self):
         for former in TABLE:
             with self.subTest(former), opened(former, MINUTES_S) as (cluster, expected):
-                node = cluster.nodes[0]
-                self.check(node, former, expected, former.version)
-                admin(node, "ClusterUpgrade")
-                self.check(node, former, expected, LATEST)
-                node.kill()
-                node.start()
-                wait_until_open(cluster)
-                self.check(node, former, expected, LATEST)
-                admin(node, "KeyspaceAlter", keyspace="main", ttl_ms=DAY_MS)  # from now on the gateway adds a TTL to the retried puts
-                self.assertEqual(observe(node, former.version, expected["inputs"])["outcomes"], expected["seen"]["outcomes"])
-                self.check_writes(node, former)
+                self.check_upgrade(cluster, former, expected)
+
+    def test_the_cluster_of_a_release_opens_upgrades_and_restarts_with_all_its_data(self):
+        for former in RELEASES[1:]:
+            with self.subTest(former), opened(former, MINUTES_S, nodes=3) as (cluster, expected):
+                self.check_upgrade(cluster, former, expected)
+                if former.version >= 11:
+                    self.check_stock(cluster.nodes[0])
+                    self.check_change_log(cluster.nodes[0], former, expected["inputs"]["followed"])
+
+    def check_upgrade(self, cluster, former, expected):
+        node = cluster.nodes[0]
+        self.check(node, former, expected, former.version)
+        admin(node, "ClusterUpgrade")
+        self.check(node, former, expected, LATEST)
+        for each in cluster.nodes:
+            each.kill()
+        for each in cluster.nodes:
+            each.start()
+        wait_until_open(cluster)
+        self.check(node, former, expected, LATEST)
+        admin(node, "KeyspaceAlter", keyspace="main", ttl_ms=DAY_MS)  # from now on the gateway adds a TTL to the retried puts
+        self.assertEqual(observe(node, former.version, expected["inputs"])["outcomes"], expected["seen"]["outcomes"])
+        self.check_writes(node, former)
+
+    def check_stock(self, node):
+        """One home can sell what both have left, and no more."""
+        def sell(amount):
+            merge = {"key": b"stock", "type": pb.MERGE_TYPE_COUNTER, "amount": -amount, "min": {"value": 0}}
+            request = pb.CommitRequest(keyspace=HOMES[0], mutations=[{"merge": merge}])
+            return node.data_service.Commit(request, timeout=TIMEOUT).result == pb.COMMIT_RESULT_COMMITTED
+        wait(lambda: sell(18), 120, "the sale")
+        self.assertFalse(sell(1))
+        wait(lambda: get(node, HOMES[1], b"stock") == b"0", 120, "the sale in the other home")
+
+    def check_change_log(self, node, former, points):
+        command(LIGHTCONE, node, "backup verify followed --key-file key")
+        for until, stored in points:
+            command(LIGHTCONE, node, f"backup restore followed --key-file key --until {until} --into at{until}")
+            self.assertEqual(unversioned(rows(node, former.version, f"at{until}")), unversioned(stored))
 
     def check(self, node, former, expected, cluster_version):
         self.assertEqual(admin(node, "ClusterStatus").cluster_version, cluster_version)
         seen = observe(node, former.version, expected["inputs"])
+        for found in seen["rows"], expected["seen"]["rows"]:  # A replicated row gets its version when it arrives.
+            found.update({home: unversioned(found[home]) for home in HOMES if home in found})
         for name, answer in expected["seen"].items():
             self.assertEqual(seen[name], answer, f"{name} at cluster version {cluster_version}")
 
@@ -104,5 +138,4 @@ class StoredTest(unittest.TestCase):
                 stored = unpack(former, cluster.found(), "backups/")["seen"]["rows"]["main"]
                 command(LIGHTCONE, node, "backup verify backups")
                 command(LIGHTCONE, node, "backup restore backups --into restored")
-                restored = rows(node, former.version, "restored")
-                self.assertEqual([{**row, "version": 0} for row in restored], [{**row, "version": 0} for row in stored])
+                self.assertEqual(unversioned(rows(node, former.version, "restored")), unversioned(stored))
