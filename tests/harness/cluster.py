@@ -24,8 +24,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LIGHTCONED = os.environ.get("LIGHTCONED", str(ROOT / "bazel-bin/api/daemon/lightconed"))
 LIGHTCONE = os.environ.get("LIGHTCONE", str(ROOT / "bazel-bin/api/cli/lightcone"))
 OFFLOAD_READS = "read: {offload: true, offload_min: 1}"  # all point reads leave the loop, on any number of cores
+# With its own retries on, grpcio 1.51 can leave a stream hanging past its deadline when the node stops.
 RECONNECT = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.min_reconnect_backoff_ms", 1000),
-             ("grpc.max_reconnect_backoff_ms", 200)]
+             ("grpc.max_reconnect_backoff_ms", 200), ("grpc.enable_retries", 0)]
 
 
 def channel(address, credentials=None):
