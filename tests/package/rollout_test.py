@@ -9,7 +9,7 @@ from programs import CHECKOUT, documented, run
 
 FILES = {file.stem: file.read_text() for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml")}
 RELEASES = {"1cc20c6": ("cluster", "admin"), "db2454d": ("cluster", "admin", "backup")}
-plane: ControlPlane
+plane = None
 
 
 def setUpModule():
