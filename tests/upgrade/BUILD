@@ -40,7 +40,31 @@ cluster_test(
         "stored.py",
         ":clock_shim.so",
     ],
+    slow = ["StoredTest.test_the_cluster_of_a_release_opens_upgrades_and_restarts_with_all_its_data"],
 )
+
+[cluster_test(
+    name = "package_%s_test" % commit,
+    src = "package_upgrade.py",
+    args = [commit],
+    data = VERSIONS + [
+        "stored.py",
+        "units.py",
+        "//:docs/how-to/upgrade.md",
+        "//dataplane/base:release_header",
+        "//tests/chaos:fixtures",
+        "//tests/package:fixtures",
+    ],
+    tags = [
+        "cpu:3",
+        "external",
+        "full",
+        "qualify",
+    ],
+) for commit in [
+    "1cc20c6",
+    "db2454d",
+]]
 
 cluster_test(
     name = "capped_test",

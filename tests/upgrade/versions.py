@@ -30,6 +30,9 @@ class Former(NamedTuple):
         """Returns this commit's own `lightcone` or `lightconed`, and builds it if necessary."""
         return subprocess.run([HERE / "former", self.commit], check=True, stdout=subprocess.PIPE, text=True).stdout.strip() + "/" + program
 
+    def package(self) -> pathlib.Path:
+        return pathlib.Path(subprocess.check_output([HERE / "former", "--package", self.commit], text=True).strip(), "lightcone.deb")
+
     def daemon(self) -> str:
         return self.built("lightconed") if self.is_real else capped(self.version)
 
