@@ -61,6 +61,9 @@ enum {
     DATA_BUFFERS_SPARE = 3,
     // Out of reach: a full disk may allow no compaction, and the node limits level 0 otherwise.
     DATA_FILES_STOP = 1 << 24,
+    // A new MANIFEST starts with the list of live files, which must stay well below this size, or
+    // every edit would rewrite it. On a full disk, the ballast covers that list.
+    DATA_MANIFEST_SIZE_MAX = 16 << 20,
     INFO_LOG_LEVEL_WARN = 2,
     INFO_LOG_FILES = 4,
     INFO_LOG_SIZE = 4 << 20,
@@ -190,6 +193,7 @@ static void set_data_options(rocksdb_options_t *options) {
     rocksdb_options_set_level0_stop_writes_trigger(options, DATA_FILES_STOP);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(
         options, (size_t)2 * ROCKSDB_PENDING_GIB_STALL << 30);
+    rocksdb_options_set_max_manifest_file_size(options, DATA_MANIFEST_SIZE_MAX);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);
     rocksdb_options_set_memtable_whole_key_filtering(options, 0);
     // Else the last cursor to leave the inputs of a compaction deletes them, on the loop.

@@ -252,6 +252,37 @@ static void test_futile_sweeps_back_off(void **state) {
     }
 }
 
+// Regression: the MANIFEST grew to 1 GiB. Here each edit adds two large keys to it, and the files
+// that replace it find the disk full.
+static void test_the_manifest_is_bounded_on_a_full_disk(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    static const uint8_t bytes[256 << 10] = {1};
+    const struct slice key = {bytes, sizeof(bytes)};
+    uint8_t round = 0;
+    while (++round < 32) {
+        ballast_fill(ballast, (uint64_t)8 * BALLAST_SIZE);
+        quota = used_size();
+        struct engine_batch *batch = engine_batch_create(engine);
+        engine_put(batch, ENGINE_LOCAL, key, slice_make(&round, 1));
+        assert_int_equal(engine_write(engine, batch, true), STATUS_OK);
+        engine_batch_destroy(batch);
+        engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("\1"), SLICE_LITERAL("z"));
+    }
+    assert_int_equal(pressure().background_errors, 0);
+    ballast_fill(ballast, 0);
+    close_store();
+    const uint64_t size = used_size();
+    quota = 0;
+    open_store(true);
+    assert_in_range(size, 1, 20 << 20);
+    struct buf value;
+    buf_init(&value, 1);
+    assert_int_equal(engine_get(engine, ENGINE_LOCAL, key, &value), STATUS_OK);
+    assert_int_equal(value.data[0], round - 1);
+    buf_deinit(&value);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -261,6 +292,7 @@ int main(void) {
         TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
         TEST(test_level0_blocks_nothing_on_a_full_disk),
         TEST(test_futile_sweeps_back_off),
+        TEST(test_the_manifest_is_bounded_on_a_full_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
