@@ -62,6 +62,7 @@ lightcone_cc_library(
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/tls",
+        "//dataplane/transport",
         "//deploy/bazel/sys:grpc",
         "//deploy/bazel/sys:openssl",
         "//deploy/bazel/sys:protobuf_c",

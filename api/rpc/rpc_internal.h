@@ -206,10 +206,18 @@ struct rpc_cluster {
 
 enum { RPC_LISTENERS_MAX = 2 };
 
+enum { RPC_SOCKETS_MAX = 16 };
+
+struct rpc_socket {
+    struct tls_keeper *tls;       // NULL = plaintext
+    _Atomic uint64_t tls_number;  // of the set that the core has
+};
+
 struct rpc_listener {
     struct rpc_server *server;
     struct rpc_listener_config config;  // address is not kept
-    _Atomic uint64_t tls_number;        // of the set that the core has
+    struct rpc_socket sockets[RPC_SOCKETS_MAX];
+    uint32_t socket_count;
     grpc_server *core;
     uint16_t port;
 };
@@ -252,7 +260,7 @@ enum { RPC_ARGS_MAX = 24 };
 size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_ARGS_MAX]);
 
 // tls.c
-grpc_server_credentials *rpc__credentials(struct rpc_listener *listener);
+grpc_server_credentials *rpc__credentials(struct rpc_socket *socket);
 
 // peer.c: whether the client has no certificate, or one that a handshake would still accept.
 bool rpc__peer_is_valid(const struct rpc_call *call);

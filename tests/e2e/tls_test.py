@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """TLS at both ports of real nodes: wrong files, wrong peers, reloads, the change-over and the exchange of the CA."""
 import contextlib
+import os
 import pathlib
 import socket
 import ssl
+import subprocess
 import tempfile
 import time
 import unittest
@@ -16,6 +18,32 @@ from log_lines import line, lines
 from scrape import series
 from secure import Pki, SecureCluster, credentials, install, reload, tls_dir
 from stubs import pb, rpc
+
+# Gives localhost two addresses, and holds the start of one handshake from when HOLD appears until HELD is deleted.
+HOLD_HANDSHAKE = """
+#include <dlfcn.h>
+#include <netdb.h>
+#include <openssl/ssl.h>
+#include <string.h>
+#include <unistd.h>
+#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+static SSL_CTX *_Atomic held;
+int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **out) {
+    if (!host || strcmp(host, "localhost")) return REAL(getaddrinfo)(host, port, hints, out);
+    return getaddrinfo("127.0.0.1", port, hints, out) ?: getaddrinfo("127.0.0.2", port, hints, &(*out)->ai_next);
+}
+SSL *SSL_new(SSL_CTX *context) {
+    if (rename(HOLD, HELD) == 0) {
+        for (held = context; access(HELD, F_OK) == 0;) usleep(10000);
+        held = NULL;
+    }
+    return REAL(SSL_new)(context);
+}
+void SSL_CTX_free(SSL_CTX *context) {
+    if (context && context == held) abort();
+    REAL(SSL_CTX_free)(context);
+}
+"""
 
 
 def connect(address):
@@ -102,6 +130,31 @@ class FilesTest(unittest.TestCase):
         for item, reason in (("tls", "is not KEY=VALUE"), ("tls.folder=x", 'unknown key "tls.folder"'), ("join=a:1,b", '--set join: "b"'),
                              ("limits.cache_mb=1", "--set limits.cache_mb: 1 is out of range")):
             self.assertIn(reason, self.refused(item))
+
+
+class AddressesTest(unittest.TestCase):
+    def test_a_reload_spares_a_handshake_at_another_address(self) -> None:
+        cluster = SecureCluster(1, extra="  pollers: 2", http=True)
+        node, = cluster.nodes
+        shim, hold, held = (cluster.path / name for name in ("shim.so", "hold", "held"))
+        subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", f'-DHOLD="{hold}"', f'-DHELD="{held}"', "-shared", "-fPIC", "-o", shim,
+                        "-x", "c", "-"], input=HOLD_HANDSHAKE, text=True, check=True)
+        node.environment = {"LD_PRELOAD": str(shim)}
+        node.config.write_text(node.config.read_text().replace(node.rpc, "localhost:0"))
+        with cluster:
+            wait(lambda: len(lines(node, "daemon.rpc.listening")) == 2)
+            first, second = (item["address"] for item in lines(node, "daemon.rpc.listening"))
+            self.assertEqual(first.split(":")[1], second.split(":")[1])
+            self.assertEqual(served(first), served(second))
+            install(cluster.pki.node("n1"), tls_dir(node))
+            renewed = (tls_dir(node) / "node.crt").read_text()
+            hold.touch()
+            with connect(first):
+                wait(held.exists)
+                reload(node)
+                self.assertEqual(served(second), renewed)
+                held.unlink()
+                self.assertEqual(served(first), renewed)
 
 
 class PortsTest(unittest.TestCase):
