@@ -77,10 +77,10 @@ static void sign(X509 *self, GENERAL_NAMES *names, const struct cert_pair *ca) {
     must(X509_add1_ext_i2d(self, NID_subject_alt_name, names, 0, X509V3_ADD_DEFAULT) == 1);
     GENERAL_NAMES_free(names);
     must(X509_set_issuer_name(self, X509_get_subject_name(ca->certificate)) == 1);
-    if (self != ca->certificate) {
+    if (self != ca->certificate && X509_get0_subject_key_id(ca->certificate) != NULL) {
         add_extension(self, ca->certificate, NID_authority_key_identifier, "keyid");
     }
-    must(X509_sign(self, ca->key, EVP_sha256()) > 0);
+    must(X509_sign(self, ca->key, NULL) > 0);  // SHA-256, unless the key type has its own digest
 }
 
 struct cert_pair cert__make_ca(const char *cluster, int64_t now_s, uint32_t days) {

@@ -97,6 +97,17 @@ class MakeTest(CertCase):
         serials = {self.field(f"certs/{name}", "-serial") for name in public}
         self.assertEqual([len(serial) for serial in serials], [len("serial=") + 32] * 4)
 
+    def test_a_ca_from_another_tool_signs(self) -> None:
+        self.certs.mkdir()
+        no_key_id = ["-addext", "subjectKeyIdentifier=none", "-addext", "authorityKeyIdentifier=none"]
+        for options, signature in ((["ed25519"], "ED25519"), (["ec", "-pkeyopt", "ec_paramgen_curve:P-256", *no_key_id], "ecdsa-with-SHA256")):
+            with self.subTest(signature):
+                self.openssl("req", "-x509", "-newkey", *options, "-nodes", "-keyout", "certs/ca.key", "-out", "certs/ca.crt", "-subj", "/CN=own",
+                             "-days", 900, "-addext", "subjectAltName=URI:lightcone://prod-eu")
+                self.cert("client", "root")
+                self.assertEqual(self.states(), [("ca", "valid"), ("root", "valid")])
+                self.assertIn(signature, self.field("certs/root/client.crt", "-text"))
+
     def test_each_is_good_for_its_use_only(self):
         self.make()
         ca, node, client = "certs/ca.crt", "certs/n1/node.crt", "certs/root/client.crt"
