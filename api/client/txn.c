@@ -332,7 +332,10 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
         lc__txn_fail_status(self, STATUS_FAILED_PRECONDITION,
                             "the body of lc_txn_run must not commit: return STATUS_OK instead");
     }
-    if (self->over) { return lc_txn_over(self, out); }
+    // After a commit whose answer was lost, another call asks for the outcome again.
+    if (self->over && !(self->failed && self->may_have_committed)) {
+        return lc_txn_over(self, out);
+    }
     if (!self->has_home && count > 0 &&
         lc__txn_set_home(self, conditions[0].key, false) != STATUS_OK) {
         lc__txn_fail_status(self, STATUS_RESOURCE_EXHAUSTED, "the conditions are too large");

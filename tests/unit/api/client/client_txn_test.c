@@ -249,6 +249,10 @@ static void test_client_txn_settles_what_is_lost(void **state) {
     assert_memory_equal(reply.result.txn, lc_txn_id(txn), LC_TXN_ID_SIZE);
     assert_true(slice_equal(reply.result.home, world_text("b")));
     lc_reply_free(&reply);
+    // A caller that commits again must not be told that nothing was written.
+    assert_int_equal(lc_txn_commit(txn, NULL, 0, &reply), STATUS_UNKNOWN_OUTCOME);
+    assert_int_equal(reply.result.outcome, LC_UNKNOWN);
+    lc_reply_free(&reply);
     lc_txn_close(txn);
     fake_node_pend(world->node, false);
 }
