@@ -7,6 +7,7 @@
 #include "api/client/greeting.h"
 #include "api/client/homes.h"
 #include "api/client/lookup.h"
+#include "api/client/stale.h"
 #include "api/client/standby.h"
 #include "api/proto/methods.h"
 #include "api/rpc/core_init.h"
@@ -337,6 +338,7 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
         // The nodes that seem to serve may be on the far side of a partition.
         if (may_move && count == listed && lc_is_replaced(nodes[i])) { nodes[count++] = nodes[i]; }
     }
+    lc__stale_note_failure(self, st);
     if (failed < count) { return st; }
     if (call->out_reason != NULL && lc_is_given_address_foreign(self)) {
         (void)snprintf(call->out_reason, LC_REASON_SIZE, PROTO_REASON_WRONG_CLUSTER);
@@ -523,6 +525,7 @@ static enum status lc_keyspace_missing(struct lc_client *self, const char *name,
 
 enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                         struct err *err) {
+    lc__stale_refresh_names(self);
     *out_id = lc_keyspace_id(self, name);
     lc__home_named(self, *out_id, name);
     if (*out_id == 0) { *out_id = lc__home_cached(self, name); }

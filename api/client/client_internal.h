@@ -196,6 +196,8 @@ struct lc_client {
     uint64_t map_count;  // taken so far
     struct lc_keyspace_entry *keyspaces;
     uint32_t keyspace_count;
+    uint64_t keyspaces_at_ns;
+    atomic_bool keyspaces_forgotten;
     struct lc_home *homes;
     atomic_bool has_foreign_token;  // lc_session_raise was called
     uint64_t map_at_ns;             // of the last look
@@ -335,6 +337,10 @@ bool lc__is_strong(enum lc_consistency consistency);
 // --- map.c ---
 // Takes a MapGetResponse. CORRUPT; WRONG_CLUSTER. Mutex held.
 NODISCARD enum status lc__map_take(struct lc_client *self, struct slice message);
+// Takes only the names of its keyspaces. Mutex held.
+struct Lightcone__V1__MapGetResponse;
+void lc__map_take_keyspaces(struct lc_client *self,
+                            const struct Lightcone__V1__MapGetResponse *response);
 // Where to send a request now; never NULL.
 struct lc_node *lc__map_route(struct lc_client *self, struct slice key, uint64_t now_ns);
 // The same for what touches keys from low to high: a near node when there are several leaders and

@@ -100,7 +100,9 @@ void lc__credentials_deinit(struct lc_credentials *self) {
 // A folder that has lost its certificate is taken to be in the middle of an exchange.
 static void lc_reload(struct lc_credentials *self) {
     struct tls_set *set = NULL;
+    self->rejected_s = time(NULL);
     if (tls_set_load(self->dir, lc_kind(self), time(NULL), &set, NULL) != STATUS_OK) { return; }
+    self->rejected_s = 0;
     if (set->certificate_pem == NULL && self->set->certificate_pem != NULL) {
         tls_set_unref(set);
         return;
@@ -114,7 +116,9 @@ struct tls_set *lc__credentials_set(struct lc_credentials *self) {
     struct lc_stamp stamps[LC_FILE_COUNT];
     (void)pthread_mutex_lock(&self->mu);
     lc_stamp_files(self->dir, stamps);
-    if (memcmp(stamps, self->stamps, sizeof(stamps)) != 0) {
+    // The same files may pass later: when they become valid, or a file descriptor is free.
+    const bool retries = self->rejected_s != 0 && self->rejected_s != time(NULL);
+    if (retries || memcmp(stamps, self->stamps, sizeof(stamps)) != 0) {
         memcpy(self->stamps, stamps, sizeof(stamps));
         lc_reload(self);
     }

@@ -2,7 +2,7 @@
 // credentials.h - what a client shows and trusts: certificates, a token and a cluster.
 // Invariants: with a folder there is always a checked set; files that fail the check are ignored.
 // Ownership:  owns its copies of both texts, and a reference to the latest set.
-// Thread:     any; `mu` guards `set` and `stamps`, the rest never changes.
+// Thread:     any; `mu` guards `set`, `stamps` and `rejected_s`.
 // See:        api/client/README.md "TLS and tokens"
 #pragma once
 
@@ -11,6 +11,7 @@
 
 #include <limits.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 enum { LC_TOKEN_SIZE = 256, LC_FILE_COUNT = 7 };
 
@@ -29,6 +30,8 @@ struct lc_credentials {
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];
+    int64_t rejected_s;    // when the files with these stamps last failed the check, or 0
+    atomic_uint refusals;  // counts UNAUTHENTICATED errors
 };
 
 // Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.

@@ -2,6 +2,7 @@
 #include "api/client/follow.h"
 
 #include "api/client/failover.h"
+#include "api/client/stale.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"
 
@@ -223,6 +224,7 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     struct err cause = {0};
     lc__error_explained(self->client, &self->ending, &error, &cause);
     enum status st = error.status;
+    lc__stale_note_failure(self->client, st);
     if ((lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD) || error.too_large) {
         st = STATUS_UNAVAILABLE;
     }

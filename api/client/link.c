@@ -44,6 +44,7 @@ struct lc_link {
     grpc_channel *channel;
     void *handles[LC_ROUTE_COUNT];
     struct tls_set *set;  // the latest; NULL without a folder
+    uint32_t refusals;    // of the credentials, when `set` was taken
     bool plain;
     uint64_t dialled_ns;  // since when the channel connects; 0 = it does not
     struct lc_greeting greeting;
@@ -234,10 +235,20 @@ static grpc_connectivity_state lc_greet(struct lc_link *self) {
                                                 : GRPC_CHANNEL_TRANSIENT_FAILURE;
 }
 
+static void lc_take_files(struct lc_link *self) {
+    self->refusals = self->credentials->refusals;
+    struct tls_set *before = self->set;
+    self->set = lc__credentials_set(self->credentials);
+    if (self->set != before && !self->plain) { lc_renew(self); }
+    tls_set_unref(before);
+}
+
 // A channel that has lost its connection stays idle until a call or a look wakes it. Every call
 // passes here, so the next connection is greeted too.
 // Returns the state of the channel, which is a new one if the files have changed. Mutex held.
 static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
+    // A node leaves the connection of a revoked certificate open.
+    if (connect && self->refusals != self->credentials->refusals) { lc_take_files(self); }
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(self->channel, 0);
     if (state == GRPC_CHANNEL_READY) {
         self->refusal.status = STATUS_OK;
@@ -247,10 +258,7 @@ static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
     }
     lc_forget_connection(self);
     if (!connect) { return state; }
-    struct tls_set *before = self->set;
-    self->set = lc__credentials_set(self->credentials);
-    if (self->set != before && !self->plain) { lc_renew(self); }
-    tls_set_unref(before);
+    lc_take_files(self);
     state = grpc_channel_check_connectivity_state(self->channel, 1);
     if (state == GRPC_CHANNEL_IDLE) { self->dialled_ns = lc__now_ns(); }
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE) { lc_probe_start(self); }

@@ -45,11 +45,11 @@ static bool lc_map_take_shard(struct shard_map *map, const Lightcone__V1__Shard 
     return good;
 }
 
-static void lc_map_take_keyspaces(struct lc_client *self,
-                                  const Lightcone__V1__MapGetResponse *response) {
+void lc__map_take_keyspaces(struct lc_client *self, const Lightcone__V1__MapGetResponse *response) {
     mem_free(self->keyspaces);
     self->keyspaces = mem_alloc_array(response->n_keyspaces + 1, sizeof(*self->keyspaces));
     self->keyspace_count = 0;
+    self->keyspaces_at_ns = lc__now_ns();
     for (size_t i = 0; i < response->n_keyspaces; i++) {
         struct lc_keyspace_entry *entry = &self->keyspaces[self->keyspace_count++];
         entry->id = response->keyspaces[i]->id;
@@ -92,7 +92,7 @@ enum status lc__map_take(struct lc_client *self, struct slice message) {
     }
     if (st == STATUS_OK) {
         lc_map_take_nodes(self, response);
-        lc_map_take_keyspaces(self, response);
+        lc__map_take_keyspaces(self, response);
         shard_map_destroy(self->map);
         self->map = map;
         map = NULL;

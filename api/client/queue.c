@@ -3,6 +3,7 @@
 // afresh: a cached name may belong to another keyspace by now.
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_queue.h"
+#include "api/client/stale.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
@@ -26,7 +27,9 @@ static enum status find_keyspace(struct lc_client *self, uint32_t id, struct lc_
         (void)snprintf(out->name, sizeof(out->name), "%s", map->keyspaces[i]->name);
     }
     protobuf_c_message_free_unpacked(response, NULL);
-    return out->name[0] != '\0' ? st : err_set(err, STATUS_NOT_FOUND, "no keyspace with id %u", id);
+    if (out->name[0] != '\0') { return st; }
+    lc__stale_forget_names(self);
+    return err_set(err, STATUS_NOT_FOUND, "no keyspace with id %u", id);
 }
 
 enum status lc_topic_backlog(struct lc_client *self, struct lc_topic topic, struct lc_backlog *out,

@@ -13,6 +13,7 @@
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
+#include "api/client/stale.h"
 #include "api/client/standby.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
@@ -261,8 +262,7 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     }
     // Whatever else was sent under a settled id has not happened, and never will.
     if (error->settled) { request->maybe_applied = false; }
-    // The keyspace was deleted, and its name may be another's by now: lc_keyspace asks again.
-    if (st == STATUS_NOT_FOUND) { self->keyspace_count = 0; }
+    lc__stale_note_failure(self, st);
     // After an attempt without an answer only the transaction's fate ends the request early, or a
     // refusal to tell it.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;

@@ -9,6 +9,7 @@
 #include "api/client/homes.h"
 #include "api/client/partial.h"
 #include "api/client/shared.h"
+#include "api/client/stale.h"
 #include "api/client/standby.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -299,6 +300,7 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
 static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
                                  struct err *err) {
     enum status st = error.status;
+    lc__stale_note_failure(self->client, st);
     if (st == STATUS_OK) {
         self->finished = true;
     } else {

@@ -9,6 +9,7 @@
 
 #include "api/client/failover.h"
 #include "api/client/shared.h"
+#include "api/client/stale.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -401,6 +402,7 @@ static void lc_stream_over(struct lc_stream *stream) {
 static void lc_on_ended(struct lc_stream *stream) {
     struct lc_error error;
     lc__error_of_call(&stream->ending, &error);
+    lc__stale_note_failure(stream->client, error.status);
     stream->ended = true;
     stream->refused = lc__is_refusal(error.status) ||
                       (error.status == STATUS_OVERLOADED && lc__was_told(&stream->ending)) ||

@@ -8,6 +8,7 @@
 // of a commit when this one is silent.
 #include "api/client/failover.h"
 #include "api/client/shared.h"
+#include "api/client/stale.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -50,6 +51,7 @@ static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *error)
     const struct lc_result result = lc__result_of(error);
     self->retry_after_ms = error->retry_after_ms;
     self->action = error->action;
+    lc__stale_note_failure(self->client, error->status);
     lc_txn_keep_retry(self, error->retry);
     lc__txn_fail(self, &result);
 }

@@ -11,11 +11,12 @@ import ssl
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, ROOT, wait
 from ports import dev_port
-from secure import Pki, SecureCluster, install, tls_dir
+from secure import DAY, Pki, SecureCluster, install, tls_dir
 
 VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/e2e/visit"))
 # Requests get far more time than the test waits for them: an error that comes only at the deadline fails.
@@ -174,6 +175,30 @@ class OneNodeTest(Case):
                     self.assertRegex(client(verb), "^PERMISSION_DENIED (ABORTED|-) .", verb)
                 self.assertRegex(client("put", "eu/k"), "^OK")
 
+    def test_a_revoked_certificate_is_replaced_without_a_restart(self):
+        self.passes(*self.root, "grant", "add", "robbed", "writer", "t")
+        folder = self.pki.client("robbed")
+        clients = {verb: self.enterContext(visit(self.node, folder, "")) for verb in VERBS}
+        for verb, client in clients.items():
+            self.works(client, ["run", verb])
+        self.passes(*self.root, "cert", "revoke", folder / "client.crt")
+        for verb, client in clients.items():
+            self.assertRegex(client(verb), "^UNAUTHENTICATED", verb)
+        install(self.pki.client("robbed"), folder)
+        for verb, client in clients.items():
+            client(verb)  # may still use the old connection
+            self.works(client, [verb])
+
+    def test_a_keyspace_is_looked_up_again_after_not_found(self):
+        self.passes(*self.root, "keyspace", "create", "again", "--replicas", 1)
+        clients = {verb: self.enterContext(visit(self.node, self.cluster.root, "", keyspace="again")) for verb in VERBS}
+        self.passes(*self.root, "keyspace", "delete", "again")
+        self.passes(*self.root, "keyspace", "create", "again", "--replicas", 1)
+        for verb, client in clients.items():
+            self.assertRegex(client(verb), "^NOT_FOUND", verb)
+            self.assertRegex(client("use", "again"), "^OK")
+            self.works(client, [verb])
+
     def test_a_token_names_the_user_until_it_is_removed(self):
         token, folder = self.token("ci"), self.pki.anonymous()
         self.passes(*self.at, "--certs", folder, "kv", "put", "t", "k", "v", LIGHTCONE_TOKEN=token)
@@ -240,6 +265,19 @@ class ChangeTest(Case):
                 self.assertEqual((told["aborted"], told["unknown"]), (0, 0))
                 for client in clients:
                     self.works(client)
+
+    def test_a_certificate_that_is_installed_early_is_used_once_valid(self):
+        with SecureCluster(1) as cluster:
+            node = cluster.found().create("t", replicas=1).nodes[0]
+            new, folder = Pki(cluster.path / "new"), cluster.pki.client("root")
+            with visit(node, folder, "") as client:
+                node.stop()
+                install(new.node("n1"), tls_dir(node))
+                install(new.client("root", days=(2 / DAY, 1)), folder)
+                self.assertRegex(client("once"), "^UNAVAILABLE")
+                time.sleep(2)
+                node.start()
+                wait(lambda: client("put").startswith("OK"))
 
     def test_a_running_client_takes_the_files_of_a_new_ca(self):
         with SecureCluster(1) as cluster:

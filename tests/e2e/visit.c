@@ -121,7 +121,7 @@ static void misanswer(const struct visit *self, struct slice key) {
     (void)lc_subscription_close(stream);
 }
 
-static void serve(const struct visit *self) {
+static void serve(struct visit *self) {
     static const struct {
         const char *name;
         void (*run)(const struct visit *self, struct slice key);
@@ -136,6 +136,10 @@ static void serve(const struct visit *self) {
     char verb[16];
     char key[64];
     while (scanf("%15s %63s", verb, key) == 2) {
+        if (strcmp(verb, "use") == 0) {  // the key is a keyspace
+            struct err err = {0};
+            tell_err(lc_keyspace(self->client, key, &self->keyspace, &err), &err);
+        }
         for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
             if (strcmp(verb, verbs[i].name) == 0) { verbs[i].run(self, slice_from_string(key)); }
         }

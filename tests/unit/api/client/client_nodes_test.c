@@ -131,12 +131,23 @@ static void test_messages_grow_on_a_fast_link(void **state) {
     }
 }
 
+static void test_old_keyspace_names_are_fetched_again(void **state) {
+    struct lc_client *client = ((struct world *)*state)->client;
+    uint32_t id = 0;
+    assert_string_equal(client->keyspaces[0].name, "test");
+    client->keyspaces[0].id = FAKE_KEYSPACE + 1;  // as before a rename
+    client->keyspaces_at_ns -= UINT64_C(11000000000);
+    assert_int_equal(lc_keyspace(client, "test", &id, NULL), STATUS_OK);
+    assert_int_equal(id, FAKE_KEYSPACE);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
         WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
         WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
         WORLD_BATCH(test_messages_grow_on_a_fast_link),
+        WORLD_BATCH(test_old_keyspace_names_are_fetched_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
