@@ -15,6 +15,7 @@
 #include "api/cli/session/session.h"
 #include "api/cli/session/target.h"
 #include "api/cli/statement.h"
+#include "api/client/stale.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -51,9 +52,8 @@ static enum cli_exit complain(struct shell *self, enum status st, const char *me
 static enum cli_exit use(struct shell *self, const char *keyspace) {
     if (self->url_keyspace != NULL && strcmp(keyspace, ".") == 0) { keyspace = self->url_keyspace; }
     if (self->txn != NULL) {
-        return complain(
-            self, STATUS_FAILED_PRECONDITION,
-            "cannot switch keyspaces while a transaction is open: commit or rollback first");
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "cannot switch keyspaces while a transaction is open");
     }
     if (strlen(keyspace) >= sizeof(self->keyspace)) {
         return complain(self, STATUS_INVALID_ARGUMENT, "the keyspace name is too long");
@@ -61,6 +61,7 @@ static enum cli_exit use(struct shell *self, const char *keyspace) {
     enum cli_exit exit = CLI_OK;
     if (self->connected) {
         struct err err = {0};
+        lc__stale_forget_names(self->session.client);
         const enum status st = home_resolve(&self->session, keyspace, &err);
         if (st != STATUS_OK) { exit = cli_fail_err(self->cli, &err, "lightcone keyspace list"); }
     } else {
@@ -220,12 +221,7 @@ static enum cli_exit run_inside(struct shell *self, const struct statement *stat
     const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out},
                                         &self->session, self->cli->timeout_ms, &self->other_types};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
-    if (st == STATUS_OK) { return CLI_OK; }
-    if (st == STATUS_CONDITION_FAILED) { return cli_fail_err(self->cli, &err, NULL); }
-    const enum cli_exit exit = cli_fail_err(self->cli, &err, "the transaction was rolled back");
-    give_up(self);
-    self->aborted = true;
-    return exit;
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(self->cli, &err, NULL);
 }
 
 static enum cli_exit run_data(struct shell *self, const struct statement *statement) {
@@ -383,6 +379,12 @@ static enum cli_exit run_line(struct shell *self, struct slice line) {
         exit = run_statement(self, &statement);
     } else {
         (void)cli_fail_err(self->cli, &err, "help");
+    }
+    // Otherwise a pasted transaction would commit without this line.
+    if (exit != CLI_OK && self->txn != NULL) {
+        give_up(self);
+        self->aborted = true;
+        cli_warn_always(self->cli, "the open transaction was rolled back");
     }
     statement_free(&statement);
     (void)fflush(self->cli->out);

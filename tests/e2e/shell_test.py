@@ -71,6 +71,10 @@ class ShellTest(unittest.TestCase):
         self.assertIn("nope", self.pipe("get a\n", "nope", code=FAILED).stderr)
         self.assertIn("no such statement", self.pipe("shell t\n", "t", code=USAGE).stderr)
 
+    def test_use_finds_the_keyspace_that_has_the_name_now(self):
+        self.pipe("keyspace create a\nuse a\nput k old\nkeyspace alter a --name b\nkeyspace create a\nuse a\nput k new\n")
+        self.assertEqual([get(self.cluster.nodes[0], name, b"k") for name in "ab"], [b"new", b"old"])
+
     def test_an_open_transaction_is_given_up(self):
         done = self.pipe("begin\nput g 1\n", "t", code=FAILED)
         self.assertIn("rolled back", done.stderr)

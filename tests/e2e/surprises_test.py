@@ -51,6 +51,14 @@ class StatementsTest(CommandCase):
             terminal.expect(answer)
         self.assertEqual(self.rows(), {b"next": b"1"})
 
+    def test_a_pasted_transaction_with_a_failed_line_is_not_committed(self) -> None:
+        terminal = Terminal(self.environment, "shell", self.keyspace, "--no-history")
+        self.addCleanup(terminal.close)
+        for line in (b"assert seat free", b"incr debit -1O", b"inrc debit -10", b"use other"):
+            terminal.type(b"begin\nput before 1\n%b\nincr credit 10\ncommit\nhelp\n" % line)
+            terminal.expect(b"Quote words")
+            self.assertEqual(self.rows(), {}, line)
+
     def test_a_command_is_not_part_of_the_transaction(self) -> None:
         self.sh("lightcone shell $KS", f"begin\nkv put {self.keyspace} a 1\nrollback\n".encode(), says="outside the open transaction")
 
