@@ -9,6 +9,7 @@
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_names.h"
 #include "api/cli/backup/format/backup_rows.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
@@ -136,18 +137,48 @@ static enum status spare_log_bases(struct pruning *self) {
     return st;
 }
 
+// Returns whether the next backup with this keyspace id may be of another keyspace.
+static bool precedes_reuse(const struct backup_shelf *shelf, const struct backup_manifest *backup) {
+    for (const struct backup_manifest *it = backup + 1; it < shelf->items + shelf->count; it++) {
+        if (backup_may_precede(backup, it)) { return true; }
+        if (it->finished && backup_shares_log(it, backup)) { break; }
+    }
+    return false;
+}
+
+static void spare_undone(struct pruning *self) {
+    for (size_t i = 0; i < self->shelf.count; i++) {
+        const struct backup_manifest *it = &self->shelf.items[i];
+        if (!it->finished || !is_victim(self, it) || !precedes_reuse(&self->shelf, it)) {
+            continue;
+        }
+        (void)json_object_del(self->victims, it->folder);
+        cli_warn(self->cli,
+                 "kept backup %s: keyspace %s was renamed more than once, or its ID was reused "
+                 "after a reset of the nodes; if you no longer need it, remove its directory",
+                 it->folder, it->keyspace);
+    }
+}
+
 // Trims the log of this backup up to the oldest backup that stays.
 static enum status trim_log(struct pruning *self, const struct backup_manifest *victim) {
     struct backup_log log;
     uint64_t until = self->shelf.items[self->shelf.count - 1].timestamp;
+    uint64_t from = 0;
     for (size_t i = self->shelf.count; i > 0; i--) {
         const struct backup_manifest *it = &self->shelf.items[i - 1];
         if (!it->finished || !backup_shares_log(it, victim)) { continue; }
+        if (it < victim && precedes_reuse(&self->shelf, it)) {
+            from = it->timestamp;
+            break;
+        }
         if (it < victim) { return STATUS_OK; }  // it stays, or has had the log trimmed
         if (!is_victim(self, it)) { until = it->timestamp; }
     }
     enum status st = backup_log_open(&log, victim, &self->err);
-    if (st == STATUS_OK) { st = backup_log_trim(&log, until, &self->err); }
+    if (st == STATUS_OK) {
+        st = backup_log_trim(&log, backup_log_reach(&log, from), until, &self->err);
+    }
     backup_log_deinit(&log);
     return st;
 }
@@ -239,6 +270,7 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 static enum status prune(struct pruning *self, bool dry_run) {
     enum status st = backup_deleted_find(&self->shelf, self->age_us, &self->deleted, &self->err);
     if (st == STATUS_OK) { st = choose(self); }
+    if (st == STATUS_OK) { spare_undone(self); }
     if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
         st = backup_cluster_prune(self->cli, &self->shelf, self->age_us, self->victims, &self->err);

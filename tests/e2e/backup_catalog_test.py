@@ -521,6 +521,43 @@ class UnobservedTest(CatalogCase):
         self.cli("keyspace", "restore", "a")
         self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1, "--deleted")["removed"], [])
 
+    def test_keyspaces_that_a_reset_undid_are_neither_erased_nor_renamed(self):
+        def restart(*words):
+            self.node.kill()
+            subprocess.run(["sh", "-c", 'rm -rf "$1" && cp -a --sparse=always "$0" "$1"', *words], check=True)
+            self.node.start()
+            self.cluster.wait_until_whole()
+
+        def prune():
+            return [it["keyspace"] for it in self.ask("backup", "prune", self.saved, "--keep", 1, "--deleted")["removed"]]
+
+        copy = self.enterContext(tempfile.TemporaryDirectory())
+        restart(self.node.data, copy)
+        self.create("a", "b", "c")
+        follower = Follower(self, "--all").saves("a").saves("b").saves("c")
+        last = self.write("a", "last")
+        follower.stop()
+        restart(copy, self.node.data)
+        self.create("x", "y")  # with the ids of a and b
+        for number in range(20):  # raises the catalog's version
+            self.cli("grant", "add", f"user{number}", "admin")
+        Follower(self, "x").saves("x").stop()
+        for name in "a", "y":
+            with self.subTest(name):
+                self.assertIn("--backup", self.refusal(name, "latest"))
+        with self.subTest("all"):
+            self.assertEqual(self.restore_all("latest", code=4)[0], {"x": "x"})
+        self.assertEqual(prune(), [])
+        segments = sorted(self.saved.glob("log-*-1/*.log"))
+        self.cli("backup", "create", "x", "--to", self.saved)
+        self.assertEqual((prune(), segments[-1].exists()), (["x"], False))
+        self.delete("x")
+        Follower(self, "y").saves("y").stop()
+        self.erase("x")
+        Follower(self, "y").saves("y").stop()
+        self.assertEqual((prune(), prune()), (["x"], []))
+        self.assertEqual(self.restore("a", last)[0], "last")
+
     # Regression: the backups of the keyspace that had taken its name displaced its only one.
     def test_prune_keeps_a_renamed_keyspace(self):
         self.create("shop")

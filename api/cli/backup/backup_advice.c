@@ -8,18 +8,10 @@
 
 #include <string.h>
 
-static uint64_t reach_of(const struct backup_manifest *backup) {
-    struct backup_log log;
-    (void)!backup_log_open(&log, backup, &(struct err){0});
-    const uint64_t reach = backup_log_reach(&log, backup->timestamp);
-    backup_log_deinit(&log);
-    return reach;
-}
-
 static void warn_of_break(struct cli *cli, const struct backup_manifest *previous,
                           const struct backup_manifest *backup) {
     char time[TEXT_SIZE];
-    const uint64_t reach = reach_of(previous);
+    const uint64_t reach = backup_reach(previous);
     const bool same_keyspace = backup_shares_log(previous, backup);
     if (same_keyspace && (reach == previous->timestamp || reach >= backup->timestamp)) { return; }
     cli_warn(cli, "warning: %s before backup %s; --until %s restores the state before that",
@@ -33,7 +25,7 @@ void backup_advise(struct cli *cli, const struct backup_shelf *shelf,
     const struct backup_manifest *previous = NULL;
     const struct backup_manifest *foreign = NULL;
     if (!args_has(&cli->args, "until") && !args_has(&cli->args, "backup") &&
-        reach_of(backup) > backup->timestamp) {
+        backup_reach(backup) > backup->timestamp) {
         cli_warn(cli, "warning: the log of %s continues after this backup; --until replays it",
                  backup->keyspace);
     }

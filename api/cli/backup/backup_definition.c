@@ -64,6 +64,11 @@ static json_t *find_keyspace(const struct session *session, bool deleted, struct
         if (list->keyspaces[i]->id == session->keyspace &&
             backup_definition_is_readable(list->keyspaces[i])) {
             found = admin_json_keyspace(list->keyspaces[i]);
+            (void)json_object_set_new(
+                found, "named",
+                json_pack("{s:o,s:o}", "since",
+                          backup_json_from_number(list->keyspaces[i]->named_at), "previous",
+                          backup_json_from_number(list->keyspaces[i]->previously_named_at)));
             detached = list->keyspaces[i]->home != NULL && list->keyspaces[i]->home->detached;
         }
     }
@@ -101,6 +106,7 @@ static enum status read_definition(const struct session *session, const json_t *
     json_t *definition =
         json_pack("{s:O*,s:O*,s:[],s:[]}", "policy", json_object_get(keyspace, "policy"), "home",
                   json_object_get(keyspace, "home"), "topics", "grants");
+    (void)json_object_set(definition, "named", json_object_get(keyspace, "named"));
     json_t *options = json_copy(json_object_get(keyspace, "options"));
     if (options != NULL) {
         (void)json_object_del(options, "used_size");

@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
 #include "controlplane/catalog/catalog_rebuild.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -107,70 +108,72 @@ static enum backup_fate presume(const struct evidence *self,
 
 // --- Proof of erasure
 
-// A keyspace is also missing from a stale catalog, and from one that lost it in an unsafe recovery.
-// The proof is a snapshot after its last backup, from a catalog that knew the keyspace, with a
-// higher version than any that lists it undeleted.
+// A keyspace is also missing from a stale catalog, and from one that lost it in an unsafe recovery
+// or a reset. The proof is a snapshot after its last backup, from a catalog that knew the keyspace,
+// with a higher version than any that lists it undeleted.
 struct candidate {
     struct backup_verdict *keyspace;
+    uint64_t reach;   // of its last backup's log
     uint64_t listed;  // the highest catalog version that has the keyspace undeleted; 0 = none
-    uint64_t known;   // the highest one after the last backup whose list shows that it knew it
-};
-
-struct stamp {
-    uint64_t timestamp;
-    uint64_t version;
+    bool is_proven;
 };
 
 struct inquiry {
     struct candidate *candidates;
     size_t candidate_count;
-    struct stamp *stamps;  // of all snapshots
-    size_t stamp_count;
 };
 
 static uint64_t generation_of(uint64_t version) {
     return version >> CATALOG_REBUILD_VERSION_SHIFT;
 }
 
-static bool has_known(const json_t *snapshot, uint32_t id) {
-    const bool is_original = generation_of(backup_json_number(snapshot, "version")) == 0;
-    const uint32_t serial = shard_keyspace_serial(id);
+// The witness is the keyspace itself or a later one. It must have existed before the log ended,
+// because a reset of the nodes reuses ids.
+static bool has_known(const json_t *snapshot, const struct candidate *candidate) {
+    // Serials have no gaps between recoveries.
+    const bool same_generation =
+        generation_of(backup_json_number(snapshot, "version")) == generation_of(candidate->listed);
+    const uint32_t serial = shard_keyspace_serial(candidate->keyspace->keyspace_id);
     const json_t *keyspaces = json_object_get(snapshot, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const uint32_t other =
-            shard_keyspace_serial((uint32_t)backup_json_number(json_array_get(keyspaces, i), "id"));
-        // Serials have no gaps until the first recovery.
-        if (other == serial || (is_original && other > serial)) { return true; }
+        const json_t *it = json_array_get(keyspaces, i);
+        const uint32_t other = shard_keyspace_serial((uint32_t)backup_json_number(it, "id"));
+        const bool has_changed =
+            json_object_get(it, "previous") != NULL || json_object_get(it, "deleted") != NULL;
+        if ((other == serial || (same_generation && other > serial)) &&
+            backup_json_number(it, has_changed ? "previous" : "since") <= candidate->reach) {
+            return true;
+        }
     }
     return false;
 }
 
-static void note_snapshot(void *ctx, const json_t *snapshot) {
+static void note_listed(void *ctx, const json_t *snapshot) {
     struct inquiry *self = ctx;
-    const struct stamp stamp = {backup_json_number(snapshot, "timestamp"),
-                                backup_json_number(snapshot, "version")};
-    self->stamps = mem_realloc(self->stamps, (self->stamp_count + 1) * sizeof(stamp));
-    self->stamps[self->stamp_count++] = stamp;
     for (size_t i = 0; i < self->candidate_count; i++) {
         struct candidate *it = &self->candidates[i];
-        const uint32_t id = it->keyspace->keyspace_id;
-        if (is_listed(snapshot, id)) { it->listed = max_u64(it->listed, stamp.version); }
-        if (stamp.timestamp > it->keyspace->timestamp && has_known(snapshot, id) &&
-            !backup_history_is_stale(snapshot, it->keyspace->timestamp)) {
-            it->known = max_u64(it->known, stamp.version);
+        if (is_listed(snapshot, it->keyspace->keyspace_id)) {
+            it->listed = max_u64(it->listed, backup_json_number(snapshot, "version"));
         }
     }
 }
 
-static bool is_proven(const struct inquiry *self, const struct candidate *it) {
-    for (size_t i = 0; i < self->stamp_count && it->listed != 0; i++) {
-        const struct stamp stamp = self->stamps[i];
-        if (stamp.timestamp > it->keyspace->timestamp && stamp.version > it->listed &&
-            generation_of(stamp.version) == generation_of(it->listed)) {
-            return true;
-        }
+static void note_proof(void *ctx, const json_t *snapshot) {
+    struct inquiry *self = ctx;
+    for (size_t i = 0; i < self->candidate_count; i++) {
+        struct candidate *it = &self->candidates[i];
+        const uint64_t saved = it->keyspace->timestamp;
+        it->is_proven |= backup_json_number(snapshot, "timestamp") > saved &&
+                         backup_json_number(snapshot, "version") > it->listed &&
+                         !backup_history_is_stale(snapshot, saved) && has_known(snapshot, it);
     }
-    return it->known > it->listed;
+}
+
+static struct candidate candidate_for(struct backup_store *store, struct backup_verdict *keyspace) {
+    struct backup_manifest last = {
+        .store = store, .keyspace_id = keyspace->keyspace_id, .timestamp = keyspace->timestamp};
+    memcpy(last.cluster_id, keyspace->cluster_id, sizeof(last.cluster_id));
+    return (struct candidate){keyspace, .reach = backup_reach(&last)};
 }
 
 // --- The result
@@ -188,24 +191,26 @@ static enum status judge_cluster(struct backup_deleted *self, struct evidence ev
         if (strcmp(it->cluster_id, cluster_id) != 0) { continue; }
         it->fate = presume(&evidence, it);
         if (it->fate == BACKUP_FATE_MISSING) {
-            inquiry.candidates[inquiry.candidate_count++].keyspace = it;
+            inquiry.candidates[inquiry.candidate_count++] = candidate_for(history.store, it);
         }
     }
     struct err why = evidence.latest.unreadable;
     if (inquiry.candidate_count > 0) {
-        why.status = backup_history_visit(&history, note_snapshot, &inquiry, &why);
+        why.status = backup_history_visit(&history, note_listed, &inquiry, &why);
+        if (why.status == STATUS_OK) {
+            why.status = backup_history_visit(&history, note_proof, &inquiry, &why);
+        }
     }
     if (why.status != STATUS_OK) { self->unreadable = why; }
     for (size_t i = 0; i < inquiry.candidate_count; i++) {
         struct backup_verdict *it = inquiry.candidates[i].keyspace;
         if (why.status != STATUS_OK) {
             it->fate = BACKUP_FATE_NEEDED;
-        } else if (is_proven(&inquiry, &inquiry.candidates[i])) {
+        } else if (inquiry.candidates[i].is_proven) {
             it->fate = is_past_cutoff(&evidence, it) ? BACKUP_FATE_ERASED : BACKUP_FATE_UNKNOWN;
         }
     }
     mem_free(inquiry.candidates);
-    mem_free(inquiry.stamps);
     backup_snapshots_deinit(&evidence.at_cutoff);
     backup_snapshots_deinit(&evidence.latest);
     return st;

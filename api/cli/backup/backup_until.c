@@ -176,10 +176,7 @@ static enum status find_former_holder(const struct backup_until *self, const str
 // An erased keyspace no longer has the time of its deletion, but earlier snapshots do.
 static bool log_reaches_deletion(const struct backup_until *self, const struct backup_name *deleted,
                                  const struct backup_manifest *backup) {
-    struct backup_log log;
-    (void)!backup_log_open(&log, backup, &(struct err){0});
-    const uint64_t reach = backup_log_reach(&log, backup->timestamp);
-    backup_log_deinit(&log);
+    const uint64_t reach = backup_reach(backup);
     if (deleted->since != 0) { return reach >= deleted->since; }
     struct view view = {.cluster_id = backup->cluster_id};
     (void)!look(self, reach, &view, &(struct err){0});
@@ -229,6 +226,14 @@ static enum status lacks_backup(const struct backup_name *holder,
                    options_for(former, (char[OPTIONS_SIZE]){0}));
 }
 
+static enum status refuse_reused(const struct backup_manifest *backup, const char *later,
+                                 struct err *err) {
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "cannot tell whether keyspace %.50s became %.50s, or its ID was reused after a "
+                   "reset of the nodes: choose a backup with --backup ID",
+                   backup->keyspace, later);
+}
+
 // Leaves *backup NULL, and `err` alone, if this cluster never had the name.
 static enum status choose_in(const struct backup_until *self, const struct view *view,
                              const char *name, const struct backup_manifest **backup,
@@ -249,12 +254,17 @@ static enum status choose_in(const struct backup_until *self, const struct view 
         if (is_fixed) { return STATUS_OK; }
         warn_if_unrecorded(self, view);
         *backup = base_of(self, view, holder->id);
-        return STATUS_OK;
+        return backup_may_precede_name(*backup, holder) ? refuse_reused(*backup, holder->name, err)
+                                                        : STATUS_OK;
     }
     if (!is_fixed) {
         const enum status st = find_former_holder(self, view, name, &id, err);
         if (st != STATUS_OK) { return st; }
+        const struct backup_manifest *named = *backup;
         *backup = base_of(self, view, id);
+        if (named != NULL && *backup != NULL && backup_may_precede(named, *backup)) {
+            return refuse_reused(named, (*backup)->keyspace, err);
+        }
         if (holder != NULL) { return lacks_backup(holder, *backup, err); }
     }
     return *backup != NULL ? accept_former(self, view, *backup, name, err) : STATUS_OK;
@@ -426,6 +436,11 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
             note_deleted(self, &view, it, base);
         } else if (base == NULL) {
             note_missing(self, &view, it, out->missing);
+        } else if (backup_may_precede_name(base, it)) {
+            struct err why;
+            (void)refuse_reused(base, it->name, &why);
+            cli_warn(self->cli, "warning: keyspace %s is not restored: %s", it->name, why.message);
+            (void)json_array_append_new(out->missing, json_string(it->name));
         } else {
             warn_if_uncertain(self, it);
             out->members[count++] = base;

@@ -121,6 +121,14 @@ uint64_t backup_log_reach(const struct backup_log *self, uint64_t after) {
     return after;
 }
 
+uint64_t backup_reach(const struct backup_manifest *backup) {
+    struct backup_log log;
+    (void)!backup_log_open(&log, backup, &(struct err){0});
+    const uint64_t reach = backup_log_reach(&log, backup->timestamp);
+    backup_log_deinit(&log);
+    return reach;
+}
+
 enum status backup_log_reaches(const struct backup_shelf *shelf, uint64_t **out, struct err *err) {
     enum status st = STATUS_OK;
     *out = mem_alloc_array(shelf->count + 1, sizeof(**out));
@@ -140,7 +148,8 @@ enum status backup_log_reaches(const struct backup_shelf *shelf, uint64_t **out,
 
 // A part does not show where its segment ends. It stays unless it starts before all segments that
 // stay, and before the one that is being written.
-enum status backup_log_trim(const struct backup_log *self, uint64_t until, struct err *err) {
+enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64_t until,
+                            struct err *err) {
     uint64_t parts_from = self->end < until ? self->end : until;
     for (size_t i = 0; i < self->count; i++) {
         const struct backup_segment *it = &self->segments[i];
@@ -152,7 +161,8 @@ enum status backup_log_trim(const struct backup_log *self, uint64_t until, struc
          it = json_object_iter_next(names, it)) {
         const struct backup_path path = {self->folder, json_object_iter_key(it)};
         struct backup_segment file;
-        if (parse(path.file, &file) && (file.to != 0 ? file.to <= until : file.from < parts_from)) {
+        if (parse(path.file, &file) && file.from >= from &&
+            (file.to != 0 ? file.to <= until : file.from < parts_from)) {
             st = self->store->remove(self->store, path, err);
         }
     }

@@ -51,12 +51,14 @@ const struct backup_segment *backup_log_next(const struct backup_log *self,
                                              const struct backup_segment *previous, uint64_t after);
 // Returns how far the log continues from `after` without a gap.
 uint64_t backup_log_reach(const struct backup_log *self, uint64_t after);
+// Returns that for a backup, or its timestamp if the log cannot be listed.
+uint64_t backup_reach(const struct backup_manifest *backup);
 // Returns that for every backup of the shelf, by its index. The caller frees *out, whatever the
 // status.
 NODISCARD enum status backup_log_reaches(const struct backup_shelf *shelf, uint64_t **out,
                                          struct err *err);
-// Removes the segments that have no change above `until`.
-NODISCARD enum status backup_log_trim(const struct backup_log *self, uint64_t until,
+// Removes the segments that lie between `from` and `until`.
+NODISCARD enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64_t until,
                                       struct err *err);
 // Removes the whole log with its folder. Nothing may be writing it.
 NODISCARD enum status backup_log_remove(const struct backup_log *self, struct err *err);

@@ -5,6 +5,7 @@
 #include "api/cli/backup/format/backup_names.h"
 
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_log.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
@@ -38,7 +39,10 @@ static void note(struct backup_names *self, struct backup_name item) {
         self->items[at] = item;
     }
     struct backup_name *known = &self->items[at];
-    if (item.since == 0 && agrees(known, &item)) { item.since = known->since; }
+    if (item.since == 0 && agrees(known, &item)) {
+        item.since = known->since;
+        item.previous = known->previous;
+    }
     if (item.seen >= known->seen) { *known = item; }
 }
 
@@ -261,4 +265,25 @@ void backup_names_at(const struct backup_name_sources *sources, uint64_t at,
     mark_ambiguous(out, &interval);
     backup_names_deinit(&interval.before);
     backup_names_deinit(&interval.after);
+}
+
+// --- Reused ids
+
+static uint64_t stamp_of(const struct backup_manifest *backup, const char *field) {
+    return backup_json_number(json_object_get(backup->definition, "named"), field);
+}
+
+bool backup_may_precede_name(const struct backup_manifest *backup,
+                             const struct backup_name *later) {
+    const uint64_t own = stamp_of(backup, "since");
+    const uint64_t first = later->previous != 0 ? later->previous : later->since;
+    if (later->previous != 0 && strcmp(later->name, backup->keyspace) == 0) { return false; }
+    return own != 0 && first > own && first > backup_reach(backup);
+}
+
+bool backup_may_precede(const struct backup_manifest *backup, const struct backup_manifest *later) {
+    struct backup_name name = {.since = stamp_of(later, "since"),
+                               .previous = stamp_of(later, "previous")};
+    memcpy(name.name, later->keyspace, sizeof(name.name));
+    return backup_shares_log(backup, later) && backup_may_precede_name(backup, &name);
 }

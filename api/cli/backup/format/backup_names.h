@@ -2,7 +2,7 @@
 // backup_names.h - which keyspaces a cluster had at a given time, and under which names.
 // Invariants: keyspaces that are not deleted have distinct names.
 // Ownership:  the caller ends the result. Its sources are borrowed.
-// Thread:     pure.
+// Thread:     one.
 // See:        docs/internals/protocols/catalog-history.md;
 //             tests/unit/api/cli/backup_names_test.c
 #pragma once
@@ -42,3 +42,9 @@ void backup_names_at(const struct backup_name_sources *sources, uint64_t at,
 void backup_names_deinit(struct backup_names *self);
 // Returns NULL if nothing is known of the keyspace.
 const struct backup_name *backup_names_find(const struct backup_names *self, uint32_t id);
+
+// A reset of all nodes lets the catalog reuse ids. These return false if the stamps show that the
+// later keyspace with the backup's id already existed by the end of the backup's log, which they
+// may list. They also do if the backup has no stamps, or if the keyspace got its name back.
+bool backup_may_precede_name(const struct backup_manifest *backup, const struct backup_name *later);
+bool backup_may_precede(const struct backup_manifest *backup, const struct backup_manifest *later);
