@@ -268,6 +268,10 @@ class ClockTest(FollowCase):
 class ResetTest(FollowCase):
     """All nodes go back to copies of their files."""
 
+    def tearDown(self):
+        for it in self.ask("keyspace", "list")["keyspaces"]:  # or --all would save them in the next case
+            self.cli("keyspace", "delete", it["name"])
+
     def restart(self, change):
         for node in self.cluster.nodes:
             node.kill()
@@ -297,6 +301,55 @@ class ResetTest(FollowCase):
             self.save(put(b"new"))
             self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
             self.assertIn(b"undone", self.rows(self.restore(undone)))
+
+    def test_no_backup_is_continued(self):
+        def start(*words):
+            folders.append(self.folder / f"store{len(folders)}")
+            process = self.command("backup", *words, "--to", folders[-1], "--rate", "25k")
+            wait(lambda: any('"records"' in it.read_text() for it in folders[-1].glob(f"{self.name}-*/progress")), 60)
+            process.send_signal(signal.SIGSTOP)
+            return process
+
+        self.follow()  # Its pin keeps the journal, which hides the loss of another.
+        self.stop()
+        self.copy()
+        folders, txn = [], os.urandom(16)
+        self.commit(put(b"a-undone", bytes(100000)), put(b"z-undone"), txn_id=txn)
+        for words in ("create", self.name), ("create", "--all"), ("follow", self.name):
+            start(*words).kill()
+        running = start("create", self.name)
+        last = int(self.ask("backup", "create", self.name, "--to", self.folder / "chain")["backup"]["timestamp"])
+        self.reset()
+        running.send_signal(signal.SIGCONT)
+        with self.subTest("running"):
+            self.assertEqual(running.wait(90), 1)
+        for scope, folder in zip((self.name, "--all"), folders):
+            with self.subTest("resumed", scope=scope):
+                report = self.ask("backup", "create", scope, "--to", folder, "--resume")
+                self.assertGreater(int(report.get("backup", report)["timestamp"]), last)
+        with self.subTest("base"):
+            self.saved = folders[2]
+            self.follow()
+            self.stop()
+            self.assertGreater(min(int(it["timestamp"]) for it in self.backups() if it["finished"]), last)
+        self.cli("backup", "create", self.name, "--to", self.folder / "chain", "--since", "last")
+        self.cli("backup", "restore", self.folder / "chain", "--into", "chained")
+        self.assertFalse(self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace="chained", txn_id=txn, key=b"z"), timeout=30).known)
+
+    def test_reset_within_one_segment(self):
+        self.options = ["--timeout", "60s"]  # so that the watch outlasts the restarts
+        self.follow(interval="1h")
+        self.copy()
+        for number in range(10):
+            self.commit(put(b"undone%d" % number, os.urandom(1 << 20)))
+        wait(self.segments, 60, "the first part of the segment")
+        self.reset()
+        self.commit(put(b"new"))
+        self.follower.terminate()
+        self.follower.wait(90)
+        self.follow()
+        self.stop()
+        self.assertEqual(list(self.rows(self.restore())), [b"new"])
 
     def test_later_keyspaces_and_grants_are_saved(self):
         def follow_all(name, backups):

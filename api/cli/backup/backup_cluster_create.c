@@ -87,7 +87,7 @@ static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint6
         st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
     }
     if (st == STATUS_OK) { st = backup_missing_probe(&session, until_ns, &self->err); }
-    if (st == STATUS_OK) { st = backup_pin(&session, &moment, &self->err); }
+    if (st == STATUS_OK) { st = backup_keep_pin(&session, &moment, &self->err); }
     if (st != STATUS_OK) { err_wrap(&self->err, "keyspace %s", name_of(self, place)); }
     self->pin = moment.pin;
     if (moment.timestamp > self->timestamp) { self->timestamp = moment.timestamp; }

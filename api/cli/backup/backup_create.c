@@ -10,18 +10,23 @@
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+#define LAST_OUTCOME "last_outcome"
 
 struct creating {
     struct cli *cli;
@@ -40,7 +45,7 @@ uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp) {
 
 static enum status pin(const struct creating *self, struct backup_manifest *backup) {
     backup->pin_effects = !backup->records.saved && !self->order->rows_only;
-    return self->owns_pin ? backup_pin(self->order->session, backup, self->err) : STATUS_OK;
+    return self->owns_pin ? backup_keep_pin(self->order->session, backup, self->err) : STATUS_OK;
 }
 
 static void release(const struct creating *self, const struct backup_manifest *backup) {
@@ -166,7 +171,7 @@ static enum status resume(struct creating *self) {
     backup_manifest_deinit(st == STATUS_OK ? self->backup : &backup);
     if (st == STATUS_OK) { *self->backup = backup; }
     if (st != STATUS_SNAPSHOT_TOO_OLD) { return st; }
-    return discard(self, found, "the cluster no longer retains data at its timestamp", false);
+    return discard(self, found, self->err->message, false);
 }
 
 // Call it once `progress` names the parent; command_backup_prune.c explains why. A backup that
@@ -251,6 +256,16 @@ static enum status write_row(struct creating *self, const struct backup_row *row
     return st == STATUS_OK ? step_parent(self) : st;
 }
 
+// A follower's pin is older than the backup, but only later moved to its timestamp.
+static enum status check_history(const struct creating *self) {
+    const struct backup_create *order = self->order;
+    const uint64_t at = self->backup->timestamp;
+    const struct backup_pin_state held = {self->owns_pin ? self->backup->pin : order->pin,
+                                          .at_min = self->owns_pin ? 0 : at};
+    const enum status st = backup_check_recovery(order->session, at, self->err);
+    return st == STATUS_OK ? backup_check_pin(order->session, held, self->err) : st;
+}
+
 static enum status copy(struct creating *self) {
     struct backup_manifest moment = {.timestamp = self->backup->timestamp,
                                      .pin = self->owns_pin ? self->backup->pin : 0,
@@ -276,26 +291,31 @@ static enum status copy(struct creating *self) {
     if (omitted > 0) { cli_json_u64(self->backup->definition, "rows_with_others", omitted); }
     live->close(live);
     if (self->parent != NULL) { self->parent->close(self->parent); }
-    if (st == STATUS_OK) {
-        st = backup_check_recovery(self->order->session, moment.timestamp, self->err);
-    }
+    if (st == STATUS_OK) { st = check_history(self); }
     return st == STATUS_OK ? backup_writer_finish(self->writer, self->err) : st;
 }
 
 // --- Effects and outcomes
 
-// Returns the parent's timestamp if it has this keyspace's outcomes up to there.
-static uint64_t outcomes_after(const struct creating *self) {
+// Returns the time of the parent's newest outcome, if it can supply the outcomes up to there.
+static uint64_t last_inherited(const struct creating *self) {
     const struct backup_manifest *parent =
         backup_shelf_find(self->order->shelf, self->backup->parent);
     const bool has = parent != NULL && parent->records.saved && !parent->records.inexact &&
                      parent->keyspace_id == self->backup->keyspace_id &&
                      parent->timestamp > self->backup->recovered_at &&
                      parent->timestamp < self->backup->timestamp;
-    return has ? parent->timestamp : 0;
+    const struct hlc_ts last = {has ? backup_json_number(parent->definition, LAST_OUTCOME) : 0};
+    return hlc_add_us(last, BACKUP_OUTCOME_KEPT_US).v > self->backup->timestamp ? last.v : 0;
 }
 
-static enum status copy_records(struct creating *self, struct backup_manifest *view) {
+// Leaves the outcomes up to `inherited` to the parent. If a reset of the nodes undid any of them,
+// it undid the newest. So *out_valid tells whether the cluster still has that one.
+static enum status copy_records(struct creating *self, struct backup_manifest *view,
+                                uint64_t inherited, bool *out_valid) {
+    uint64_t last = 0;
+    *out_valid = inherited == 0;
+    self->backup->records.outcomes_after = inherited != 0 ? inherited - 1 : 0;
     struct backup_source *live = backup_records_of(self->order->session, self->backup);
     struct backup_writer *writer = backup_writer_create(view, self->order->object_size);
     struct backup_pace pace = {.rate = self->order->rate};
@@ -306,6 +326,12 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
         struct backup_row row;
         st = live->next(live, &row, self->err);
         if (st != STATUS_OK || row.key.size == 0) { break; }
+        const bool is_outcome = !backup_record_is_message(&row);
+        if (is_outcome && row.version > last) { last = row.version; }
+        if (is_outcome && row.version == inherited) {
+            *out_valid = true;
+            continue;
+        }
         backup_row_digest(&view->state, &row);
         st = backup_writer_add(writer, &row, self->err);
         backup_pace(&pace, &row);
@@ -315,6 +341,9 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
     if (st == STATUS_OK) { st = backup_writer_finish(writer, self->err); }
     backup_writer_destroy(writer);
     live->close(live);
+    bytes_unref(view->last_key);
+    (void)json_object_set_new(self->backup->definition, LAST_OUTCOME,
+                              backup_json_from_number(last));
     return st;
 }
 
@@ -330,9 +359,13 @@ static enum status save_records(struct creating *self) {
     (void)json_object_set(backup->definition, "positions", json_object_get(earlier, "positions"));
     json_decref(earlier);
     struct backup_manifest view = backup_manifest_records(backup);
-    records->outcomes_after = outcomes_after(self);
-    if (st == STATUS_OK) { st = copy_records(self, &view); }
-    bytes_unref(view.last_key);
+    bool valid = false;
+    if (st == STATUS_OK) { st = copy_records(self, &view, last_inherited(self), &valid); }
+    if (st == STATUS_OK && !valid) {
+        mem_free(view.objects);
+        view = backup_manifest_records(backup);
+        st = copy_records(self, &view, 0, &valid);
+    }
     records->objects = view.objects;
     records->object_count = view.object_count;
     records->state = view.state;
@@ -341,6 +374,8 @@ static enum status save_records(struct creating *self) {
     if (st != STATUS_OK) { return st; }
     if (records->inexact) {
         cli_warn(self->cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
+        // The pin may be lost, but no row depends on it yet.
+        if (self->owns_pin) { (void)!backup_pin(self->order->session, backup, self->err); }
     }
     (void)!pin(self, backup);  // a journal that stays only costs space
     return STATUS_OK;

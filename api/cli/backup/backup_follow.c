@@ -14,6 +14,8 @@
 #include "api/cli/session/retain.h"
 #include "api/client/home_state.h"
 #include "api/client/lightcone_stream.h"
+#include "api/client/watch_early.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
@@ -40,36 +42,33 @@ enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uin
     return set_pin(self, at, retain_note_present, out_present, err);
 }
 
-struct reset_search {
-    const struct backup_follow *follow;
-    bool found;
-};
-
 // Every shard renews the pin after the end of a segment, and before that segment is durable.
-static void note_reset(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
-    struct reset_search *self = ctx;
-    const uint64_t until =
-        hlc_add_us((struct hlc_ts){self->follow->saved}, PIN_TTL_MS * UINT64_C(1000)).v;
-    for (size_t i = 0; i < shard->n_pins; i++) {
-        self->found |=
-            shard->pins[i]->id == self->follow->log->pin && shard->pins[i]->until < until;
-    }
+enum status backup_follow_check(const struct backup_follow *self, struct err *err) {
+    const struct hlc_ts renewed = {max_u64(self->saved, self->renewed)};
+    const struct backup_pin_state pin = {self->log->pin, .at_max = self->saved,
+                                         .until_min =
+                                             hlc_add_us(renewed, PIN_TTL_MS * UINT64_C(1000)).v};
+    return backup_check_pin(self->session, pin, err);
 }
 
-// A shard without the pin has no journal, so it fails the next segment anyway.
-enum status backup_follow_check(const struct backup_follow *self, struct err *err) {
-    struct reset_search search = {.follow = self};
-    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    request.keyspace_id = self->session->keyspace;
-    enum status st = retain_walk(self->session, request, note_reset, &search, err);
-    if (st == STATUS_OK && search.found) {
-        // A deposed leader may have answered. Releasing an unused id reads through the log.
-        request.release = self->log->pin ^ 2;
-        search.found = false;
-        st = retain_walk(self->session, request, note_reset, &search, err);
-    }
-    if (st != STATUS_OK || !search.found || MUTANT(LOG_SPANS_RECOVERY)) { return st; }
-    return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "a reset of the nodes or " BACKUP_RECOVERED);
+static enum status renew_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
+                             void *ctx, struct err *err) {
+    const enum status st = backup_follow_check(self, err);
+    return st == STATUS_OK ? set_pin(self, at, visit, ctx, err) : st;
+}
+
+static void note_earliest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    uint64_t *earliest = ctx;
+    *earliest = min_u64(*earliest, shard->timestamp);
+}
+
+// The nodes may have stopped to have their files copied. A reset to those copies must undo a
+// renewal, or it could go unnoticed within one segment.
+static enum status note_reconnection(struct backup_follow *self, struct err *err) {
+    uint64_t earliest = UINT64_MAX;
+    const enum status st = renew_pin(self, self->saved, note_earliest, &earliest, err);
+    if (st == STATUS_OK) { self->renewed = earliest; }
+    return st;
 }
 
 // --- One segment
@@ -100,7 +99,11 @@ static void add_change(struct segment *self, const struct lc_row *row) {
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
-    const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
+    const uint32_t stream = lc_watch_stream(watch);
+    enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
+    if (st == STATUS_OK && lc_watch_stream(watch) != stream) {
+        st = note_reconnection(self->follow, err);
+    }
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
         add_change(self, &changes.items[i].row);
@@ -184,9 +187,8 @@ static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     const uint64_t kept = MUTANT(PIN_BEFORE_SEGMENT) ? self->resolved : follow->saved;
     enum status st = fan_out(follow->session, add_records, self, err);
-    if (st == STATUS_OK) { st = backup_follow_check(follow, err); }
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
-    if (st == STATUS_OK) { st = set_pin(follow, kept, add_fences, self, err); }
+    if (st == STATUS_OK) { st = renew_pin(follow, kept, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
     if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
     if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }
@@ -199,7 +201,7 @@ static enum status finish(struct segment *self, struct err *err) {
     backup_alert_follow(follow->session, follow->log->pin, follow->saved);
     if (!self->deleted) { backup_follow_report(follow); }
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
-    return set_pin(follow, follow->saved, NULL, NULL, err);
+    return renew_pin(follow, follow->saved, NULL, NULL, err);
 }
 
 // --- The loop
@@ -211,8 +213,8 @@ struct schedule {
 
 static enum status choose_last(const struct backup_follow *follow, struct schedule *schedule,
                                struct err *err) {
-    const enum status st = backup_follow_check(follow, err);
-    return st == STATUS_OK ? backup_follow_pin(follow, follow->saved, &schedule->last, err) : st;
+    schedule->last = 0;
+    return renew_pin(follow, follow->saved, retain_note_present, &schedule->last, err);
 }
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
@@ -254,5 +256,6 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
         self->stopped = st == STATUS_OK && self->saved >= schedule.last;
     } while (st == STATUS_OK && !self->stopped && (self->stopping || goes_on(ctx)));
     lc_watch_close(watch);
+    self->renewed = 0;
     return st;
 }

@@ -25,13 +25,14 @@ struct backup_follow {
     atomic_bool stopping;          // save what has been acknowledged, and stop
     bool stopped;                  // that is done
     uint64_t foreign_alerts;       // private: for backup_alert_take_over
+    uint64_t renewed;              // private: every shard has renewed the pin since; 0 = unknown
 };
 
 // Pins the keyspace at `at`, or where its history begins for 0. *out_present is above all
 // acknowledged commits.
 NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64_t at,
                                         uint64_t *out_present, struct err *err);
-// SNAPSHOT_TOO_OLD: the nodes' files are older than `saved`. Renewing the pin erases the evidence.
+// SNAPSHOT_TOO_OLD: the pin is not as this log left it. Setting it again erases the evidence.
 NODISCARD enum status backup_follow_check(const struct backup_follow *self, struct err *err);
 // Prints `saved` in JSON mode.
 void backup_follow_report(const struct backup_follow *self);

@@ -257,11 +257,12 @@ static enum status prepare(struct backup_follower *self, const struct backup_she
     st = check_base(self, shelf, &base);
     // While the log is being written, the pin holds its end. A backup from there leaves no gap.
     if (self->announced && follow->saved == self->log.end) { present = self->log.end; }
-    if (st == STATUS_OK && base == NULL && present == 0) { st = pin_anew(self, &present); }
+    const bool is_new_chain = base == NULL && present == 0;
+    if (st == STATUS_OK && is_new_chain) { st = pin_anew(self, &present); }
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
-    if (base != NULL) { st = backup_follow_check(follow, &self->err); }
+    if (!is_new_chain) { st = backup_follow_check(follow, &self->err); }
     if (st == STATUS_OK) { st = backup_follow_pin(follow, follow->saved, &present, &self->err); }
     if (st != STATUS_OK || (base != NULL && base->finished)) { return st; }
     return take_backup(self, shelf, base != NULL);

@@ -117,6 +117,50 @@ enum status backup_pin(const struct session *session, struct backup_manifest *ba
     return st;
 }
 
+struct pin_search {
+    struct backup_pin_state wanted;
+    bool is_lost;
+};
+
+static void look_for_pin(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
+    struct pin_search *self = ctx;
+    const struct backup_pin_state wanted = self->wanted;
+    for (size_t i = 0; i < shard->n_pins; i++) {
+        const Lightcone__V1__Pin *it = shard->pins[i];
+        if (it->id == wanted.id && it->until >= wanted.until_min && it->at >= wanted.at_min &&
+            (wanted.at_max == 0 || it->at <= wanted.at_max)) {
+            return;
+        }
+    }
+    self->is_lost = true;
+}
+
+enum status backup_check_pin(const struct session *session, struct backup_pin_state pin,
+                             struct err *err) {
+    struct pin_search search = {.wanted = pin};
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    enum status st = retain_walk(session, request, look_for_pin, &search, err);
+    if (st == STATUS_OK && search.is_lost) {
+        // A deposed leader may have answered. Releasing an unused id reads through the log.
+        request.release = pin.id ^ 2;
+        search.is_lost = false;
+        st = retain_walk(session, request, look_for_pin, &search, err);
+    }
+    if (st != STATUS_OK || !search.is_lost || MUTANT(LOG_SPANS_RECOVERY)) { return st; }
+    return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
+                   "the backup's pin has expired, was released, or was lost in an unsafe recovery "
+                   "or a reset of the nodes");
+}
+
+enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
+                            struct err *err) {
+    const struct backup_pin_state pin = {.id = backup->pin};
+    const enum status st =
+        pin.id != 0 && backup->timestamp != 0 ? backup_check_pin(session, pin, err) : STATUS_OK;
+    return st == STATUS_OK ? backup_pin(session, backup, err) : st;
+}
+
 // --- Its rows
 
 bool backup_retries(enum status st, uint64_t begin_ns) {
@@ -170,7 +214,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     const struct lc_row *row = NULL;
     // A renewal that fails leaves many more chances, and the read itself tells when it is too late.
     if (self->backup != NULL && self->backup->pin != 0 && begin_ns >= self->renew_ns) {
-        (void)!backup_pin(self->session, self->backup, err);
+        (void)!backup_keep_pin(self->session, self->backup, err);
         self->renew_ns = begin_ns + RENEW_S * SECOND;
     }
     enum status st = read_row(self, &row, err);

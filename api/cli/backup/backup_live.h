@@ -46,10 +46,24 @@ struct backup_pin_spec {
 // Sets or renews a pin on every shard.
 NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
                                      retain_visit_fn visit, void *ctx, struct err *err);
+// A pin is the evidence that the cluster still has the history that was saved so far: nodes that
+// were reset to older files lack it, or its last renewal. So check it before every renewal.
+struct backup_pin_state {
+    uint64_t id;
+    uint64_t at_min;
+    uint64_t at_max;  // 0 = any
+    uint64_t until_min;
+};
+// SNAPSHOT_TOO_OLD: a shard has no such pin.
+NODISCARD enum status backup_check_pin(const struct session *session, struct backup_pin_state pin,
+                                       struct err *err);
 // Pins all shards at backup->timestamp for a day, under backup->pin or a new id. A timestamp of 0
 // becomes the present: it lies above all that was acknowledged before. SNAPSHOT_TOO_OLD.
 NODISCARD enum status backup_pin(const struct session *session, struct backup_manifest *backup,
                                  struct err *err);
+// The same, but a backup that has a pin and a timestamp must first pass backup_check_pin.
+NODISCARD enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
+                                      struct err *err);
 
 // Returns whether to retry a read that was first sent at begin_ns, and pauses if so.
 bool backup_retries(enum status st, uint64_t begin_ns);

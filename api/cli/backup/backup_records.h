@@ -12,6 +12,7 @@
 #include "api/cli/backup/format/backup_rows.h"
 #include "api/cli/session/fan_out.h"
 
+#define BACKUP_OUTCOME_KEPT_US (UINT64_C(24) * 3600 * 1000000)
 #define BACKUP_RECORDS_INEXACT \
     "it may lack transaction outcomes, and outbox messages that were consumed while it was taken"
 
@@ -38,3 +39,4 @@ NODISCARD enum status backup_records_import(struct cli *cli, const struct sessio
 // Where no pin has kept it, yields what is still there and sets backup->records.inexact.
 struct backup_source *backup_records_of(const struct session *session,
                                         struct backup_manifest *backup);
+bool backup_record_is_message(const struct backup_row *row);

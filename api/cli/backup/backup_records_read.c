@@ -6,8 +6,6 @@
 #include "dataplane/base/mem.h"
 #include "txn/command/command_records.h"
 
-#define OUTCOME_KEPT_US (UINT64_C(24) * 3600 * 1000000)
-
 struct stored {
     struct backup_source source;  // first
     const struct backup_shelf *shelf;
@@ -27,7 +25,7 @@ static enum status go_to_parent(struct stored *self, struct err *err) {
     const struct backup_manifest *child = self->current;
     const struct hlc_ts after = {child->records.outcomes_after};
     const bool needed =
-        after.v != 0 && hlc_add_us(after, OUTCOME_KEPT_US).v >= self->newest->timestamp;
+        after.v != 0 && hlc_add_us(after, BACKUP_OUTCOME_KEPT_US).v >= self->newest->timestamp;
     const struct backup_manifest *parent =
         needed ? backup_shelf_find(self->shelf, child->parent) : NULL;
     if (needed && (parent == NULL || parent->timestamp >= child->timestamp)) {
@@ -91,7 +89,7 @@ struct outcomes {
     struct backup_source *records;
 };
 
-static bool is_message(const struct backup_row *row) {
+bool backup_record_is_message(const struct backup_row *row) {
     const struct command_record record = {.key = row->key, .value = row->value};
     struct command_fact fact;
     return command_fact_decode(&record, &fact) == STATUS_OK && fact.topic != 0;
@@ -103,7 +101,7 @@ static enum status next_outcome(struct backup_source *source, struct backup_row 
     enum status st = STATUS_OK;
     do {
         st = records->next(records, out, err);
-    } while (st == STATUS_OK && out->key.size > 0 && is_message(out));
+    } while (st == STATUS_OK && out->key.size > 0 && backup_record_is_message(out));
     return st;
 }
 

@@ -36,7 +36,7 @@ struct backup_object {
 struct backup_records {
     bool saved;
     bool inexact;             // no pin has kept them as they were at the timestamp
-    uint64_t outcomes_after;  // the parent's timestamp, if it supplies the older outcomes; else 0
+    uint64_t outcomes_after;  // the parent supplies the outcomes up to here; 0 = none
     struct backup_object *objects;
     size_t object_count;
     struct digest state;
