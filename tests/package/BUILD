@@ -139,3 +139,25 @@ cluster_test(
         "full",
     ],
 )
+
+# These need the output of `deploy/package --all`.
+[cluster_test(
+    name = name,
+    data = [
+        ":fixtures",
+        "//:docs/how-to/c-library.md",
+        "//:docs/how-to/install.md",
+        "//dataplane/base:release_header",
+    ],
+    tags = [
+        "cpu:3",
+        "external",
+        "full",
+        "qualify",
+    ],
+) for name in [
+    "arm64_test",
+    "inventory_test",
+    "oci_test",
+    "tarball_test",
+]]

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Looks up libraries and their packages in a Debian root: this machine, or one that `sysroot` has unpacked."""
+import re
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+
+def run(*words: object) -> str:
+    return subprocess.check_output([str(word) for word in words], text=True)
+
+
+class Package(NamedTuple):
+    name: str
+    version: str
+    arch: str
+    source: str  # NAME=VERSION
+    copyright: Path
+
+
+class DebianRoot:
+    def __init__(self, path: Path, arch: str) -> None:
+        self.path, self.arch = path.resolve(), arch
+        self.triplet = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}[arch]
+        query = ("dpkg-query", f"--admindir={path}/var/lib/dpkg", "--show", "--showformat")
+        self.packages: dict[str, Package] = {}
+        self.owners: dict[str, str] = {}  # by path without /usr, since /lib may be a link to /usr/lib
+        for entry in run(*query, "\f${Package} ${Version} ${Architecture} ${source:Package}=${source:Version}\n${db-fsys:Files}").split("\f")[1:]:
+            head, *files = entry.splitlines()
+            name, version, built_for, source = head.split(" ")
+            if built_for in (arch, "all"):
+                self.packages[name] = Package(name, version, built_for, source, path / "usr/share/doc" / name / "copyright")
+                self.owners.update((file.strip().removeprefix("/usr"), name) for file in files)
+
+    def owner(self, file: Path) -> Package:
+        return self.packages[self.owners[f"/{file.resolve().relative_to(self.path)}".removeprefix("/usr")]]
+
+    def library(self, name: str) -> Path:
+        for folder in ("usr/lib", "lib"):
+            if (file := self.path / folder / self.triplet / name).exists():
+                return file
+        raise SystemExit(f"{name} is missing from {self.path}: run deploy/install-deps --package")
+
+    def needed(self, files: Iterable[Path]) -> list[Path]:
+        """Returns the libraries that these files load, directly or not. Unlike ldd, it works for any architecture."""
+        found: set[Path] = set()
+        while files:
+            files = {self.library(name) for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run("readelf", "--dynamic", *files))} - found
+            found |= files
+        return sorted(found)

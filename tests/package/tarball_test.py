@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tarball works in a root that has only the oldest supported runtime libraries, and RHEL's path for CA certificates."""
+import shutil
+import socket
+import ssl
+import unittest
+
+import s3_mock
+from artifacts import isolate, oldest_root, scratch, start, tarball
+from programs import PATIENCE_S, documented, run, until
+
+PREFIX = "/any where"
+HOST = "node.test"  # only the test's DNS server knows it
+
+
+class Tarball(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.root = oldest_root("amd64")
+        isolate()
+        shutil.copytree(tarball("amd64"), cls.root / PREFIX[1:], symlinks=True)
+        (cls.root / "etc/resolv.conf").write_text("nameserver 127.0.0.1\n")
+        log = start("dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/", f"--host-record={HOST},127.0.0.1")
+        until("DNS", lambda: "started" in log.read_text())
+        cls.tls = cls.root / "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", scratch() / "key"
+        cls.tls[0].parent.mkdir(parents=True)
+        run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", f"/CN={HOST}", "-out", cls.tls[0], "-keyout", cls.tls[1])
+        cls.enter = ("env", "-i", "HOME=/tmp", "unshare", "--mount-proc", f"--root={cls.root}")
+        start(*cls.enter, f"{PREFIX}/bin/lightconed", "dev", "--rpc", "127.0.0.1:9401", "--peer", "127.0.0.1:9400")
+        cls.cli = (*cls.enter, f"{PREFIX}/bin/lightcone", "--address", f"{HOST}:9401", "--timeout", "2m")
+        until("the node", lambda: run("ss", "-Hltn", "sport = 9401"))
+        run(*cls.cli, "cluster", "status", "--wait-healthy")
+        run(*cls.cli, "keyspace", "create", "hello")
+
+    def saved(self, text):
+        (self.root / self.id()).write_text(text)
+        return f"/{self.id()}"
+
+    def send(self, option, target, *words):
+        """Starts a sender with one message. Returns its first connection and its log."""
+        server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        server.settimeout(PATIENCE_S)
+        port = server.getsockname()[1]
+        run(*self.cli, "outbox", "topics", "create", "hello", f"t{port}")
+        run(*self.cli, "shell", input=f"use hello\nemit t{port} key payload\n")
+        log = start(*self.cli, "outbox", "send", "hello", f"t{port}", option, target.format(f"{HOST}:{port}"), *words)
+        self.addCleanup(lambda: print(log.read_text()))
+        return self.enterContext(server.accept()[0]), log
+
+    def first_request(self, connection):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*self.tls)
+        with context.wrap_socket(connection, server_side=True) as stream:
+            return stream.recv(4096)
+
+    def test_the_root_has_the_oldest_glibc(self):
+        self.assertIn("version 2.34", run(*self.enter, "/lib64/ld-linux-x86-64.so.2", "--version"))
+
+    def test_a_secure_development_cluster(self):
+        cli = (*self.enter, f"{PREFIX}/bin/lightcone", "--timeout", "2m")
+        run(*cli, "dev", "up", "--secure")
+        self.addCleanup(run, *cli, "dev", "down")
+        run(*cli, "keyspace", "create", "users")
+        run(*cli, "kv", "put", "users", "42", "Ada")
+        self.assertEqual(run(*cli, "kv", "get", "users", "42").strip(), "Ada")
+
+    def test_a_c_program(self):
+        flags = run("pkg-config", "--cflags", "--libs", tarball("amd64") / "lib/pkgconfig/lightcone.pc").split()
+        run("cc", "-xc", "-", "-o", self.root / "hello", *flags, f"-Wl,-rpath,{PREFIX}/lib", input=documented("hello.c", "c-library"))
+        self.assertEqual(run(*self.enter, "/hello", f"{HOST}:9401"), "hello, world\n")
+
+    def test_s3_trusts_the_system_cas(self):
+        with s3_mock.serve(self.tls) as bucket:
+            settings = bucket.settings() | {"AWS_ENDPOINT_URL": f"https://{HOST}:{bucket.server_port}"}
+            config = self.saved("".join(f"{name}={value}\n" for name, value in settings.items()))
+            run(*self.cli, "backup", "create", "hello", "--to", "s3://bucket/b", "--s3-config", config, "--compress")
+            run(*self.cli, "backup", "verify", "s3://bucket/b", "--s3-config", config)
+
+    def test_webhooks_trust_the_system_cas(self):
+        connection, _ = self.send("--webhook", "https://{}/hook", "--secret-file", self.saved("abcd" * 8))
+        self.assertIn(b"POST /hook", self.first_request(connection))
+
+    def test_kafka_trusts_the_system_cas_and_loads_the_legacy_provider(self):
+        connection, _ = self.send("--kafka", "{}/orders", "--kafka-config", self.saved("security.protocol=ssl\nssl.providers=default,legacy\n"))
+        self.assertIn(b"rdkafka", self.first_request(connection))
+
+    def test_kafka_trusts_only_a_configured_ca(self):
+        s3_mock.make_certificate(self.root)
+        connection, _ = self.send("--kafka", "{}/orders", "--kafka-config", self.saved("security.protocol=ssl\nssl.ca.location=/public.crt\n"))
+        self.assertRaisesRegex(ssl.SSLError, "unknown ca", self.first_request, connection)
+
+    def test_kafka_loads_the_kerberos_plugin(self):
+        # With Kafka 0.9, authentication starts before the broker has said anything.
+        _, log = self.send("--kafka", "{}/orders", "--kafka-config", self.saved(
+            "security.protocol=sasl_plaintext\nsasl.kerberos.min.time.before.relogin=0\napi.version.request=false\nbroker.version.fallback=0.9.0\n"))
+        until("an attempt", lambda: "SASL" in log.read_text())
+        self.assertIn("GSSAPI Error", log.read_text())  # it finds no ticket; without the plugin: "No worthy mechs found"
