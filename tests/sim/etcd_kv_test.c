@@ -523,6 +523,39 @@ static void test_a_long_scan_yields(void **state) {
     assert_int_equal(((Etcdpb__RangeResponse *)request_wait(&request))->n_kvs, 5000);
 }
 
+static uint32_t steps_of(struct request *request, const Etcdpb__RangeRequest *range) {
+    uint32_t steps = 0;
+    for (request_start(request, 1, etcd_kv_range, &range->base); !request->has_ended; steps++) {
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    return steps;
+}
+
+static void test_a_long_sort_yields(void **state) {
+    (void)state;
+    struct request request;
+    fill('a', 5000);
+    Etcdpb__RangeRequest range = *op_range("a", "b")->request_range;
+    const uint32_t unsorted = steps_of(&request, &range);
+    range.sort_order = ETCDPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    range.sort_target = ETCDPB__RANGE_REQUEST__SORT_TARGET__MOD;
+    assert_true(steps_of(&request, &range) > unsorted + 2);
+    const Etcdpb__RangeResponse *all = request.response;
+    assert_int_equal(all->n_kvs, 5000);
+    for (size_t i = 1; i < all->n_kvs; i++) {
+        const int64_t drop = all->kvs[i - 1]->mod_revision - all->kvs[i]->mod_revision;
+        const int by_key =
+            slice_compare(etcd_slice(all->kvs[i - 1]->key), etcd_slice(all->kvs[i]->key));
+        assert_true(drop > 0 || (drop == 0 && by_key < 0));
+    }
+    range.limit = 1234;
+    const Etcdpb__RangeResponse *best = list(1, &range);
+    assert_int_equal(best->n_kvs, range.limit);
+    for (size_t i = 0; i < best->n_kvs; i++) {
+        assert_true(slice_equal(etcd_slice(best->kvs[i]->key), etcd_slice(all->kvs[i]->key)));
+    }
+}
+
 static void test_a_large_delete_runs_in_batches(void **state) {
     (void)state;
     fill('a', 10500);
@@ -639,6 +672,7 @@ int main(void) {
         CASE(test_a_read_outlasts_a_restore),
         CASE(test_pages_are_counted_once),
         CASE(test_a_long_scan_yields),
+        CASE(test_a_long_sort_yields),
         CASE(test_a_large_delete_runs_in_batches),
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),

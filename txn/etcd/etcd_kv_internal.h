@@ -84,6 +84,7 @@ struct etcd_listing {
     bool is_reverse;
     uint64_t wanted;          // one more than the limit
     uint64_t total_at_limit;  // rows seen up to the last one that is returned
+    size_t sort_step;         // each item enters the heap, and then each leaves it
 };
 
 struct etcd_run;

@@ -9,12 +9,15 @@
 #include "txn/etcd/etcd_counts.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
-#include <stdlib.h>
+#include <string.h>
 
 #define ORDER(name)  ETCDPB__RANGE_REQUEST__SORT_ORDER__##name
 #define TARGET(name) ETCDPB__RANGE_REQUEST__SORT_TARGET__##name
 
-enum { PAGE_ROWS_MIN = 16 };  // for keys only: often saves the count
+enum {
+    PAGE_ROWS_MIN = 16,          // for keys only: often saves the count
+    SORT_TURN_SIZE = 256 << 10,  // of the items that one turn moves into or out of the heap
+};
 
 // --- Options ---
 
@@ -85,16 +88,16 @@ void etcd__free_items(struct etcd_step *step) {
     mem_free((void *)found->items);
 }
 
+// --- Sorting: a heap whose root comes last in the order ---
+
 static int64_t sort_number(const Etcdpb__KeyValue *item, const Etcdpb__RangeRequest *options) {
     const int64_t numbers[] = {0, item->version, item->create_revision, item->mod_revision};
     return numbers[options->sort_target];
 }
 
 // Ties are in ascending key order.
-static int compare_items(const void *left, const void *right, void *ctx) {
-    const Etcdpb__RangeRequest *options = ctx;
-    const Etcdpb__KeyValue *a = *(Etcdpb__KeyValue *const *)left;
-    const Etcdpb__KeyValue *b = *(Etcdpb__KeyValue *const *)right;
+static int compare_items(const Etcdpb__KeyValue *a, const Etcdpb__KeyValue *b,
+                         const Etcdpb__RangeRequest *options) {
     const int by_key = slice_compare(etcd_slice(a->key), etcd_slice(b->key));
     int order = by_key;
     if (options->sort_target == TARGET(VALUE)) {
@@ -107,25 +110,59 @@ static int compare_items(const void *left, const void *right, void *ctx) {
     return options->sort_order == ORDER(DESCEND) ? -order : order;
 }
 
-static void sort_items(struct etcd_items *found, Etcdpb__RangeRequest *options) {
-    if (found->count > 1) {
-        qsort_r((void *)found->items, found->count, sizeof(void *), compare_items, options);
+static void sift_up(Etcdpb__KeyValue **items, size_t at, const Etcdpb__RangeRequest *options) {
+    Etcdpb__KeyValue *item = items[at];
+    for (; at > 0 && compare_items(items[(at - 1) / 2], item, options) < 0; at = (at - 1) / 2) {
+        items[at] = items[(at - 1) / 2];
     }
+    items[at] = item;
 }
 
+// Moves the root to `last`, which then no longer belongs to the heap.
+static void pop_root(Etcdpb__KeyValue **items, size_t last, const Etcdpb__RangeRequest *options) {
+    Etcdpb__KeyValue *root = items[0];
+    size_t hole = 0;
+    for (size_t child = 1; child < last; child = 2 * hole + 1) {
+        child += child + 1 < last && compare_items(items[child], items[child + 1], options) < 0;
+        items[hole] = items[child];
+        hole = child;
+    }
+    items[hole] = items[last];
+    sift_up(items, hole, options);
+    items[last] = root;
+}
+
+// Adds the newest item to the heap.
 static void keep_best(struct etcd_run *run) {
+    const struct etcd_items *found = &run->step->state.found;
     Etcdpb__RangeRequest options = run->listing.options;
     if (chooses_by_key(&options)) { options.sort_target = TARGET(KEY); }
-    sort_items(&run->step->state.found, &options);
+    sift_up(found->items, found->count - 1, &options);
+    if (found->count <= run->listing.wanted) { return; }
+    pop_root(found->items, found->count - 1, &options);
     truncate_items(run, run->listing.wanted);
 }
 
-static void finish(struct etcd_run *run) {
+// Returns whether the items are sorted.
+static bool sort_some(struct etcd_listing *self, const struct etcd_items *found) {
+    if (self->is_ordered && self->options.sort_target == TARGET(KEY)) { return true; }
+    for (uint64_t size = 0; self->sort_step < 2 * found->count; self->sort_step++) {
+        if (size >= SORT_TURN_SIZE) { return false; }
+        const bool enters = self->sort_step < found->count;
+        const size_t at = enters ? self->sort_step : 2 * found->count - 1 - self->sort_step;
+        (enters ? sift_up : pop_root)(found->items, at, &self->options);
+        size += item_size(found->items[at]);
+    }
+    return true;
+}
+
+static void finish(struct etcd_op *op) {
+    struct etcd_run *run = op->ctx;
     struct etcd_listing *self = &run->listing;
     struct etcd_items *found = &run->step->state.found;
-    if (!self->is_ordered) { keep_best(run); }
-    if (self->options.sort_target != TARGET(KEY) && chooses_by_key(&self->options)) {
-        sort_items(found, &self->options);
+    if (!sort_some(self, found)) {
+        etcd_op_yield(op, finish);
+        return;
     }
     found->more = found->count == self->wanted;
     truncate_items(run, self->wanted - 1);
@@ -151,7 +188,7 @@ static void finish_page(struct etcd_run *run) {
         rest.count = found->total - self->total_at_limit + (rest.has_start ? 1 : 0);
         etcd_counts_add(run->op.etcd, &rest);
     }
-    finish(run);
+    finish(&run->op);
 }
 
 static void on_rest_counted(struct etcd_op *op) {
@@ -255,7 +292,7 @@ static bool take_rows(struct etcd_run *run) {
         }
         if (!add_item(run, &row)) { return false; }
         if (found->count == self->wanted - 1) { self->total_at_limit = found->total; }
-        if (found->count / 2 >= self->wanted) { keep_best(run); }
+        if (!self->is_ordered) { keep_best(run); }
     }
     return true;
 }
@@ -276,7 +313,7 @@ static void on_page(struct etcd_op *op) {
         self->at = run->commit;
         scan(run, rest);
     } else {
-        finish(run);
+        finish(&run->op);
     }
 }
 

@@ -95,6 +95,11 @@ static void begin(struct etcd_op *self, etcd_op_fn done) {
     buf_deinit(&self->result);
 }
 
+void etcd_op_yield(struct etcd_op *self, etcd_op_fn done) {
+    begin(self, done);
+    schedule(self, etcd_now(self->etcd) + 1, deliver);
+}
+
 // --- Ticks ---
 
 static void on_tick(struct gateway_tick *tick, const struct router_result *result) {

@@ -77,6 +77,8 @@ void etcd_op_deinit(struct etcd_op *self);
 // Translates the status of a failed operation. The text lasts as long as the result.
 struct etcd_error etcd_op_error(const struct etcd_op *self);
 
+// Calls `done` in a later turn of the loop.
+void etcd_op_yield(struct etcd_op *self, etcd_op_fn done);
 // Gets a published timestamp that covers every call that has ended.
 void etcd_op_floor(struct etcd_op *self, etcd_op_fn done);
 // The same, and it is at least `ts`.
