@@ -28,6 +28,7 @@ struct json_server {
     uint32_t connection_count;
     uint32_t connection_count_max;
     struct fair_pool streams;  // so that they leave connections for short calls
+    uint32_t spin_count;       // turns that the library has asked for since anything happened
     uint16_t port;
     int epoll_fd;
     int wake_fd;

@@ -29,6 +29,8 @@ enum {
     EVENTS_MAX = 64,
     SWEEP_MS = 500,
     STOP_POLL_MS = 5,
+    SPINS_PER_MS = 16,
+    SPIN_WAIT_MS_MAX = 10,
 };
 #define SECOND_NS UINT64_C(1000000000)
 
@@ -36,6 +38,7 @@ enum {
 
 void json__allow(struct json_connection *connection, uint32_t seconds) {
     connection->deadline_ns = loop_monotonic_ns() + seconds * SECOND_NS;
+    connection->server->spin_count = 0;
     if (connection->next == NULL) { return; }
     DL_DELETE(connection->server->connections, connection);
     DL_APPEND(connection->server->connections, connection);
@@ -152,6 +155,7 @@ static enum MHD_Result on_request(void *ctx, struct MHD_Connection *handle, cons
     if (*piece_size > 0) {
         json__receive(exchange, slice_make(piece, *piece_size));
         *piece_size = 0;
+        connection->server->spin_count = 0;
         return MHD_YES;
     }
     json__start(exchange);
@@ -196,12 +200,19 @@ static void take_ready(struct json_server *self) {
     }
 }
 
-static void turn(struct json_server *self, uint32_t wait_ms_max) {
-    struct epoll_event events[EVENTS_MAX];
+// libmicrohttpd 0.9.75 keeps asking for another turn while a TLS handshake waits for the client.
+// So turns without progress slow down. New input still ends the wait.
+static int wait_ms_of(struct json_server *self, uint32_t wait_ms_max) {
     MHD_UNSIGNED_LONG_LONG wait_ms = wait_ms_max;
     if (self->daemon != NULL) { (void)MHD_get_timeout(self->daemon, &wait_ms); }
-    const int count =
-        epoll_wait(self->epoll_fd, events, EVENTS_MAX, (int)min_u64(wait_ms, wait_ms_max));
+    if (wait_ms == 0) { wait_ms = min_u64(self->spin_count++ / SPINS_PER_MS, SPIN_WAIT_MS_MAX); }
+    return (int)min_u64(wait_ms, wait_ms_max);
+}
+
+static void turn(struct json_server *self, uint32_t wait_ms_max) {
+    struct epoll_event events[EVENTS_MAX];
+    const int count = epoll_wait(self->epoll_fd, events, EVENTS_MAX, wait_ms_of(self, wait_ms_max));
+    if (count > 0) { self->spin_count = 0; }
     for (int i = 0; i < count; i++) {
         if (events[i].data.ptr == NULL) { continue; }
         if (events[i].events == EPOLLOUT) {

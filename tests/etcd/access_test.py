@@ -132,6 +132,22 @@ class GrantTest(AccessCase):
                 with self.subTest(address=address, version=version):
                     self.assertFalse(tls.session_reused)
 
+    def test_the_json_thread_sleeps_during_a_slow_handshake(self) -> None:
+        thread, = (it for it in pathlib.Path(f"/proc/{self.cluster.nodes[0].process.pid}/task").iterdir()
+                   if (it / "comm").read_text() == "etcd-json\n")
+
+        def sleeps() -> int:
+            return int(re.findall(r"\nvoluntary_ctxt_switches:\s+(\d+)", (thread / "status").read_text())[0])
+        hello = ssl.MemoryBIO()
+        self.assertRaises(ssl.SSLWantReadError, ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="node").do_handshake)
+        host, port = self.cluster.http_endpoints[0].rsplit(":", 1)
+        with socket.create_connection((host, int(port)), DEADLINE) as slow:
+            slow.sendall(hello.read(10))
+            before = sleeps()
+            wait(lambda: sleeps() > before + 4, DEADLINE)
+            slow.sendall(hello.read())
+            self.assertTrue(slow.recv(1), "the thread slept only after it had closed the connection")
+
     def test_invalid_certificates(self) -> None:
         pki = self.cluster.pki
         foreign = Pki(self.cluster.path / "foreign").client("root")
