@@ -52,6 +52,7 @@ lightcone_cc_library(
         "//api/proto:methods",
         "//api/rpc",
         "//controlplane/catalog",
+        "//controlplane/node:node_core",
         "//dataplane/base",
         "//dataplane/loop",
         "//dataplane/obs",

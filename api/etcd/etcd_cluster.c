@@ -4,6 +4,7 @@
 #include "api/etcd/etcd_server_internal.h"
 #include "api/node/node_metrics.h"
 #include "api/rpc/nested.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "txn/etcd/etcd_store.h"
@@ -156,13 +157,18 @@ void etcd__status(struct etcd *etcd, struct etcd_call *call) {
     probe(etcd, call, on_status);
 }
 
+// A node with a quarantined clock still gets floors, but refuses every write.
 static void on_health(struct etcd_op *op) {
     struct etcd_call *call = op->ctx;
-    if (op->status == STATUS_OK) {
-        reply_header(op->etcd, call);
-    } else {
+    const struct node_core *core = node_core_get(etcd__job_of(call)->server->config.node);
+    char text[NODE_SKEW_TEXT_SIZE];
+    if (op->status != STATUS_OK) {
         const struct etcd_error error = etcd_op_error(op);
         call->done(call, NULL, &error);
+    } else if (!node_core_may_coordinate(core, text)) {
+        call->done(call, NULL, &(struct etcd_error){ETCD_CODE_UNAVAILABLE, text});
+    } else {
+        reply_header(op->etcd, call);
     }
     probe_destroy(op);
 }

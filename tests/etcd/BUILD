@@ -47,6 +47,7 @@ SLOW = {
         "FaultTest",
     ],
     "server_test": [
+        "NodeTest.test_a_node_with_a_wrong_clock_is_unhealthy",
         "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
         "NodeTest.test_members_quorum_loss_and_shutdown",
     ],

@@ -107,6 +107,14 @@ class NodeTest(unittest.TestCase):
             self.assertEqual(done.returncode, 1, done.stderr)
             self.assertIn(text, done.stderr)
 
+    def test_a_node_with_a_wrong_clock_is_unhealthy(self) -> None:
+        with etcd_cluster(splits=()) as cluster, JsonClient(cluster.http_endpoints[0]) as http:
+            cluster.nodes[0].admin.DevClock(pb.DevClockRequest(offset_ms=-3600_000), timeout=DEADLINE)
+            wait(lambda: "cannot coordinate" in outcome(cluster.clients[0].future("Put", key=b"a")), DEADLINE)
+            self.assertEqual([http.ask(path, verb="GET")[0] for path in ("/livez", "/readyz", "/health")], [200, 503, 503])
+            cluster.nodes[0].admin.DevClock(pb.DevClockRequest(), timeout=DEADLINE)
+            wait(lambda: http.ask("/health", verb="GET")[0] == 200, DEADLINE)
+
     def test_the_ports_follow_the_name_of_the_keyspace(self) -> None:
         with EtcdCluster(1) as cluster, JsonClient(cluster.http_endpoints[0]) as http:
             client = cluster.clients[0]
