@@ -91,6 +91,8 @@ static void on_lease(struct etcd_op *op) {
     struct etcd_lease_rows rows;
     struct command_mutation writes[ETCD_LEASE_MUTATIONS_MAX + 1];
     uint32_t count = etcd_lease_change(op->keyspace, before, after, &rows, writes);
+    // The deadline row comes first. Rewriting a sealed one would lose its writer, the revoker.
+    if (self->lease.deadline_ms == ETCD_LEASE_SEALED) { writes[0] = writes[--count]; }
     uint8_t index[ETCD_LEASE_KEY_SIZE + SHARD_KEY_SIZE_MAX];
     const struct slice key = shard_user_key(self->row.key);
     if (etcd_key_is_visible(key)) {
