@@ -13,7 +13,7 @@
 #include <cmocka.h>
 
 #define RESERVED "\xff\xff"
-enum { MANY_KEYS = 4100 };
+enum { MANY_KEYS = 4900 };
 
 static bool never(void *ctx, uint32_t id) {
     (void)ctx, (void)id;
@@ -34,16 +34,16 @@ static Etcdpb__LeaseLeasesResponse *leases(void) {
     return request_succeeds(3, etcd_lease_leases, &((Etcdpb__Empty)ETCDPB__EMPTY__INIT).base);
 }
 
-// Puts k0000, k0001 and so on.
-static void put_many(int64_t lease, uint32_t count) {
+// Puts k0000, k0001 and so on, padded with spaces.
+static void put_padded(int64_t lease, uint32_t count, int padding) {
     enum { BATCH = 100 };
-    char keys[BATCH][16];
+    char keys[BATCH][1024];
     Etcdpb__PutRequest puts[BATCH];
     Etcdpb__RequestOp ops[BATCH];
     Etcdpb__RequestOp *list[BATCH];
     for (uint32_t done = 0; done < count; done += BATCH) {
         for (uint32_t i = 0; i < BATCH; i++) {
-            (void)snprintf(keys[i], sizeof(keys[i]), "k%04u", done + i);
+            (void)snprintf(keys[i], sizeof(keys[i]), "k%04u%*s", done + i, padding, "");
             etcdpb__put_request__init(&puts[i]);
             puts[i].key = binary(keys[i]);
             puts[i].lease = lease;
@@ -55,6 +55,10 @@ static void put_many(int64_t lease, uint32_t count) {
         (void)request_succeeds(
             2, etcd_kv_txn, MESSAGE(TxnRequest, txn_request, .n_success = BATCH, .success = list));
     }
+}
+
+static void put_many(int64_t lease, uint32_t count) {
+    put_padded(lease, count, 0);
 }
 
 // --- Time ---
@@ -182,15 +186,19 @@ static void test_revocation_spares_a_detached_key(void **state) {
     assert_int_equal(reserved_count(ETCD_KEY_INDEX), 0);
 }
 
-static void test_revocation_overcomes_constant_puts(void **state) {
-    (void)state;
-    struct request request;
-    begin_revoke(&request);
+static void seal_by_conflicts(struct request *request) {
+    begin_revoke(request);
     for (uint32_t i = 0; i < 2; i++) {
         (void)put(1, "z", "", 1);
         pause_after(COMMAND_COMMIT, "");
         pause_after(COMMAND_READ, "a");
     }
+}
+
+static void test_revocation_overcomes_constant_puts(void **state) {
+    (void)state;
+    struct request request;
+    seal_by_conflicts(&request);
     request_fails(1, etcd_kv_put, MESSAGE(PutRequest, put_request, .key = binary("z"), .lease = 1),
                   &etcd_error_lease_not_found);
     run_paused(SECOND);
@@ -235,8 +243,8 @@ static void test_the_keeper_finishes_a_revocation(void **state) {
     assert_int_equal(time_to_live(-1)->ttl, 0);
     etcds[1]->config.is_in_use = NULL;
     AWAIT(time_to_live(-1)->ttl == -1)
-    assert_null(get(1, "k4099"));
-    assert_true(was_deleted_by_ann("k4099"));
+    assert_null(get(1, "k4899"));
+    assert_true(was_deleted_by_ann("k4899"));
 }
 
 static void test_a_reused_id_names_a_new_lease(void **state) {
@@ -248,10 +256,10 @@ static void test_a_reused_id_names_a_new_lease(void **state) {
     grant(-1, HOUR);
     run_paused(SECOND);
     assert_non_null(request.response);
-    assert_null(get(1, "k4099"));
+    assert_null(get(1, "k4899"));
     assert_int_equal(time_to_live(-1)->grantedttl, HOUR);
     assert_true(was_deleted_by_ann("k0000"));
-    assert_true(was_deleted_by_ann("k4099"));  // the grant only finished the revocation
+    assert_true(was_deleted_by_ann("k4899"));  // the grant only finished the revocation
 }
 
 static bool permits_k(void *ctx, enum etcd_access access, struct slice start, struct slice end) {
@@ -275,8 +283,8 @@ static void test_revocation_needs_permission_for_every_key(void **state) {
     stop_keeper();
     revoke_lease(1);
     assert_null(get(1, "k0000"));
-    assert_null(get(1, "k4099"));
-    assert_true(was_deleted_by_ann("k4099"));
+    assert_null(get(1, "k4899"));
+    assert_true(was_deleted_by_ann("k4899"));
 }
 
 static void test_values_larger_than_a_read_are_revoked(void **state) {
@@ -319,6 +327,37 @@ static void test_a_split_index_does_not_divide_a_revocation(void **state) {
     start_split(etcd_index_key(keyspace, 1, SLICE_LITERAL("k"), key), false);
     AWAIT(catalog_shard(fleet_catalog(fleet, 1), (struct shard_id){THIRD + 1}) != NULL)
     expect_atomic_revocation();
+}
+
+static void test_the_largest_atomic_lease_has_former_keys(void **state) {
+    (void)state;
+    stop_keeper();
+    grant(1, HOUR);
+    put_many(1, 4800);
+    put_many(0, 800);
+    (void)put(1, "k4798", "", 0);
+    (void)put(1, "k4799", "", 0);
+    expect_atomic_revocation();
+}
+
+// The keys have just under 3.5 MiB, so their index rows take two scans.
+static void test_long_keys_do_not_divide_a_revocation(void **state) {
+    (void)state;
+    grant(1, HOUR);
+    put_padded(1, 3900, 936);
+    expect_atomic_revocation();
+}
+
+static void test_keys_larger_than_a_page_are_revoked(void **state) {
+    (void)state;
+    grant(1, HOUR);
+    put_padded(1, 3800, 1000);
+    assert_int_equal(time_to_live(1)->n_keys, 3800);
+    revoke_lease(1);
+    const Etcdpb__RangeResponse *left = request_succeeds(
+        1, etcd_kv_range,
+        MESSAGE(RangeRequest, range_request, .key = binary("k"), .range_end = binary("l")));
+    assert_int_equal(left->count, 0);
 }
 
 static void test_pruning_spares_a_reattached_key(void **state) {
@@ -455,6 +494,18 @@ static void test_damaged_leases_are_repaired(void **state) {
     assert_non_null(get(1, "k0599"));
 }
 
+static void test_a_repair_keeps_the_revoker(void **state) {
+    (void)state;
+    struct request request;
+    command_stamp_init(&request_caller.stamp, SLICE_LITERAL("ann"), SLICE_EMPTY);
+    stop_keeper();
+    seal_by_conflicts(&request);
+    request.call.cancel(&request.call);
+    lose("q");
+    fleet_run(fleet, 10 * SECOND);
+    assert_true(was_deleted_by_ann("z"));
+}
+
 // Regression: a backup from before the first repair has no marker, and its copy has no recovery.
 static void test_restored_leases_are_repaired(void **state) {
     (void)state;
@@ -489,10 +540,14 @@ int main(void) {
         LEASE_TEST(test_values_larger_than_a_read_are_revoked),
         LEASE_TEST(test_former_keys_do_not_divide_a_revocation),
         LEASE_TEST(test_a_split_index_does_not_divide_a_revocation),
+        LEASE_TEST(test_the_largest_atomic_lease_has_former_keys),
+        LEASE_TEST(test_long_keys_do_not_divide_a_revocation),
+        LEASE_TEST(test_keys_larger_than_a_page_are_revoked),
         LEASE_TEST(test_pruning_spares_a_reattached_key),
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
         LEASE_TEST(test_damaged_leases_are_repaired),
+        LEASE_TEST(test_a_repair_keeps_the_revoker),
         LEASE_TEST(test_restored_leases_are_repaired),
     };
     log_set_level(LOG_LEVEL_ERROR);

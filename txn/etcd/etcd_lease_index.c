@@ -10,7 +10,7 @@
 enum {
     BATCH_MAX = 512,
     HASH_PRIME = 1000003,
-    KEYS_SIZE_ENOUGH = 1 << 20,  // no further scan is added to the page
+    ROWS_SIZE_MAX = 3700 << 10,  // ends a page: 3.5 MiB of keys, and their prefixes
     VALUES_SIZE_MAX = 32 << 20,  // ends a page, which might otherwise never meet its deadline
 };
 
@@ -140,10 +140,16 @@ static void take_entries(struct etcd_index_page *self) {
     ASSERT(r.status == STATUS_OK);
 }
 
+// If the page fills up, the scan is made to resume at the first row that is left.
 static enum status keep_rows(struct etcd_index_page *self) {
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
     for (struct etcd_row row; etcd_op_next_row(&self->op, &row); self->count++) {
+        if (self->rows.size >= ROWS_SIZE_MAX) {
+            self->op.more = true;
+            self->op.resume = row.key;
+            break;
+        }
         codec_put_slice(&w, row.key);
     }
     charge(self, self->rows.capacity - self->charged);
@@ -160,7 +166,7 @@ static void on_index(struct etcd_op *op) {
         return;
     }
     resume_at(self, op->more ? op->resume : SLICE_EMPTY);
-    if (op->more && self->count < self->limit && self->rows.size < KEYS_SIZE_ENOUGH) {
+    if (op->more && self->count < self->limit && self->rows.size < ROWS_SIZE_MAX) {
         scan_next(self);
         return;
     }

@@ -10,10 +10,13 @@
 #include "txn/etcd/etcd_lease_internal.h"
 
 enum {
-    PAGE_KEYS = 4000,
+    ATOMIC_KEYS = 4000,      // a lease with this many loses them in one commit
+    PAGE_KEYS = 4800,        // the rest may be stale rows
     NARROW_PAGE_KEYS = 100,  // fewer than the shards that a commit may span
     CONFLICTS_MAX = 2,       // then the lease is sealed first, which stops the puts
 };
+_Static_assert(2 * PAGE_KEYS + 3 + ETCD_LEASE_MUTATIONS_MAX <= COMMAND_OPS_MAX,
+               "a page fits in a commit");
 
 static void begin(struct etcd_revocation *self);
 
@@ -35,14 +38,14 @@ static void on_commit(struct etcd_op *op) {
     begin(self);
 }
 
-// Stale rows must not spread a small lease's deletes over several revisions. If they fill a quarter
+// Stale rows must not spread a small lease's deletes over several revisions. If they fill a sixth
 // of a page that is not the last, they are deleted first.
 static bool only_prunes(const struct etcd_revocation *self) {
-    uint32_t stale = 0;
+    uint32_t attached = 0;
     for (uint32_t i = 0; i < self->page.count; i++) {
-        stale += !self->page.entries[i].is_attached;
+        attached += self->page.entries[i].is_attached;
     }
-    return !self->is_last && 4 * stale >= self->page.count;
+    return !self->is_last && attached * PAGE_KEYS <= self->page.count * ATOMIC_KEYS;
 }
 
 // Deletes the keys of the page, if any, and seals or deletes the lease.
