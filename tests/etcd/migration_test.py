@@ -99,8 +99,10 @@ class MigrationTest(unittest.TestCase):
         self.etcd.start()
         self.stop_server()
         mirror = Program()
-        mirror.command, checksums = self.next_block("exec "), self.next_block()
+        mirror.command, marker = self.next_block("exec "), self.next_block()
         with mirror:
+            wait(lambda: "~copied" in self.execute(marker), DEADLINE, "the marker")
+            checksums = [*marker[:-1], self.variables + 'for at in $NODES $ETCD; do etcdctl --endpoints $at get "" --from-key | sha256sum; done']
             wait(lambda: len(set(self.execute(checksums).splitlines())) == 1, DEADLINE, "equal checksums")
             mirror.process.send_signal(signal.SIGINT)
         self.execute(self.next_block())
