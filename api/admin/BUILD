@@ -77,6 +77,7 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/loop",
         "//dataplane/obs",
+        "//dataplane/port",
         "//dataplane/replica",
         "//dataplane/shard",
         "//dataplane/shard:shard_text",

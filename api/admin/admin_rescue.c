@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // NodeRescue. It bypasses the router, whose shard map may show splits and merges that this node's
 // replicas have missed, and reads what a replica has applied rather than what it has closed.
+// A job reads each page, because any number of deleted rows may lie between two live ones.
 #include "api/admin/admin_permit.h"
+#include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/loop/clock.h"
+#include "dataplane/port/job.h"
 #include "dataplane/replica/replica_recover.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/apply/apply_remnant.h"
@@ -12,11 +16,22 @@
 
 enum { ROWS_MAX = 10000, PAGE_SIZE_MAX = 2 << 20, ROW_OVERHEAD = 40 };
 
+struct copy {
+    uint64_t life;
+    struct hlc_ts gc;
+    struct hlc_ts now;  // the time at which to read it
+};
+
 struct page {
+    struct job job;
     struct admin_call *call;
+    struct engine *store;
+    struct copy copy;
+    struct slice start;
+    struct slice end;
+    enum status status;
     Lightcone__V1__NodeRescueResponse response;
     size_t size;
-    bool full;
 };
 
 static ProtobufCBinaryData copy_of(struct admin_call *call, struct slice bytes) {
@@ -30,8 +45,7 @@ static bool add_row(void *ctx, struct slice key, const struct mvcc_version *vers
     struct page *self = ctx;
     if (shard_key_is_progress(key)) { return true; }
     if (command_key_is_reserved(key)) { return false; }
-    self->full = self->response.n_rows == ROWS_MAX || self->size >= PAGE_SIZE_MAX;
-    if (self->full) {
+    if (self->response.n_rows == ROWS_MAX || self->size >= PAGE_SIZE_MAX) {
         self->response.resume = copy_of(self->call, shard_user_key(key));
         return false;
     }
@@ -61,9 +75,9 @@ static bool holds(struct shard_range range, struct slice key, struct slice *end)
     return !is_before;
 }
 
-// Does the same for all copies on this node, and gives the time at which to read the key.
+// Does the same for all copies on this node, and describes the one that has the key.
 static bool find_copy(struct node_core *core, struct slice key, struct slice *end,
-                      struct hlc_ts *out_now) {
+                      struct copy *out) {
     const struct replica_table *table = node_core_table(core);
     struct apply *apply = node_core_apply(core);
     for (uint32_t i = 0; i < replica_table_count(table); i++) {
@@ -76,13 +90,15 @@ static bool find_copy(struct node_core *core, struct slice key, struct slice *en
         struct replica_frontiers frontiers;
         replica_frontiers(replica, &frontiers);
         // The rows of an idle shard expire after its last write.
-        *out_now = hlc_larger(apply_latest(apply, here->id), frontiers.closed);
+        *out = (struct copy){apply_life(apply, here->id), apply_gc(apply, here->id),
+                             hlc_larger(apply_latest(apply, here->id), frontiers.closed)};
         return true;
     }
     struct apply_remnant remnant;
     for (uint32_t position = 0; apply_remnant_next(apply, &position, &remnant);) {
         if (!holds(remnant.range, key, end)) { continue; }
-        *out_now = apply_latest(apply, remnant.id);
+        *out = (struct copy){apply_life(apply, remnant.id), apply_gc(apply, remnant.id),
+                             apply_latest(apply, remnant.id)};
         return true;
     }
     // Another node may have this shard, and not the next.
@@ -91,16 +107,70 @@ static bool find_copy(struct node_core *core, struct slice key, struct slice *en
     return false;
 }
 
-static enum status read_rows(struct page *self, struct hlc_ts now, struct slice start,
-                             struct slice end) {
-    struct apply *apply = node_core_apply(admin__core(self->call));
-    struct mvcc_reader *reader = mvcc_reader_create_bounded(apply_store(apply));
-    const struct mvcc_scan scan = {start, end, now, .visit = add_row, .ctx = self};
-    self->response.held = true;
-    self->response.rows = admin__alloc(self->call, ROWS_MAX * sizeof(Lightcone__V1__ScanRow *));
-    const enum status st = mvcc_scan(reader, &scan);
+static void read_rows(struct job *job) {
+    struct page *self = (struct page *)job;
+    if (loop_monotonic_ns() > rpc_call_deadline_ns(self->call->call)) { return; }
+    struct mvcc_reader *reader = mvcc_reader_create_bounded(self->store);
+    const struct mvcc_scan scan = {self->start, self->end, self->copy.now, .visit = add_row,
+                                   .ctx = self};
+    const size_t rows_size = ROWS_MAX * sizeof(Lightcone__V1__ScanRow *);
+    self->response.rows = admin__alloc(self->call, rows_size);
+    self->status = mvcc_scan(reader, &scan);
     mvcc_reader_destroy(reader);
-    return st;
+    job->result_size = rows_size + self->size;
+}
+
+// Returns whether the store kept the page's rows for as long as the job ran.
+static bool is_intact(const struct page *self) {
+    struct slice end = self->end;
+    struct copy copy;
+    return find_copy(admin__core(self->call), self->start, &end, &copy) &&
+           copy.life == self->copy.life &&
+           !hlc_before(hlc_larger(self->copy.now, self->copy.gc), copy.gc);
+}
+
+static void on_rows(struct job *job) {
+    struct page *self = (struct page *)job;
+    if (self->status != STATUS_OK) {
+        admin__fail(self->call, self->status, NULL,
+                    self->status == STATUS_DEADLINE_EXCEEDED
+                        ? "timed out reading from the store"
+                        : "cannot read the store; see docs/how-to/corruption.md");
+        return;
+    }
+    if (!is_intact(self)) {
+        // The client asks again. An empty `resume` would mean the end, and no row has an empty key.
+        const struct slice start = shard_user_key(self->start);
+        self->response.n_rows = 0;
+        self->response.resume = copy_of(self->call, start.size > 0 ? start : slice_make("", 1));
+    }
+    admin__reply(self->call, &self->response.base);
+}
+
+static void start_page(struct admin_call *call, struct slice start, struct slice end) {
+    struct page *self = admin__alloc(call, sizeof(*self));
+    *self = (struct page){
+        .job = {read_rows, on_rows, JOB_LONG, .owner = rpc_call_owner(call->call)},
+        .call = call,
+        .store = apply_store(node_core_apply(admin__core(call))),
+        .start = start,
+        .end = end,
+        .status = STATUS_DEADLINE_EXCEEDED,
+        .response = LIGHTCONE__V1__NODE_RESCUE_RESPONSE__INIT,
+    };
+    self->response.held = find_copy(admin__core(call), start, &self->end, &self->copy);
+    if (!slice_equal(self->end, end)) {
+        self->response.resume = copy_of(call, shard_user_key(self->end));
+    }
+    if (!self->response.held) {
+        admin__reply(call, &self->response.base);
+        return;
+    }
+    self->end.data = copy_of(call, self->end).data;  // it may belong to a descriptor
+    if (jobs_submit(node_jobs(call->admin->node), &self->job) != STATUS_OK) {
+        admin__fail(call, STATUS_OVERLOADED, NULL,
+                    "too many reads are waiting for this node's disk (read.waiting_max)");
+    }
 }
 
 void admin__node_rescue(struct admin_call *call) {
@@ -121,17 +191,5 @@ void admin__node_rescue(struct admin_call *call) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "end", "must be greater than start");
         return;
     }
-    struct page page = {call, .response = LIGHTCONE__V1__NODE_RESCUE_RESPONSE__INIT};
-    struct slice limit = end;
-    struct hlc_ts now;
-    const bool is_held = find_copy(admin__core(call), start, &limit, &now);
-    const enum status st = is_held ? read_rows(&page, now, start, limit) : STATUS_OK;
-    if (st != STATUS_OK) {
-        admin__fail(call, st, NULL, "cannot read the store; see docs/how-to/corruption.md");
-        return;
-    }
-    if (!page.full && !slice_equal(limit, end)) {
-        page.response.resume = copy_of(call, shard_user_key(limit));
-    }
-    admin__reply(call, &page.response.base);
+    start_page(call, start, end);
 }

@@ -3,8 +3,9 @@
 import json
 import unittest
 
-from cluster import Cluster, cli, wait
+from cluster import Cluster, cli, put, wait
 from log_lines import lines
+from scrape import total
 from stubs import pb, rpc
 
 
@@ -196,6 +197,19 @@ class RescueTest(DisasterCase):
         wait(lambda: self.rows("kv export t") == {"a": "kept"}, 60, "the expiry")
         wait(lambda: "b" not in self.command("kv scan t --consistency any").stdout, 60, "a closed timestamp after the expiry")
         self.assertEqual(self.rows("kv export t --rescue"), {"a": "kept"})
+
+    # Regression: any reader could stall the shard loop, which walked all deleted rows in one turn.
+    def test_each_page_is_read_by_a_job(self) -> None:
+        cluster = self.enterContext(Cluster(1, http=True)).found()
+        self.via = cluster.create("t", 1, replicas=1).nodes[0]
+        rows = {key: key * 800_000 for key in "abcdz"}
+        for key, value in rows.items():
+            put(self.via, "t", key.encode(), value.encode())
+        self.assertTrue(self.rows("kv export t --rescue") == rows)
+        pages = 200  # far more than the node's own jobs
+        for _ in range(pages):
+            self.via.admin.NodeRescue(pb.NodeRescueRequest(keyspace="t", end=b"a"), timeout=30)
+        wait(lambda: total(cluster.nodes, 'read_jobs_total{rank="long"}') >= pages, what="a job for each page")
 
 
 class FormerVersionTest(DisasterCase):
