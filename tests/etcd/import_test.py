@@ -347,6 +347,7 @@ class ImportTest(unittest.TestCase):
         self.run_import(error="user name is empty")
         password.write_text("wrong\n")
         self.run_import(*login, error="invalid user ID or password")
+        self.run_import(*login, error="check --from")
         password.write_text("secret\n")
         follower = self.follow(*login)
         etcdctl(self.etcd.endpoints, "--user=root:secret", "user", "passwd", "root", "--interactive=false", stdin="secret\n")  # ends all tokens

@@ -120,8 +120,15 @@ static void report_json(struct cli *cli, const struct cli_error *error, const ch
     if (!cli->holds_reports) { json_report_print(cli->err); }
 }
 
+// Returns whether another product refused, which has its own credentials.
+static bool is_foreign(const char *message) {
+    return message != NULL &&
+           (strstr(message, "S3 ") != NULL || strstr(message, "etcd at ") != NULL);
+}
+
 // These errors have the same remedy in every command.
 static const char *hint_of(const struct cli_error *error) {
+    if (is_foreign(error->message)) { return error->hint; }
     if (error->status == STATUS_UNAUTHENTICATED) {
         return "check --certs or LIGHTCONE_CERTS, and LIGHTCONE_TOKEN: lightcone cert show DIR; "
                "lightcone whoami";
