@@ -6,6 +6,7 @@
 #include "txn/gateway/gateway_rate.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -43,6 +44,7 @@ struct gateway_bucket {
     uint64_t refilled_ns;
     uint64_t row_size;  // in the latest result with rows
     bool is_set;        // since the last sweep
+    uint64_t name_hash;
     struct metric *refusals;
     struct gateway_toll *waiters;  // in order of arrival
     struct timer timer;
@@ -253,17 +255,20 @@ void gateway_rate_set(struct gateway *self, uint32_t keyspace, const char *name,
                       const struct shard_options *options) {
     ASSERT(options->max_ops != 0 || options->max_bandwidth != 0);
     struct gateway_bucket *bucket = find(self, keyspace);
-    struct metric *refusals = metric_of(METRIC_gateway_limit_refused_total, name, NULL);
+    const uint64_t name_hash = hash64(slice_from_string(name), 0);
     if (bucket == NULL) {
         bucket = mem_alloc(sizeof(*bucket));
         *bucket = (struct gateway_bucket){keyspace, self, .refilled_ns = gateway__now(self),
                                           .row_size = ROW_SIZE_GUESS,
                                           .timer = {.fire = on_bucket_timer, .ctx = bucket}};
         HASH_ADD(hh, self->share.rate.buckets, keyspace, sizeof(keyspace), bucket);
-    } else if (bucket->refusals != refusals) {
-        metric_retire(bucket->refusals);
     }
-    bucket->refusals = refusals;
+    // The lookup walks all names that ever had a limit, so it must not run on each catalog change.
+    if (bucket->refusals == NULL || bucket->name_hash != name_hash) {
+        if (bucket->refusals != NULL) { metric_retire(bucket->refusals); }
+        bucket->refusals = metric_of(METRIC_gateway_limit_refused_total, name, NULL);
+        bucket->name_hash = name_hash;
+    }
     bucket->is_set = true;
     set_rate(bucket, &bucket->ops, options->max_ops);
     set_rate(bucket, &bucket->bytes, options->max_bandwidth);
