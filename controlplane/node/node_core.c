@@ -20,6 +20,7 @@
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_repair.h"
@@ -137,6 +138,8 @@ static void create_table(struct node_core *self) {
         .digest_interval_ns = config->digest_interval_ns,
         .digest_bytes_per_s = config->digest_bytes_per_s,
         .digest_slice_size = config->digest_slice_size,
+        // The blocks that checks pin count against the cache.
+        .digest_lag_size = memory_share(MEMORY_BLOCK_CACHE, config->memory_mb) / 4,
         .state_size = state_size,
     };
     self->table = replica_table_create(&table);

@@ -13,15 +13,19 @@
 // keep a second copy of the store, and removing that at once stalls the disk: a walk has to keep up
 // with what the node applies. A replica that drops or passes over a digest says nothing, and the
 // leader repeats the round.
+//
+// A walk that has started also pins a block of each level and level-0 file, which can be as large
+// as a value. So only the first few of the list take turns, and the others wait in order.
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
 
-enum { WALKS_MAX = 256 };
+enum { WALKS_MAX = 256, STARTED_MIN = 2, LAG_SIZE_PER_STARTED = 8 << 20 };
 
 // Slices of 64 KiB at this distance make 32 MiB/s, well above what a leader asks for.
 #define WALK_STEP_NS UINT64_C(2000000)
@@ -30,11 +34,29 @@ bool replica__walks_full(const struct replica_table *table) {
     return table->walk_count >= WALKS_MAX;
 }
 
-static void push(struct replica_table *table, struct replica_digest_walk *walk) {
-    walk->next = NULL;
-    if (table->walk_tail == NULL) { table->walk_head = walk; }
-    if (table->walk_tail != NULL) { table->walk_tail->next = walk; }
-    table->walk_tail = walk;
+static uint64_t lag_size(const struct replica_table *table) {
+    const uint64_t size = table->config.digest_lag_size;
+    return size != 0 ? size : REPLICA_DIGEST_LAG_SIZE;
+}
+
+// Returns how many walks take turns. Like the lag, that scales with the node's memory.
+static uint64_t started_count(const struct replica_table *table) {
+    return min_u64(table->walk_count, max_u64(lag_size(table) / LAG_SIZE_PER_STARTED, STARTED_MIN));
+}
+
+static struct replica_digest_walk **link_at(struct replica_table *table, uint64_t position) {
+    struct replica_digest_walk **link = &table->walk_head;
+    for (; position > 0 && *link != NULL; position--) {
+        link = &(*link)->next;
+    }
+    return link;
+}
+
+static void insert(struct replica_table *table, struct replica_digest_walk *walk,
+                   uint64_t position) {
+    struct replica_digest_walk **link = link_at(table, position);
+    walk->next = *link;
+    *link = walk;
 }
 
 static void unlink_walk(struct replica_table *table, const struct replica_digest_walk *walk) {
@@ -46,7 +68,6 @@ static void unlink_walk(struct replica_table *table, const struct replica_digest
     }
     if (before == NULL) { table->walk_head = walk->next; }
     if (before != NULL) { before->next = walk->next; }
-    if (table->walk_tail == walk) { table->walk_tail = before; }
 }
 
 bool replica__walk_open(struct replica *self) {
@@ -66,8 +87,7 @@ bool replica__walk_open(struct replica *self) {
                                          .opened_ns = replica__now(self),
                                          .opened_at_size = table->debt.total_size};
     self->walk = walk;
-    push(table, walk);
-    table->walk_count++;
+    insert(table, walk, table->walk_count++);
     return true;
 }
 
@@ -111,16 +131,19 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
         return slice.size;
     }
     unlink_walk(table, walk);
-    push(table, walk);
+    insert(table, walk, started_count(table) - 1);
     return slice.size;
 }
 
 // A store in debt compacts all the time: what was walked earns nothing then.
-static bool is_outrun(const struct replica_table *table, const struct replica_digest_walk *walk) {
-    const uint64_t lag = table->config.digest_lag_size;
+static bool give_up_if_outrun(struct replica_table *table, uint64_t position) {
+    const struct replica_digest_walk *walk = *link_at(table, position);
+    if (walk == NULL || MUTANT(DIGEST_OUTRUN)) { return false; }
     const uint64_t walked = replica_table_debt(table).slows ? 0 : walk->size;
-    return table->debt.total_size - walk->opened_at_size >
-           walked + (lag != 0 ? lag : REPLICA_DIGEST_LAG_SIZE);
+    if (table->debt.total_size - walk->opened_at_size <= walked + lag_size(table)) { return false; }
+    walk->replica->digest_asked = 0;  // the writes may be other shards'
+    give_up(walk->replica, STATUS_OVERLOADED);
+    return true;
 }
 
 void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
@@ -129,14 +152,13 @@ void replica__walks_on_time(struct replica_table *table, uint64_t now_ns) {
     uint32_t left = table->config.digest_slice_size;
     if (left == 0) { left = REPLICA_DIGEST_SLICE_SIZE; }
     uint32_t unready = 0;
-    while (table->walk_head != NULL && left > 0 && unready < table->walk_count) {
+    while (table->walk_head != NULL && left > 0 && unready < started_count(table)) {
         if (table->room != REPLICA_ROOM_ENOUGH) {
             give_up(table->walk_head->replica, STATUS_NO_SPACE);
             continue;
         }
-        if (is_outrun(table, table->walk_head) && !MUTANT(DIGEST_OUTRUN)) {
-            table->walk_head->replica->digest_asked = 0;  // the writes may be other shards'
-            give_up(table->walk_head->replica, STATUS_OVERLOADED);
+        // Of the waiting walks, the first is the oldest.
+        if (give_up_if_outrun(table, 0) || give_up_if_outrun(table, started_count(table))) {
             continue;
         }
         uint64_t size = go_on(table, left);

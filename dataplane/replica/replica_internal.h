@@ -268,8 +268,7 @@ struct replica_table {
     uint64_t digest_due_ns;
     uint64_t digest_pace_ns;                // what was asked for so far is paid for then
     uint32_t digest_cursor;                 // place in replicas where the next look begins
-    struct replica_digest_walk *walk_head;  // each gets a slice in its turn
-    struct replica_digest_walk *walk_tail;
+    struct replica_digest_walk *walk_head;  // the first few take turns
     uint32_t walk_count;
     uint64_t walk_due_ns;  // of the next slice
 };

@@ -242,6 +242,12 @@ static bool has_error(const rocksdb_iterator_t *it) {
     return found;
 }
 
+// Even at its bound, an iterator pins a block of each level and level-0 file, and a block can be as
+// large as a value. A seek past all keys releases them, reads nothing, and keeps the view.
+static void release_blocks(rocksdb_iterator_t *it) {
+    if (it != NULL && !has_error(it)) { seek(it, SLICE_LITERAL("\xFF"), FORWARD); }
+}
+
 static void landed(struct rocksdb_cursor *self, enum direction direction) {
     if (self->merged != NULL) {
         if (is_behind(self, direction)) { walk_gap(self, direction); }
@@ -251,6 +257,10 @@ static void landed(struct rocksdb_cursor *self, enum direction direction) {
         }
     }
     self->valid = rocksdb_iter_valid(shown(self)) != 0;
+    if (!self->valid && self->reach == ENGINE_REACH_BULK && !self->point) {
+        release_blocks(self->plain);
+        release_blocks(self->merged);
+    }
 }
 
 static void go_to(struct rocksdb_cursor *self, struct slice key, enum direction direction) {

@@ -105,6 +105,10 @@ void snapshot_export_close(struct state_export *self) {
 static enum status find_next(struct state_export *self) {
     for (; self->span < self->spans.count; self->span++) {
         struct engine_cursor *cursor = self->cursors[self->span];
+        // As late as possible: a seek pins blocks, and may skip any number of tombstones.
+        if (self->sought == self->span) {
+            engine_cursor_seek(cursor, bytes_slice(self->spans.items[self->sought++].start));
+        }
         if (!engine_cursor_valid(cursor)) {
             const enum status st = engine_cursor_status(cursor);
             if (st != STATUS_OK) { return st; }
@@ -152,6 +156,7 @@ static enum status fill(struct state_export *self, uint32_t size_max, struct cod
 static void forget_moment(struct state_export *self) {
     for (uint32_t i = self->span; i < self->spans.count; i++) {
         struct engine_cursor *cursor = self->cursors[i];
+        if (i >= self->sought) { engine_cursor_refresh(cursor); }
         if (!engine_cursor_valid(cursor)) { continue; }
         struct bytes *at = bytes_copy(engine_cursor_key(cursor));
         engine_cursor_refresh(cursor);
@@ -173,11 +178,6 @@ static enum status build(struct state_export *self, uint32_t size_max) {
     self->end_at = 0;
     codec_writer_init(&w, &self->payload);
     put_head(self, self->number, &w);
-    // A seek may skip any number of tombstones, so it belongs on the thread that builds chunks.
-    for (; self->sought < self->spans.count; self->sought++) {
-        engine_cursor_seek(self->cursors[self->sought],
-                           bytes_slice(self->spans.items[self->sought].start));
-    }
     if (MUTANT(SNAPSHOT_MOVING)) { forget_moment(self); }
     const enum status st = fill(self, size_max, &w);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return st; }

@@ -30,6 +30,8 @@ struct state_digest {
     bool stale;
     bool running;
     bool ready;  // the job has walked a slice that was not asked for since
+    // Set by the job when it starts, or by closing. Whoever comes first owns the cursors.
+    atomic_bool is_claimed;
     // The job's, while it runs:
     struct apply__spans spans;  // points into itself: not to be copied
     struct engine_cursor *cursors[APPLY_SPAN_COUNT];
@@ -146,8 +148,7 @@ static enum status walk(struct state_digest *state, uint32_t size_max, uint64_t 
     return st;
 }
 
-static void walk_slice(struct job *job) {
-    struct state_digest *state = (struct state_digest *)(void *)job;
+static void walk_slice(struct state_digest *state) {
     struct state_digest_slice *slice = &state->slice;
     *slice = (struct state_digest_slice){0};
     do {
@@ -158,10 +159,19 @@ static void walk_slice(struct job *job) {
     slice->digest = state->digest;
 }
 
-static void state_free(struct state_digest *state) {
-    for (uint32_t i = 0; i < state->spans.count; i++) {
-        engine_cursor_destroy(state->cursors[i]);
+static void slice_run(struct job *job) {
+    struct state_digest *state = (struct state_digest *)(void *)job;
+    if (!atomic_exchange(&state->is_claimed, true)) { walk_slice(state); }
+}
+
+static void destroy_cursors(struct state_digest *state) {
+    while (state->spans.count > 0) {
+        engine_cursor_destroy(state->cursors[--state->spans.count]);
     }
+}
+
+static void state_free(struct state_digest *state) {
+    destroy_cursors(state);
     bytes_unref(state->age.start);
     bytes_unref(state->age.end);
     mem_free(state);
@@ -177,7 +187,8 @@ static void slice_done(struct job *job) {
 // A job that is refused is submitted again when its slice is asked for.
 static void walk_ahead(const struct jobs *jobs, struct state_digest *state, uint32_t size_max) {
     if (state->running) { return; }
-    state->job.run = walk_slice;
+    atomic_store(&state->is_claimed, false);
+    state->job.run = slice_run;
     state->job.done = slice_done;
     state->job.rank = JOB_LONG;
     state->size_max = size_max;
@@ -191,7 +202,7 @@ static enum status port_digest_next(void *ctx, struct state_digest *state, uint3
     if (state->stale) { return STATUS_FAILED_PRECONDITION; }
     if (jobs == NULL) {
         state->size_max = size_max;
-        walk_slice(&state->job);
+        walk_slice(state);
     } else if (!state->ready) {
         walk_ahead(jobs, state, size_max);
         return STATUS_NOT_CACHED;
@@ -209,6 +220,8 @@ static void port_digest_close(void *ctx, struct state_digest *state) {
     state->shard->digest = NULL;
     if (state->running) {
         job_abandon(&state->job);
+        // The job may wait behind long scans, and no limit counts this view any more.
+        if (!atomic_exchange(&state->is_claimed, true)) { destroy_cursors(state); }
     } else {
         state_free(state);
     }

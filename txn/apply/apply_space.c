@@ -284,8 +284,10 @@ static void merged_refresh(struct engine_cursor *cursor) {
     self->at = NULL;
 }
 
+// The sources often stand in the same blocks. Without the cache, each would hold its own copies.
 static void merged_reach(struct engine_cursor *cursor, enum engine_reach reach) {
     struct merged *self = (struct merged *)cursor;
+    if (reach == ENGINE_REACH_BULK) { return; }
     for (uint32_t i = 0; i < self->count; i++) {
         engine_cursor_reach(self->sources[i].cursor, reach);
     }

@@ -203,3 +203,10 @@ lightcone_cc_test(
     srcs = ["replica_trim_test.c"],
     deps = [":replica_world"],
 )
+
+lightcone_cc_test(
+    name = "replica_walk_test",
+    size = "small",
+    srcs = ["replica_walk_test.c"],
+    deps = ["//dataplane/replica"],
+)

@@ -103,3 +103,14 @@ lightcone_cc_test(
     srcs = ["apply_purge_test.c"],
     deps = [":apply_fixture"],
 )
+
+lightcone_cc_test(
+    name = "apply_pinned_test",
+    srcs = ["apply_pinned_test.c"],
+    deps = [
+        ":apply_fixture",
+        "//storage/engine:rocksdb_engine",
+        "//tests/lib:fake_jobs",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)
