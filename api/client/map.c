@@ -49,6 +49,7 @@ void lc__map_take_keyspaces(struct lc_client *self, const Lightcone__V1__MapGetR
     mem_free(self->keyspaces);
     self->keyspaces = mem_alloc_array(response->n_keyspaces + 1, sizeof(*self->keyspaces));
     self->keyspace_count = 0;
+    self->keyspaces_forgotten = false;
     self->keyspaces_at_ns = lc__now_ns();
     for (size_t i = 0; i < response->n_keyspaces; i++) {
         struct lc_keyspace_entry *entry = &self->keyspaces[self->keyspace_count++];

@@ -5,9 +5,12 @@
 
 #include "api/client/admin.h"
 #include "api/client/client_internal.h"
+#include "dataplane/base/system_time.h"
 
 enum { REFRESH_MS = 2000 };
 static const uint64_t NAMES_AGE_NS_MAX = UINT64_C(10000000000);
+static const uint64_t WAIT_NS = UINT64_C(100000000);
+static const uint64_t POLL_NS = UINT64_C(1000000);
 
 void lc__stale_note_failure(struct lc_client *client, enum status st) {
     if (st == STATUS_NOT_FOUND) { lc__stale_forget_names(client); }
@@ -18,22 +21,40 @@ void lc__stale_forget_names(struct lc_client *client) {
     client->keyspaces_forgotten = true;
 }
 
-void lc__stale_refresh_names(struct lc_client *client) {
-    if (lc__is_own_thread(client)) { return; }
-    (void)pthread_mutex_lock(&client->mu);
-    if (atomic_exchange(&client->keyspaces_forgotten, false)) { client->keyspace_count = 0; }
-    const uint64_t now_ns = lc__now_ns();
-    const bool is_due =
-        client->keyspace_count > 0 && now_ns - client->keyspaces_at_ns > NAMES_AGE_NS_MAX;
-    (void)pthread_mutex_unlock(&client->mu);
-    if (!is_due) { return; }
+static void fetch(struct lc_client *client) {
     const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     const struct lc_admin_call call = {"MapGet", &request.base, .timeout_ms = REFRESH_MS};
     ProtobufCMessage *response = NULL;
     const enum status st = lc_admin(client, &call, &response, NULL);
     (void)pthread_mutex_lock(&client->mu);
     if (st == STATUS_OK) { lc__map_take_keyspaces(client, (const void *)response); }
-    client->keyspaces_at_ns = lc__now_ns();
+    client->keyspaces_forgotten = false;
     (void)pthread_mutex_unlock(&client->mu);
     protobuf_c_message_free_unpacked(response, NULL);
+}
+
+// Only the caller that asks waits, and briefly. A slower answer serves the next call.
+static void ask_if_old(struct lc_client *client) {
+    (void)pthread_mutex_lock(&client->mu);
+    const uint64_t now_ns = lc__now_ns();
+    if (!client->map_asked && now_ns - client->map_at_ns > NAMES_AGE_NS_MAX) {
+        for (uint32_t asks = 0;
+             client->keyspaces_at_ns < now_ns && lc__now_ns() < now_ns + WAIT_NS;) {
+            if (!client->map_asked && asks++ == client->node_count) { break; }
+            lc__map_ask(client, now_ns);
+            (void)pthread_mutex_unlock(&client->mu);
+            system_sleep_ns(POLL_NS);
+            (void)pthread_mutex_lock(&client->mu);
+        }
+    }
+    (void)pthread_mutex_unlock(&client->mu);
+}
+
+void lc__stale_refresh_names(struct lc_client *client) {
+    if (lc__is_own_thread(client)) { return; }
+    if (client->keyspaces_forgotten) {
+        fetch(client);
+    } else {
+        ask_if_old(client);
+    }
 }

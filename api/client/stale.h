@@ -11,5 +11,5 @@
 void lc__stale_note_failure(struct lc_client *client, enum status st);
 // Makes the next lc_keyspace ask the cluster.
 void lc__stale_forget_names(struct lc_client *client);
-// Drops forgotten names, and refetches old ones. The old ones stay if no node responds.
+// Refetches forgotten or old names. They stay if no node responds.
 void lc__stale_refresh_names(struct lc_client *client);

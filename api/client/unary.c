@@ -161,7 +161,7 @@ void lc__map_ask(struct lc_client *self, uint64_t now_ns) {
     struct lc_node *node = NULL;
     for (uint32_t i = 0; i < self->node_count; i++) {
         node = self->nodes[self->map_rotor++ % self->node_count];
-        if (lc__node_is_usable(node, now_ns)) { break; }
+        if (lc__node_is_usable(node, now_ns) && (node->named || !self->via_gateway)) { break; }
     }
     struct lc_unary *unary =
         lc_unary_make(node, LC_ROUTE_MAP, LC_EVENT_MAP, now_ns + LC_MAP_TIMEOUT_NS);

@@ -2,6 +2,7 @@
 // Which nodes a client uses. It is handed shard maps directly, since it would fetch only
 // ten per second.
 #include "api/client/client_internal.h"
+#include "api/client/stale.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/rpc/cluster.h"
 #include "tests/unit/api/client/world.h"
@@ -137,8 +138,28 @@ static void test_old_keyspace_names_are_fetched_again(void **state) {
     assert_string_equal(client->keyspaces[0].name, "test");
     client->keyspaces[0].id = FAKE_KEYSPACE + 1;  // as before a rename
     client->keyspaces_at_ns -= UINT64_C(11000000000);
+    client->map_at_ns = client->keyspaces_at_ns;
+    WAIT_UNTIL(lc_keyspace(client, "test", &id, NULL) == STATUS_OK && id == FAKE_KEYSPACE);
     assert_int_equal(lc_keyspace(client, "test", &id, NULL), STATUS_OK);
     assert_int_equal(id, FAKE_KEYSPACE);
+}
+
+static void test_keyspace_names_outlast_an_outage(void **state) {
+    (void)state;
+    struct fake_node *node = fake_node_create(0, 0);
+    struct lc_client *client =
+        world_connect((const char *[]){fake_node_address(node)}, 1, LC_BATCH);
+    lc__stale_note_failure(client, STATUS_NOT_FOUND);  // as for an unknown topic
+    fake_node_destroy(node);
+    for (uint32_t i = 0; i < 2; i++) {
+        uint32_t id = 0;
+        assert_int_equal(lc_keyspace(client, "test", &id, NULL), STATUS_OK);
+        assert_int_equal(id, FAKE_KEYSPACE);
+        (void)pthread_mutex_lock(&client->mu);
+        client->map_at_ns = client->keyspaces_at_ns = 0;
+        (void)pthread_mutex_unlock(&client->mu);
+    }
+    lc_close(client);
 }
 
 int main(void) {
@@ -148,6 +169,7 @@ int main(void) {
         WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
         WORLD_BATCH(test_messages_grow_on_a_fast_link),
         WORLD_BATCH(test_old_keyspace_names_are_fetched_again),
+        cmocka_unit_test(test_keyspace_names_outlast_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
