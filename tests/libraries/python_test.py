@@ -553,9 +553,9 @@ class ForkTest(JobCase):
         run(sys.executable, "-c", textwrap.dedent(program))
 
     # Regression: on a busy machine, gRPC's fork handler deadlocked on work that gRPC's threads had not started yet.
-    def test_a_fork_waits_for_runnable_native_threads(self):
+    def test_a_fork_waits_only_for_the_threads_of_grpc(self):
         program = f"""
-            import ctypes, os, sys, threading
+            import ctypes, os, sys, threading, time
             {GRPC_STARTED}
             import lightcone
 
@@ -565,7 +565,10 @@ class ForkTest(JobCase):
                 db.get("a")
                 libc.pthread_spin_init(lock, 0)
                 libc.pthread_spin_lock(lock)
-                assert libc.pthread_create(ctypes.byref(ctypes.c_ulong()), None, libc.pthread_spin_lock, lock) == 0
+                assert libc.pthread_create(ctypes.byref(thread := ctypes.c_ulong()), None, libc.pthread_spin_lock, lock) == 0
+                while lightcone.fork.has_busy_threads():
+                    assert time.clock_gettime(time.pthread_getcpuclockid(thread.value)) < 3, "mistaken for a thread of gRPC"
+                assert libc.pthread_setname_np(thread, b"grpc_busy") == 0
                 threading.Timer(1, lambda: (released.set(), libc.pthread_spin_unlock(lock))).start()
                 if not os.fork():
                     os._exit(not released.is_set())

@@ -17,6 +17,7 @@ T = TypeVar("T")
 
 _GRPC_THREADS = ("grpc", "event_engine", "lifeguard", "default-execut", "resolver-execut")
 _SHUTDOWN_WAIT = 3.0
+_NEW_THREAD_TICKS = 2  # of CPU time, by which a thread of gRPC has named itself
 _FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 
 connected: set[object] = set()  # one token per database that has been used and not closed
@@ -49,16 +50,15 @@ def _has_shut_down() -> bool:
 
 def has_busy_threads() -> bool:
     """Tells whether one of gRPC's threads is running or waiting for a CPU. Until it first runs, a thread has the name of its creator."""
-    own = threading.get_native_id()
-    python_threads = {own, *(thread.native_id for thread in threading.enumerate())}
-    tasks = {}
+    python_threads = {threading.get_native_id(), *(thread.native_id for thread in threading.enumerate())}
     with contextlib.suppress(OSError):
         for task in pathlib.Path("/proc/self/task").iterdir():
             with contextlib.suppress(OSError):  # It has exited.
                 name, _, fields = (task / "stat").read_text(errors="replace").partition("(")[2].rpartition(") ")
-                tasks[int(task.name)] = name, fields.startswith(("R", "D"))
-    names = (*_GRPC_THREADS, *tasks.get(own, ())[:1])
-    return any(is_busy and name.startswith(names) for task_id, (name, is_busy) in tasks.items() if task_id not in python_threads)
+                is_new = sum(map(int, fields.split()[11:13])) < _NEW_THREAD_TICKS  # utime and stime
+                if fields.startswith(("R", "D")) and int(task.name) not in python_threads and (is_new or name.startswith(_GRPC_THREADS)):
+                    return True
+    return False
 
 
 def _disable_grpc_handlers() -> bool:
