@@ -246,7 +246,8 @@ class ChangeTest(SecureCase):
         folder, nobody = self.pki.client("root"), self.pki.client("nobody")
         jobs = self.both(folder)
         self.works(jobs)
-        for harm in lambda: shutil.copy(nobody / "client.key", folder), lambda: [path.unlink() for path in folder.glob("client.*")]:
+        for harm in (lambda: install(self.pki.client("root", days=(1, 2)), folder), lambda: install(self.pki.client("root", days=(-2, -1)), folder),
+                     lambda: shutil.copy(nobody / "client.key", folder), lambda: [path.unlink() for path in folder.glob("client.*")]):
             harm()
             time.sleep(1.1)  # A client looks once a second.
             self.works(jobs)

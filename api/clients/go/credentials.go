@@ -26,6 +26,7 @@ type credentials struct {
 	files   [][]byte // the CAs, then optionally a certificate and its key
 	config  *tls.Config
 	checked time.Time
+	inDate  bool // the certificate was valid when loaded; if not, the clock may be wrong
 }
 
 func newCredentials(certs, token string) (*credentials, *Error) {
@@ -77,15 +78,21 @@ func (c *credentials) load() *Error {
 	if !config.RootCAs.AppendCertsFromPEM(files[0]) {
 		return invalid("%s does not contain a valid PEM certificate", filepath.Join(c.dir, "ca.crt"))
 	}
+	inDate := true
 	if len(files) > 1 {
 		pair, err := tls.X509KeyPair(files[1], files[2])
 		if err != nil {
 			return invalid("%s and %s are not a certificate and its unencrypted key in PEM format: %v", filepath.Join(c.dir, names[1]), names[2], err)
 		}
+		if leaf, err := x509.ParseCertificate(pair.Certificate[0]); err == nil {
+			inDate = time.Now().After(leaf.NotBefore) && time.Now().Before(leaf.NotAfter)
+		}
 		// By default, Go would silently omit a certificate whose CA the node does not list.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
-	c.files, c.config = files, config
+	if inDate || !c.inDate {
+		c.files, c.config, c.inDate = files, config, inDate
+	}
 	return nil
 }
 

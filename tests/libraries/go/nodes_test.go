@@ -96,6 +96,16 @@ func TestTLSFaultsAreNamed(t *testing.T) {
 	}
 }
 
+func TestAnExpiredCertificateDoesNotReplaceAValidOne(t *testing.T) {
+	fresh(t)
+	link := t.TempDir() + "/certs"
+	equal(t, os.Symlink(os.Getenv("CERTS"), link), nil)
+	db := open(t, os.Getenv("SECURE_NODE"), lightcone.WithCerts(link))
+	equal(t, os.Remove(link), nil)
+	equal(t, os.Symlink(os.Getenv("EXPIRED_CERTS"), link), nil)
+	equal(t, db.Ping(ctx), nil)
+}
+
 func TestAHomeIsChosenOnce(t *testing.T) {
 	db := must(lightcone.Open("lightcone://" + node + "/carts"))
 	defer db.Close()

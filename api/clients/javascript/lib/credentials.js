@@ -66,9 +66,11 @@ function check(folder, contents) {
   const [bundle, certificate, key] = contents;
   const ca = trusted(bundle);
   const anonymous = tls.createSecureContext({ ca });
-  if (!key) return { folder, contents, anonymous, context: anonymous, hasPair: false };
+  if (!key) return { folder, contents, anonymous, context: anonymous, hasPair: false, isCurrent: true };
   checkPair(certificate, key);
-  return { folder, contents, anonymous, context: tls.createSecureContext({ ca, cert: certificate.text, key: key.text }), hasPair: true };
+  const { validFrom, validTo } = new X509Certificate(certificate.text);
+  const isCurrent = Date.parse(validFrom) <= Date.now() && Date.now() < Date.parse(validTo);
+  return { folder, contents, anonymous, context: tls.createSecureContext({ ca, cert: certificate.text, key: key.text }), hasPair: true, isCurrent };
 }
 
 class Credentials {
@@ -97,7 +99,8 @@ class Credentials {
       try {
         const contents = read(old.folder, Boolean(this.#token));
         const differs = contents.some(({ text }, i) => text !== old.contents[i]?.text);
-        if (differs && contents.length >= old.contents.length) this.#files = check(old.folder, contents);
+        const files = differs && contents.length >= old.contents.length ? check(old.folder, contents) : old;
+        if (files.isCurrent || !old.isCurrent) this.#files = files; // If neither is, this machine's clock may be wrong.
       } catch (error) {
         if (!(error instanceof InvalidArgument)) throw error;
       }

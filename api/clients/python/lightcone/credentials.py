@@ -14,6 +14,7 @@ HOST = "node.lightcone"  # Every node's certificate has this name, whatever its 
 _LOOK_EVERY = 1.0  # seconds
 _TRUSTED_FOR_SERVERS = bytes.fromhex("300c300a06082b06010505070301")  # OpenSSL's trust settings in DER: serverAuth
 _HANDSHAKE_ROUNDS = 3
+_WRONG_DATES = (9, 10)  # X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED
 
 
 def _read(folder: pathlib.Path, has_token: bool) -> dict[str, bytes]:
@@ -39,19 +40,28 @@ def _anchors(context: ssl.SSLContext) -> bytes:
                     if ca["issuer"] not in subjects and time.time() < ssl.cert_time_to_seconds(str(ca["notAfter"])))
 
 
-def _try_handshake(certificate: pathlib.Path, key: pathlib.Path) -> None:
-    """Raises unless TLS 1.3 can sign with the key. It takes the server's role, because a client would just omit its certificate."""
+def _try_handshake(certificate: pathlib.Path, key: pathlib.Path) -> bool:
+    """Raises unless TLS 1.3 can sign with the key, and returns whether the certificate is within its validity period.
+
+    The pair takes both roles: only a server fails if it cannot sign, and only a client's certificate has the right purpose to be verified.
+    """
     client, server = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
-    server.load_cert_chain(certificate, key, password="")
+    server.verify_mode, server.verify_flags = ssl.CERT_OPTIONAL, ssl.VERIFY_X509_PARTIAL_CHAIN
+    for context in client, server:
+        context.load_cert_chain(certificate, key, password="")
+    server.load_verify_locations(certificate)
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     for side in [client.wrap_bio(down, up), server.wrap_bio(up, down, server_side=True)] * _HANDSHAKE_ROUNDS:
         try:
             side.do_handshake()
         except ssl.SSLWantReadError:
             continue
+        except ssl.SSLCertVerificationError as error:
+            return error.verify_code not in _WRONG_DATES
         except ssl.SSLError as error:
             raise InvalidArgument(f"{certificate} cannot be used with TLS 1.3 ({error.reason}); use P-256, P-384, Ed25519 or RSA 2048") from None
+    return True
 
 
 class Files:
@@ -62,11 +72,12 @@ class Files:
         self.ca, *self.pair = contents.values()
         self.anonymous, self.context = self._trusting(), self._trusting()
         self.ca = _anchors(self.context) + self.ca  # Of two duplicates, gRPC keeps the first.
+        self.is_current = True
         if self.pair:
             _, certificate, key = contents
             try:
                 self.context.load_cert_chain(folder / certificate, folder / key, password="")
-                _try_handshake(folder / certificate, folder / key)
+                self.is_current = _try_handshake(folder / certificate, folder / key)
             except OSError as error:
                 if weakness := re.search("(ee|ca) (key too small|md too weak)", str(error)):
                     raise InvalidArgument(f"the key or signature of {folder / certificate} is too weak ({weakness[0]})") from None
@@ -104,7 +115,9 @@ class Credentials:
             with contextlib.suppress(InvalidArgument):
                 contents = _read(old.folder, bool(self.token))
                 if contents != old.contents and len(contents) >= len(old.contents):
-                    self._files = Files(old.folder, contents)
+                    new = Files(old.folder, contents)
+                    if new.is_current or not old.is_current:  # If neither is, this machine's clock may be wrong.
+                        self._files = new
         return self._files
 
 
