@@ -15,6 +15,7 @@
 #include "api/cli/session/session.h"
 #include "api/cli/session/target.h"
 #include "api/cli/statement.h"
+#include "api/cli/write.h"
 #include "api/client/stale.h"
 #include "dataplane/base/mem.h"
 
@@ -101,18 +102,14 @@ static void give_up(struct shell *self) {
 }
 
 static enum cli_exit tell_unknown(struct shell *self, const struct lc_result *result) {
-    enum { SHOWN = 160 };
     char txn[2 * LC_TXN_ID_SIZE + 1];
-    char hint[512];
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, result->home, TEXT_LINE);
-    text_add(&key, slice_make("", 1));
+    struct buf hint;
+    buf_init(&hint, TEXT_BUF_MAX);
     session_txn_text(result->txn, txn);
-    (void)snprintf(hint, sizeof(hint), "txn status %.127s '%.*s' %s", self->keyspace, SHOWN,
-                   (const char *)key.data, txn);
-    buf_deinit(&key);
-    return session_fail(self->cli, result, hint);
+    write_add_status_command(&hint, self->keyspace, result->home, txn);
+    const enum cli_exit exit = session_fail(self->cli, result, text_string(&hint));
+    buf_deinit(&hint);
+    return exit;
 }
 
 static enum cli_exit tell(struct shell *self, const struct lc_result *result, bool committed) {
@@ -171,8 +168,9 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
 
 static enum status run_single(struct lc_txn *txn, void *ctx) {
     struct single *single = ctx;
-    const struct statement_sink sink = {add_row, single, single->session, single->cli->timeout_ms,
-                                        single->other_types};
+    const struct statement_sink sink = {
+        add_row,    single, single->session, single->cli->timeout_ms, single->other_types,
+        single->out};
     buf_reset(single->other_types);
     buf_reset(single->out);
     return statement_run(single->statement, txn, &sink, single->err);
@@ -218,8 +216,12 @@ static enum cli_exit run_alone(struct shell *self, const struct statement *state
 static enum cli_exit run_inside(struct shell *self, const struct statement *statement,
                                 struct buf *out) {
     struct err err = {0};
-    const struct statement_sink sink = {add_row, &(struct single){.cli = self->cli, .out = out},
-                                        &self->session, self->cli->timeout_ms, &self->other_types};
+    const struct statement_sink sink = {add_row,
+                                        &(struct single){.cli = self->cli, .out = out},
+                                        &self->session,
+                                        self->cli->timeout_ms,
+                                        &self->other_types,
+                                        out};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(self->cli, &err, NULL);
 }

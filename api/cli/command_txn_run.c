@@ -19,7 +19,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { TXN_RUN_LINE_SIZE_MAX = 8 << 20, TXN_RUN_STEPS_MIN = 16, TXN_RUN_HINT_SIZE = 512 };
+enum { TXN_RUN_LINE_SIZE_MAX = 8 << 20, TXN_RUN_STEPS_MIN = 16 };
 
 struct txn_run_step {
     struct statement statement;
@@ -88,8 +88,9 @@ static bool is_reading(enum statement_kind kind) {
 
 static enum status run_step(struct txn_run *self, struct lc_txn *txn,
                             const struct txn_run_step *step) {
-    const struct statement_sink sink = {keep_row, self, self->cli->session, self->cli->timeout_ms,
-                                        &self->other_types};
+    const struct statement_sink sink = {keep_row,           self,
+                                        self->cli->session, self->cli->timeout_ms,
+                                        &self->other_types, &self->lines};
     struct err err = {0};
     self->rows = json_array();
     const enum status st = statement_run(&step->statement, txn, &sink, &err);
@@ -98,7 +99,7 @@ static enum status run_step(struct txn_run *self, struct lc_txn *txn,
     } else {
         json_decref(self->rows);
     }
-    if (st == STATUS_CONDITION_FAILED) {
+    if (st == STATUS_CONDITION_FAILED || self->lines.size > STATEMENT_OUTPUT_MAX) {
         err_wrap(&err, "%.120s:%" PRIu64, self->path, step->line);
         self->refusal = err;
     }
@@ -154,7 +155,7 @@ static enum cli_exit fail(struct txn_run *self, const struct session *session,
     static const char rerun[] = "nothing was changed by this run; `lightcone txn status` shows "
                                 "whether an earlier one with this ID committed";
     const bool has_id = args_text(&cli->args, "txn-id") != NULL;
-    if (result->status == STATUS_CONDITION_FAILED && self->refusal.status != STATUS_OK) {
+    if (result->status == self->refusal.status && self->refusal.status != STATUS_OK) {
         return cli_fail_err(cli, &self->refusal, has_id ? rerun : "nothing was changed");
     }
     if (has_id && result->status == STATUS_INVALID_ARGUMENT && result->outcome != LC_UNKNOWN) {
@@ -162,17 +163,15 @@ static enum cli_exit fail(struct txn_run *self, const struct session *session,
     }
     if (result->outcome != LC_UNKNOWN) { return session_fail(cli, result, statement_hint(result)); }
     char txn[2 * LC_TXN_ID_SIZE + 1];
-    char hint[TXN_RUN_HINT_SIZE];
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, result->home, TEXT_LINE);
+    struct buf hint;
+    buf_init(&hint, TEXT_BUF_MAX);
     session_txn_text(result->txn, txn);
-    (void)snprintf(hint, sizeof(hint), "lightcone txn status %.127s '%.*s' %s",
-                   home_full_name(session, args_operand(&cli->args, 0)),
-                   (int)(key.size < 160 ? key.size : 160),
-                   key.size == 0 ? "" : (const char *)key.data, txn);
-    buf_deinit(&key);
-    return session_fail(cli, result, hint);
+    text_add_string(&hint, "lightcone ");
+    write_add_status_command(&hint, home_full_name(session, args_operand(&cli->args, 0)),
+                             result->home, txn);
+    const enum cli_exit exit = session_fail(cli, result, text_string(&hint));
+    buf_deinit(&hint);
+    return exit;
 }
 
 static enum cli_exit run_script(struct txn_run *self, const uint8_t *txn) {

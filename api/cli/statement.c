@@ -228,6 +228,13 @@ static enum status failed(const struct lc_reply *reply, enum status st, struct e
     return err_set(err, st, "%.*s", (int)message.size, (const char *)message.data);
 }
 
+static enum status check_output(const struct statement_sink *sink, struct err *err) {
+    if (sink->output->size <= STATEMENT_OUTPUT_MAX) { return STATUS_OK; }
+    return err_set(err, STATUS_RESOURCE_EXHAUSTED,
+                   "the output exceeds %d MiB; add a limit, or use `kv scan`",
+                   STATEMENT_OUTPUT_MAX >> 20);
+}
+
 static enum status run_get(const struct statement *self, struct lc_txn *txn,
                            const struct statement_sink *sink, struct err *err) {
     const struct lc_txn_read read = {.keys = self->words + 1, .key_count = self->word_count - 1};
@@ -251,7 +258,7 @@ static enum status run_get(const struct statement *self, struct lc_txn *txn,
         }
     }
     lc_reply_free(&reply);
-    return st;
+    return st == STATUS_OK ? check_output(sink, err) : st;
 }
 
 static enum status run_scan(const struct statement *self, struct lc_txn *txn,
@@ -272,6 +279,7 @@ static enum status run_scan(const struct statement *self, struct lc_txn *txn,
             const struct lc_row *row = &reply.result.rows[i];
             sink->row(sink->ctx, self, row->key, row);
         }
+        if (st == STATUS_OK) { st = check_output(sink, err); }
         // A page of large values ends before the limit.
         if (self->limit != 0) { scan.limit -= reply.result.row_count; }
         more = reply.result.more && (self->limit == 0 || scan.limit > 0);

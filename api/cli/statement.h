@@ -69,6 +69,8 @@ void statement_suggest(struct suggest *suggest);
 bool statement_is_data(enum statement_kind kind);
 bool statement_writes(enum statement_kind kind);
 
+enum { STATEMENT_OUTPUT_MAX = 900 << 20 };  // leaves room for one more page in a text buffer
+
 struct session;
 // What was read: one call a key of get, one a row of scan. Views, for the call.
 struct statement_sink {
@@ -78,6 +80,7 @@ struct statement_sink {
     const struct session *session;  // of the transaction
     uint32_t timeout_ms;            // for reads beside the transaction
     struct buf *other_types;        // see elements.h; empty when the transaction begins
+    const struct buf *output;       // where `row` collects text; RESOURCE_EXHAUSTED if it is full
 };
 
 // One of those, within the transaction. CONDITION_FAILED when an assert does not hold. Other errors

@@ -12,22 +12,37 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { WRITE_HINT_SIZE = 640, WRITE_VALUE_SHOWN = 40 };
+enum { WRITE_VALUE_SHOWN = 40 };
+
+// The key must be exact, because another key's shard could settle the transaction as aborted.
+void write_add_status_command(struct buf *out, const char *keyspace, struct slice key,
+                              const char *txn) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, key, TEXT_LINE);
+    text_addf(out, "txn status %s '", keyspace);
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
+        const bool opens_option_or_tuple = i == 0 && strchr("-([ ", c) != NULL;
+        text_addf(out, c == '\'' || opens_option_or_tuple ? "\\x%02x" : "%c", c);
+    }
+    text_addf(out, "' %s", txn);
+    buf_deinit(&text);
+}
 
 static enum cli_exit unknown(struct cli *cli, const struct session *session,
                              const struct write *write, const struct lc_result *result,
                              const char *txn) {
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, write->mutation.key, TEXT_LINE);
-    char hint[WRITE_HINT_SIZE];
-    (void)snprintf(hint, sizeof(hint),
-                   "lightcone txn status %.127s '%.*s' %s, or retry with --txn-id %s%s%s",
-                   home_full_name(session, args_operand(&cli->args, 0)),
-                   (int)(key.size < 160 ? key.size : 160), (const char *)key.data, txn, txn,
-                   session->home != NULL ? " on " : "", home_full_name(session, ""));
-    buf_deinit(&key);
-    return session_fail(cli, result, hint);
+    struct buf hint;
+    buf_init(&hint, TEXT_BUF_MAX);
+    text_add_string(&hint, "lightcone ");
+    write_add_status_command(&hint, home_full_name(session, args_operand(&cli->args, 0)),
+                             write->mutation.key, txn);
+    text_addf(&hint, ", or retry with --txn-id %s%s%s", txn, session->home != NULL ? " on " : "",
+              home_full_name(session, ""));
+    const enum cli_exit exit = session_fail(cli, result, text_string(&hint));
+    buf_deinit(&hint);
+    return exit;
 }
 
 // Gets the counter as of the commit. A merge does not return it, so it is read; if that fails, the

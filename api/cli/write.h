@@ -25,6 +25,10 @@ struct write {
 // Connects, commits, reports. Reads KEYSPACE and KEY, --literal, --txn-id and --note.
 enum cli_exit write_run(struct cli *cli, struct write write);
 
+// Appends the `txn status` command that finds an unknown outcome, quoted for a shell.
+void write_add_status_command(struct buf *out, const char *keyspace, struct slice key,
+                              const char *txn);
+
 // Options that all of them have.
 #define WRITE_OPTION_TXN_ID                                                                       \
     {                                                                                             \

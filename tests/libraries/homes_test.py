@@ -75,6 +75,14 @@ class HomesTest(ActiveCase):
         self.assertEqual(self.javascript("unknown", url), self.in_eu)
         self.assertIn(f"txn status {self.in_eu} ", cli("--timeout", "3s", "kv", "incr", self.name, "n", address=relay.address, check=False).stderr)
 
+    # Regression: the hint named another key, whose shard could report a committed transaction as aborted.
+    def test_the_hint_after_an_unknown_outcome_names_the_exact_key(self) -> None:
+        relay = self.relay()
+        relay.rules.update(Commit=itertools.repeat(relay.fails), TxnStatus=itertools.repeat(relay.fails),
+                           Batch=itertools.repeat(relay.fails), MapGet=itertools.repeat(relay.hides_nodes))
+        key = r"\x2dO\x27Brien" + "k" * 2000
+        self.assertIn(f" '{key}' ", cli("--timeout", "3s", "kv", "incr", self.name, key, address=relay.address, check=False).stderr)
+
     def test_each_kind_of_read_resolves_the_name_and_has_others(self) -> None:
         timestamp = self.conflict()
         reads: list[Callable[[lightcone.Database], Any]] = [

@@ -76,7 +76,11 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
         text_addf(&text, " (limit %" PRIu64 ")", error->limit);
     }
     text_add_string(&text, "\n");
-    if (error->hint != NULL) { text_addf(&text, "  next: %s\n", error->hint); }
+    if (error->hint != NULL) {
+        text_add_string(&text, "  next: ");
+        text_add_string(&text, error->hint);
+        text_add_string(&text, "\n");
+    }
     if (cli->quorum_lost && !exceeds_read_age(error) &&
         (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
          error->status == STATUS_UNKNOWN_OUTCOME)) {
