@@ -41,6 +41,9 @@ static struct node_home_entry *entry_of(struct node_core *core, uint32_t keyspac
 static void drop_entry(struct node_home_entry **link) {
     struct node_home_entry *entry = *link;
     *link = entry->next;
+    for (uint32_t i = 0; i < SERIES_MAX; i++) {
+        metric_release(entry->series[i]);
+    }
     mem_free(entry);
 }
 
@@ -200,21 +203,19 @@ static void publish_home(struct node_core *core, struct node_home_entry *entry) 
     if (node_home_status_local(core, entry->keyspace, &report)) {
         const struct catalog_keyspace *home =
             catalog_keyspace_by_id(core->catalog, entry->keyspace);
-        series[0] = metric_of(METRIC_home_catching_up, home->name, NULL);
+        series[0] = metric_acquire(METRIC_home_catching_up, home->name, NULL);
         values[0] = report.status.catching_up;
         for (uint32_t i = 0; i < report.status.source_count; i++) {
             const uint32_t number = shard_home_number(report.status.sources[i].keyspace);
             series[i + 1] =
-                metric_of(METRIC_home_lag_seconds, home->name, home->homes.regions[number]);
+                metric_acquire(METRIC_home_lag_seconds, home->name, home->homes.regions[number]);
             values[i + 1] = (int64_t)report.lag_us[i] * 1000;
         }
     } else {
         entry->waiting_ns = 0;
     }
     for (uint32_t i = 0; i < SERIES_MAX; i++) {
-        if (entry->series[i] != NULL && entry->series[i] != series[i]) {
-            metric_retire(entry->series[i]);
-        }
+        metric_release(entry->series[i]);
         entry->series[i] = series[i];
     }
     for (uint32_t i = 0; i < SERIES_MAX && series[i] != NULL; i++) {

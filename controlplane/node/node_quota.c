@@ -65,15 +65,15 @@ static struct node_quota *add(struct node_core *self, const struct catalog_keysp
     struct node_quota *quota = mem_alloc(sizeof(*quota));
     quota->keyspace = keyspace->id;
     memcpy(quota->name, keyspace->name, sizeof(quota->name));
-    quota->used_metric = metric_of(METRIC_quota_used_bytes, quota->name, NULL);
-    quota->limit_metric = metric_of(METRIC_quota_limit_bytes, quota->name, NULL);
+    quota->used_metric = metric_acquire(METRIC_quota_used_bytes, quota->name, NULL);
+    quota->limit_metric = metric_acquire(METRIC_quota_limit_bytes, quota->name, NULL);
     HASH_ADD(hh, self->quotas, keyspace, sizeof(quota->keyspace), quota);
     return quota;
 }
 
 static void drop(struct node_core *self, struct node_quota *quota) {
-    metric_retire(quota->used_metric);
-    metric_retire(quota->limit_metric);
+    metric_release(quota->used_metric);
+    metric_release(quota->limit_metric);
     HASH_DEL(self->quotas, quota);
     mem_free(quota);
 }

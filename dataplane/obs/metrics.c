@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each name has a list of series that only grows. Histograms are coarse, since each bucket is a
-// line in each scrape; the bench uses dataplane/obs/histogram.h.
+// Each name has a list of series. Histograms are coarse, since each bucket is a line in each
+// scrape; the bench uses dataplane/obs/histogram.h.
 #include "dataplane/obs/metrics.h"
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -36,11 +37,15 @@ struct metric {
     char labels[LABELS_MAX][LABEL_SIZE];
     _Atomic int64_t value;  // of a histogram: the sum
     atomic_bool retired;
+    enum metric_name name;  // this and `holders` only if it was acquired
+    uint32_t holders;
     uint32_t bucket_count;
     _Atomic uint64_t buckets[];
 };
 
 static struct metric *_Atomic series[METRIC_NAME_COUNT];
+// Guards the lists of acquired series.
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static struct metric *create(const struct family *family, const char *const labels[LABELS_MAX]) {
     const uint32_t bucket_count = family->type == METRIC_HISTOGRAM ? BUCKET_COUNT : 0;
@@ -77,6 +82,30 @@ struct metric *metric_of(enum metric_name name, const char *first, const char *s
         if (has_labels(at, labels)) { return at; }
         link = &at->next;
     }
+}
+
+struct metric *metric_acquire(enum metric_name name, const char *first, const char *second) {
+    (void)pthread_mutex_lock(&lock);
+    struct metric *self = metric_of(name, first, second);
+    self->name = name;
+    self->holders++;
+    (void)pthread_mutex_unlock(&lock);
+    return self;
+}
+
+void metric_release(struct metric *self) {
+    if (self == NULL) { return; }
+    (void)pthread_mutex_lock(&lock);
+    ASSERT(self->holders > 0);
+    if (--self->holders == 0) {
+        struct metric *_Atomic *link = &series[self->name];
+        while (atomic_load(link) != self) {
+            link = &atomic_load(link)->next;
+        }
+        atomic_store(link, atomic_load(&self->next));
+        mem_free(self);
+    }
+    (void)pthread_mutex_unlock(&lock);
 }
 
 void metric_add(struct metric *self, uint64_t more) {
@@ -222,7 +251,9 @@ static void put_family(struct writer *self, enum metric_name name) {
 enum status metrics_write_text(struct buf *out) {
     struct writer writer = {.out = out};
     for (int name = 0; name < METRIC_NAME_COUNT; name++) {
+        (void)pthread_mutex_lock(&lock);
         put_family(&writer, (enum metric_name)name);
+        (void)pthread_mutex_unlock(&lock);
     }
     return writer.status;
 }

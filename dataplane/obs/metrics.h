@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // metrics.h - what the process counts about itself: counters, gauges and latency histograms.
-// Invariants: a series stays for the life of the process; an update neither locks nor allocates.
+// Invariants: only an acquired series is ever freed; an update neither locks nor allocates.
 // Ownership:  the module owns all series; label values are copied.
 // Thread:     any; values are relaxed atomics, and a new series is appended without a lock.
 // See:        dataplane/obs/README.md; tests/unit/dataplane/obs/metrics_test.c
@@ -23,6 +23,11 @@ struct metric;
 // Finds the series, or makes it at 0. A value is NULL for a label that the metric lacks. Compares
 // the values of each earlier series of the name: a hot path with many of them keeps the result.
 struct metric *metric_of(enum metric_name name, const char *first, const char *second);
+
+// For labels that come and go, such as keyspace names: the last release frees the series. Such a
+// metric must not be used with metric_of or the sums. Releasing NULL does nothing.
+struct metric *metric_acquire(enum metric_name name, const char *first, const char *second);
+void metric_release(struct metric *self);
 
 void metric_add(struct metric *self, uint64_t more);
 // Sets a gauge, or a counter that its module keeps by itself.

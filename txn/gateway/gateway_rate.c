@@ -129,7 +129,7 @@ static void refuse(struct gateway_bucket *bucket, struct gateway_toll *toll) {
     // A retry just before the deadline could time out, which would hide the cause.
     const uint64_t rest_ns = left_ns(toll, bucket->refilled_ns);
     if (rest_ns < delay_ns + 2 * RETRY_NS) { delay_ns = max_u64(delay_ns, 2 * rest_ns); }
-    metric_set(bucket->refusals, metric_value(bucket->refusals) + 1);
+    metric_add(bucket->refusals, 1);
     toll->decided(toll->ctx,
                   &(struct router_result){STATUS_OVERLOADED, .detail = slice_from_string(text),
                                           .retry_after_ms = (uint32_t)(delay_ns / MS_NS)});
@@ -227,7 +227,7 @@ void gateway_rate_settle(struct gateway *self, const struct gateway_toll *toll,
 static void destroy(struct gateway *self, struct gateway_bucket *bucket) {
     ASSERT(bucket->waiters == NULL);
     timer_stop(&self->share.timers, &bucket->timer);
-    metric_retire(bucket->refusals);
+    metric_release(bucket->refusals);
     HASH_DEL(self->share.rate.buckets, bucket);
     mem_free(bucket);
 }
@@ -263,10 +263,10 @@ void gateway_rate_set(struct gateway *self, uint32_t keyspace, const char *name,
                                           .timer = {.fire = on_bucket_timer, .ctx = bucket}};
         HASH_ADD(hh, self->share.rate.buckets, keyspace, sizeof(keyspace), bucket);
     }
-    // The lookup walks all names that ever had a limit, so it must not run on each catalog change.
+    // The lookup walks all names that have a limit, so it must not run on each catalog change.
     if (bucket->refusals == NULL || bucket->name_hash != name_hash) {
-        if (bucket->refusals != NULL) { metric_retire(bucket->refusals); }
-        bucket->refusals = metric_of(METRIC_gateway_limit_refused_total, name, NULL);
+        metric_release(bucket->refusals);
+        bucket->refusals = metric_acquire(METRIC_gateway_limit_refused_total, name, NULL);
         bucket->name_hash = name_hash;
     }
     bucket->is_set = true;

@@ -105,6 +105,25 @@ static void test_metrics_text_respects_the_maximum(void **state) {
     buf_deinit(&buf);
 }
 
+// Regression: every name that ever had a quota, a rate limit or a home kept its series.
+static void test_metrics_last_release_frees_a_series(void **state) {
+    (void)state;
+    struct metric *held[4];
+    const char *const names[] = {"a", "b", "c", "b"};
+    for (size_t i = 0; i < 4; i++) {
+        held[i] = metric_acquire(METRIC_quota_used_bytes, names[i], NULL);
+        metric_add(held[i], 1);
+    }
+    metric_release(held[3]);
+    assert_true(exports("lightcone_quota_used_bytes{keyspace=\"b\"} 2\n"));
+    metric_release(held[1]);
+    assert_true(exports("lightcone_quota_used_bytes{keyspace=\"a\"} 1\n"
+                        "lightcone_quota_used_bytes{keyspace=\"c\"} 1\n"));
+    metric_release(held[0]);
+    metric_release(held[2]);
+    assert_false(exports("# HELP lightcone_quota_used_bytes"));
+}
+
 enum { RACED_SERIES = 100, RACED_COUNTS = 100, RACERS = 4 };
 
 static struct metric *raced(unsigned i) {
@@ -155,6 +174,7 @@ int main(void) {
         cmocka_unit_test(test_metrics_histogram_bucket_edges),
         cmocka_unit_test(test_metrics_histogram_text),
         cmocka_unit_test(test_metrics_text_respects_the_maximum),
+        cmocka_unit_test(test_metrics_last_release_frees_a_series),
         cmocka_unit_test(test_metrics_updates_of_threads_all_count),
         cmocka_unit_test(test_metrics_bad_label_is_asserted),
     };
