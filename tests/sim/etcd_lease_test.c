@@ -287,18 +287,23 @@ static void test_revocation_needs_permission_for_every_key(void **state) {
     assert_true(was_deleted_by_ann("k4899"));
 }
 
-static void test_values_larger_than_a_read_are_revoked(void **state) {
-    (void)state;
+// Puts kA, kB and so on.
+static void put_large_values(uint8_t last) {
     static uint8_t value[1 << 20];
-    grant(1, HOUR);
-    for (uint8_t key = 'A'; key <= (uint8_t)'c'; key++) {
+    for (uint8_t key[] = "kA"; key[1] <= last; key[1]++) {
         (void)request_succeeds(1, etcd_kv_put,
-                               MESSAGE(PutRequest, put_request, .key = {1, &key},
+                               MESSAGE(PutRequest, put_request, .key = {2, key},
                                        .value = {sizeof(value), value}, .lease = 1));
     }
+}
+
+static void test_values_larger_than_a_read_are_revoked(void **state) {
+    (void)state;
+    grant(1, HOUR);
+    put_large_values('c');
     revoke_lease(1);
-    assert_null(get(1, "a"));
-    assert_null(get(1, "c"));
+    assert_null(get(1, "kA"));
+    assert_null(get(1, "kc"));
 }
 
 static void expect_atomic_revocation(void) {
@@ -413,6 +418,12 @@ static void test_many_leases_are_renewed_together_and_expire(void **state) {
     assert_int_equal(leases()->n_leases, 0);
 }
 
+static void make_deaf_to(uint64_t shard) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].deaf_to_shard = shard;
+    }
+}
+
 static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state) {
     (void)state;
     for (int64_t id = 1; id <= 200; id++) {
@@ -420,16 +431,25 @@ static void test_an_unavailable_shard_does_not_stop_other_expiries(void **state)
         (void)put(1, (char[]){'k', (char)id, 0}, "", id);
     }
     grant(201, 60);
-    for (uint32_t node = 1; node <= 3; node++) {
-        fleet->nodes[node].deaf_to_shard = RIGHT;
-    }
+    make_deaf_to(RIGHT);
     fleet_run(fleet, 68 * SECOND);
     assert_int_equal(time_to_live(201)->ttl, -1);
     assert_int_equal(leases()->n_leases, 200);
-    for (uint32_t node = 1; node <= 3; node++) {
-        fleet->nodes[node].deaf_to_shard = 0;
-    }
+    make_deaf_to(0);
     AWAIT(leases()->n_leases == 0)
+}
+
+// Regression: a probe that had to read in smaller batches was refused in favor of itself.
+static void test_large_values_expire_after_an_outage(void **state) {
+    (void)state;
+    grant(1, 20);
+    put_large_values('Q');
+    make_deaf_to(RIGHT);
+    fleet_run(fleet, 30 * SECOND);
+    assert_int_equal(leases()->n_leases, 1);
+    make_deaf_to(0);
+    fleet_run(fleet, 30 * SECOND);
+    assert_int_equal(leases()->n_leases, 0);
 }
 
 // --- Repair ---
@@ -546,6 +566,7 @@ int main(void) {
         LEASE_TEST(test_pruning_spares_a_reattached_key),
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
+        LEASE_TEST(test_large_values_expire_after_an_outage),
         LEASE_TEST(test_damaged_leases_are_repaired),
         LEASE_TEST(test_a_repair_keeps_the_revoker),
         LEASE_TEST(test_restored_leases_are_repaired),

@@ -46,11 +46,15 @@ static struct etcd_stall *find_stall(const struct etcd_index_page *self) {
     return NULL;
 }
 
-static void update_stalls(struct etcd_index_page *self) {
+static void update_stalls(struct etcd_index_page *self, bool has_answer) {
     struct etcd_stall *stall = find_stall(self);
-    if (self->op.status == STATUS_OK && stall != NULL) {
+    if (has_answer && stall != NULL) {
         stall->shards = 0;
-    } else if (self->op.status != STATUS_OK && stall == NULL) {
+    } else if (stall != NULL) {
+        // A probe may fail long before its deadline.
+        stall->next_probe_ns =
+            min_u64(stall->next_probe_ns, etcd_now(self->op.etcd) + ETCD_ATTEMPT_NS);
+    } else if (!has_answer) {
         self->stalls->items[self->stalls->added++ % ETCD_STALLS_MAX] =
             (struct etcd_stall){.shards = self->shards};
     }
@@ -78,12 +82,12 @@ static void on_records(struct etcd_op *op) {
     struct etcd_index_page *self = (struct etcd_index_page *)op;
     const bool is_too_large =
         op->status == STATUS_RESOURCE_EXHAUSTED || op->status == STATUS_OVERLOADED;
+    if (self->stalls != NULL) { update_stalls(self, op->status == STATUS_OK || is_too_large); }
     if (is_too_large && self->batch > 1) {
         self->batch /= 8;
         compare_next(self);
         return;
     }
-    if (self->stalls != NULL && !is_too_large) { update_stalls(self); }
     if (op->status != STATUS_OK) {
         self->done(op);
         return;
