@@ -452,6 +452,21 @@ static void test_large_values_expire_after_an_outage(void **state) {
     assert_int_equal(leases()->n_leases, 0);
 }
 
+// Regression: every attempt had the same deadline, and started over. The keeper's own replica of
+// the keys is behind, so each batch takes a round trip.
+static void test_a_large_lease_expires_over_slow_links(void **state) {
+    (void)state;
+    grant(1, 10);
+    put_many(1, 4000);
+    fleet->nodes[1].deaf_to_shard = RIGHT;
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].delay_ms = 250;
+    }
+    fleet_run(fleet, 90 * SECOND);
+    assert_int_equal(leases()->n_leases, 0);
+    assert_int_equal(deletion_of("k0000").ts.v, deletion_of("k3999").ts.v);
+}
+
 // --- Repair ---
 
 static void expect_ok(struct etcd_op *op) {
@@ -567,6 +582,7 @@ int main(void) {
         LEASE_TEST(test_many_leases_are_renewed_together_and_expire),
         LEASE_TEST(test_an_unavailable_shard_does_not_stop_other_expiries),
         LEASE_TEST(test_large_values_expire_after_an_outage),
+        LEASE_TEST(test_a_large_lease_expires_over_slow_links),
         LEASE_TEST(test_damaged_leases_are_repaired),
         LEASE_TEST(test_a_repair_keeps_the_revoker),
         LEASE_TEST(test_restored_leases_are_repaired),

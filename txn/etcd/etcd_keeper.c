@@ -13,7 +13,8 @@
 #define ROUND_NS       (1000 * ETCD_MS)
 #define FIRST_ROUND_NS (125 * ETCD_MS)  // so that even a short-lived keeper advances the clock
 #define SURVEY_NS      (250 * ETCD_MS)
-enum { EXPIRIES_MAX = 32, QUEUE_PAGE_ROWS = 128 };
+#define PAGE_NS_MAX    (128 * ETCD_ATTEMPT_NS)
+enum { EXPIRIES_MAX = 32, SLOW_EXPIRIES_MAX = 16, QUEUE_PAGE_ROWS = 128 };
 _Static_assert(ROUND_NS < ETCD_LEASE_LEAD_MS * ETCD_MS, "a healthy clock never pauses");
 
 struct expiry {
@@ -100,8 +101,28 @@ static void expiry_destroy(struct duty *self, struct expiry *expiry) {
     mem_free(expiry);
 }
 
+// Over slow links, a page may never fit in the usual time. A smaller page would fit, but then any
+// outage could spread a lease's deletes over several revisions.
+static bool gets_more_time(const struct duty *self, const struct etcd_revocation *revocation) {
+    const struct etcd_op *op = &revocation->page.op;
+    // An op can give up shortly before its deadline.
+    const bool is_late = etcd_now(self->etcd) + revocation->page_ns / 4 >= op->deadline_ns;
+    if (op->status == STATUS_OK || !is_late) { return false; }
+    uint32_t others = 0;
+    for (const struct expiry *it = self->expiries; it != NULL; it = it->next) {
+        others += &it->revocation != revocation && it->revocation.page_ns > ETCD_ATTEMPT_NS;
+    }
+    return others < SLOW_EXPIRIES_MAX && revocation->page_ns < PAGE_NS_MAX;
+}
+
 static void on_expired(struct etcd_op *op) {
     struct duty *self = op->ctx;
+    struct etcd_revocation *revocation = (struct etcd_revocation *)op;
+    if (gets_more_time(self, revocation)) {
+        revocation->page_ns *= 2;
+        etcd__revoke(revocation, on_expired);
+        return;
+    }
     expiry_destroy(self, (struct expiry *)op);
     if (self->sweep_state == SWEEP_HAS_ROWS) { sweep_rows(self); }
 }
@@ -112,8 +133,8 @@ static void expire(struct duty *self, int64_t id) {
         if (it->revocation.lease.id == id) { return; }
     }
     struct expiry *expiry = mem_alloc(sizeof(*expiry));
-    expiry->revocation =
-        (struct etcd_revocation){.lease.id = id, .due_ms = clock_ms(self), .has_no_deadline = true};
+    expiry->revocation = (struct etcd_revocation){
+        .lease.id = id, .due_ms = clock_ms(self), .page_ns = ETCD_ATTEMPT_NS};
     etcd__system_op_init(&expiry->revocation.page.op, self->etcd, self->sweep.keyspace, self);
     if (!MUTANT(ETCD_FORGETS_STALLS)) { expiry->revocation.page.stalls = &self->stalls; }
     DL_APPEND(self->expiries, expiry);

@@ -86,7 +86,7 @@ struct etcd_revocation {
     struct etcd_lease lease;           // only its id
     int64_t due_ms;                    // a lease with a later deadline is left alone
     const struct etcd_caller *caller;  // must be allowed to write each key; may be NULL
-    bool has_no_deadline;              // each commit gets ETCD_ATTEMPT_NS
+    uint64_t page_ns;                  // the time for each page; 0 = the op has a deadline
     bool was_found;                    // the result
     // Private.
     etcd_op_fn done;

@@ -26,7 +26,7 @@ static void on_commit(struct etcd_op *op) {
     if (op->status == STATUS_OK && !self->is_last) {
         // From now on, a live lease with this id is a new one.
         if (!MUTANT(ETCD_REVOKES_SUCCESSOR)) { self->due_ms = ETCD_LEASE_SEALED; }
-        if (self->has_no_deadline) { op->deadline_ns = etcd_now(op->etcd) + ETCD_ATTEMPT_NS; }
+        if (self->page_ns != 0) { op->deadline_ns = etcd_now(op->etcd) + self->page_ns; }
     } else if (op->status == STATUS_ABORTED_RETRY && etcd_now(op->etcd) < op->deadline_ns) {
         self->conflicts++;
     } else if (op->status == STATUS_INVALID_ARGUMENT && self->page.limit > NARROW_PAGE_KEYS) {
@@ -188,7 +188,7 @@ static void begin(struct etcd_revocation *self) {
 
 void etcd__revoke(struct etcd_revocation *self, etcd_op_fn done) {
     struct etcd_op *op = &self->page.op;
-    if (self->has_no_deadline) { op->deadline_ns = etcd_now(op->etcd) + ETCD_ATTEMPT_NS; }
+    if (self->page_ns != 0) { op->deadline_ns = etcd_now(op->etcd) + self->page_ns; }
     self->done = done;
     self->page.lease = self->lease.id;
     self->page.limit = PAGE_KEYS;
