@@ -171,8 +171,13 @@ static enum status take_backup(struct backup_follower *self, const struct backup
 
 // Only a new pin waits until no in-place restore is in progress, so a temporary one finds the
 // present. The log's own pin is never released, since that would also end the alert.
+// It moves past a dead end at once, or the next process would find it renewed and continue there.
 static enum status pin_anew(struct backup_follower *self, uint64_t *out_present) {
-    enum status st = backup_follow_pin(&self->follow, 0, out_present, &self->err);
+    const uint64_t at = self->dead_end != 0 ? self->dead_end + 1 : 0;
+    enum status st = backup_follow_pin(&self->follow, at, out_present, &self->err);
+    if (st == STATUS_SNAPSHOT_TOO_OLD) {
+        st = backup_follow_pin(&self->follow, 0, out_present, &self->err);
+    }
     const struct backup_pin_spec probe = {.id = backup_pin_alias(self->log.pin, *out_present),
                                           .ttl_ms = 1,
                                           .owner_prefix = SHARD_FOLLOW_PIN_OWNER};
