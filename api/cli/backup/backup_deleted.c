@@ -127,8 +127,15 @@ static uint64_t generation_of(uint64_t version) {
     return version >> CATALOG_REBUILD_VERSION_SHIFT;
 }
 
-// The witness is the keyspace itself or a later one. It must have existed before the log ended,
-// because a reset of the nodes reuses ids.
+// A witness must have existed before the log ended, because a reset of the nodes reuses ids.
+static bool is_witness(const json_t *entry, const struct candidate *candidate) {
+    const bool has_changed =
+        json_object_get(entry, "previous") != NULL || json_object_get(entry, "deleted") != NULL;
+    return entry != NULL &&
+           backup_json_number(entry, has_changed ? "previous" : "since") <= candidate->reach;
+}
+
+// The witness is the keyspace itself or a later one.
 static bool has_known(const json_t *snapshot, const struct candidate *candidate) {
     // Serials have no gaps between recoveries.
     const bool same_generation =
@@ -138,14 +145,13 @@ static bool has_known(const json_t *snapshot, const struct candidate *candidate)
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *it = json_array_get(keyspaces, i);
         const uint32_t other = shard_keyspace_serial((uint32_t)backup_json_number(it, "id"));
-        const bool has_changed =
-            json_object_get(it, "previous") != NULL || json_object_get(it, "deleted") != NULL;
-        if ((other == serial || (same_generation && other > serial)) &&
-            backup_json_number(it, has_changed ? "previous" : "since") <= candidate->reach) {
+        if ((other == serial || (same_generation && other > serial)) && is_witness(it, candidate)) {
             return true;
         }
     }
-    return false;
+    const json_t *erased = json_object_get(snapshot, "erased");
+    return same_generation &&
+           is_witness(backup_history_entry(erased, candidate->keyspace->keyspace_id), candidate);
 }
 
 static void note_listed(void *ctx, const json_t *snapshot) {

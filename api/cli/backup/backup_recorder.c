@@ -205,6 +205,24 @@ static bool has_changed(const json_t *last, json_t *now) {
     return false;
 }
 
+// A keyspace can be deleted and erased between two polls. A recovery or a reset can remove it too,
+// but not while the catalog stays in view.
+static void add_erased(const struct backup_recorder *self, json_t *snapshot) {
+    if (self->watched_ns == 0 || progress_now_ns() > self->watched_ns + CONFIRM_NS ||
+        json_object_get(self->names, "stale_since") != NULL) {
+        return;
+    }
+    const json_t *known = json_object_get(self->names, "keyspaces");
+    json_t *erased = json_array();
+    for (size_t i = 0; i < json_array_size(known); i++) {
+        const uint32_t id = (uint32_t)backup_json_number(json_array_get(known, i), "id");
+        if (backup_history_entry(json_object_get(snapshot, "keyspaces"), id) == NULL) {
+            (void)json_array_append(erased, json_array_get(known, i));
+        }
+    }
+    (void)json_object_set_new(snapshot, "erased", erased);
+}
+
 static enum status compare_names(struct backup_recorder *self, struct moment moment,
                                  struct err *err) {
     ARENA_SCOPE;
@@ -218,6 +236,7 @@ static enum status compare_names(struct backup_recorder *self, struct moment mom
         if (st == STATUS_OK && (undone || has_changed(self->names, now))) {
             add_number(now, "version", map->version);
             add_number(now, "unchanged_until", self->observed);
+            add_erased(self, now);
             if (!moment.has_leader || map->version < moment.version) {
                 add_number(now, "stale_since", max_u64(self->observed, 1));
             }
@@ -278,6 +297,7 @@ static enum status update(struct backup_recorder *self, struct err *err) {
         st = compare_names(self, now, err);
     }
     if (st == STATUS_OK) { st = note_contact(self, now, err); }
+    self->watched_ns = st == STATUS_OK ? progress_now_ns() : 0;
     if (st != STATUS_OK) { return st; }
     self->reached = max_u64(self->reached, now.timestamp);
     if (progress_now_ns() >= self->confirm_ns) { confirm(self); }

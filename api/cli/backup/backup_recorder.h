@@ -30,6 +30,7 @@ struct backup_recorder {
     uint64_t reached;         // all earlier changes of names are durable, or marked as in doubt
     uint64_t observed;        // the last time at which the node's catalog was current
     uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
+    uint64_t watched_ns;      // when the last poll ended, if it succeeded; else 0
     uint64_t behind_ns;       // since when a node with a leader is behind the snapshots; 0 = is not
     bool was_reset;           // that has lasted too long
 };
