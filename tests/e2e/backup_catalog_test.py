@@ -2,6 +2,7 @@
 """Continuous backups while keyspaces come, go and change names; expired base backups; the backup alert."""
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -445,6 +446,17 @@ class FollowerTest(CatalogCase):
         self.assertEqual(len(list(self.saved.glob("catalog.*/names-*"))), 1)
         self.cli("backup", "verify", self.saved)
 
+    def test_prune_removes_a_keyspace_that_was_deleted_and_erased_between_two_polls(self):
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        follower.process.send_signal(signal.SIGSTOP)
+        self.delete("a")
+        self.erase("a")
+        follower.process.send_signal(signal.SIGCONT)
+        follower.says("keyspace a was deleted")
+        follower.stop()
+        self.assertEqual(self.ask("backup", "prune", self.saved, "--keep", 1, "--deleted")["kept"], 0)
+
     def test_the_backups_of_a_recreated_keyspace_age_out(self):
         for _ in range(2):
             self.create("a")
@@ -662,6 +674,19 @@ class Version11Test(CatalogCase):
 
 
 class ExpiryTest(CatalogCase):
+    def test_a_slow_keyspace_does_not_let_the_pins_of_the_others_expire(self):
+        self.create("slow", "next")
+        for number in range(100):
+            put(self.node, "slow", b"%d" % number, bytes(1000), timeout=60)
+        ran = self.enterContext(tempfile.NamedTemporaryFile())
+        words = LIGHTCONE, "--address", self.node.rpc, "backup", "create", "--all", "--to", self.saved, "--rate", "500", "--rows-only"
+        process = self.enterContext(subprocess.Popen(words, env={**os.environ, "LD_PRELOAD": SHIM, "CLOCK_SHIM_RAN_FILE": ran.name}))
+        self.addCleanup(process.kill)
+        wait(lambda: list(self.saved.glob("slow-*/progress")), 60)
+        until = self.ask("pin", "list", "next")["pins"][0]["until"]
+        ran.truncate(3601)
+        wait(lambda: self.ask("pin", "list", "next")["pins"][0]["until"] > until, 30, "a renewal")
+
     # Regression: the log went on with a lag of a second, and nothing could be restored.
     def test_an_expired_base_backup_is_replaced(self):
         self.create("a")

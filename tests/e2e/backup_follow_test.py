@@ -202,6 +202,21 @@ class ChainTest(FollowCase):
         self.stop()
         self.assertEqual((len(self.backups()), list(self.rows(self.restore(at)))), (1, [b"a", b"b"]))
 
+    def test_a_backup_finishes_after_the_quorum_is_lost(self):
+        self.commit(put(b"z", bytes(100000)))
+        running = self.command("--timeout", "2s", "backup", "create", self.name, "--to", self.saved, "--rate", "25k")
+        wait(lambda: any('"records"' in it.read_text() for it in self.saved.glob("*/progress")), 60)
+        running.send_signal(signal.SIGSTOP)
+        at = int(self.backups()[0]["timestamp"])
+        list(self.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace=self.name, at=at, consistency=pb.CONSISTENCY_AT), timeout=30))
+        self.addCleanup(self.cluster.wait_until_whole)
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+            self.addCleanup(node.start)
+        running.send_signal(signal.SIGCONT)
+        self.assertEqual(running.wait(120), 0)
+        self.cli("backup", "verify", self.saved)
+
     def test_a_lost_pin_and_a_swap_start_new_chains(self):
         self.follow()
         first = self.commit(put(b"a")).timestamp
@@ -335,6 +350,24 @@ class ResetTest(FollowCase):
         self.cli("backup", "create", self.name, "--to", self.folder / "chain", "--since", "last")
         self.cli("backup", "restore", self.folder / "chain", "--into", "chained")
         self.assertFalse(self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace="chained", txn_id=txn, key=b"z"), timeout=30).known)
+
+    def test_a_follower_dies_while_it_starts_the_new_chain(self):
+        self.follow()
+        self.copy()
+        self.save(put(b"undone"))
+        self.stop()
+        self.reset()
+        self.cluster.create("staging", shards=1)
+        keyspace, staging = (int.from_bytes(Cluster.shards(name, self.node())[0].start[:4]) for name in (self.name, "staging"))
+        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        request.run, request.action = self.node().admin.KeyspaceFence(request, timeout=30).run, pb.FENCE_ACTION_ABORT
+        waiting = self.command("--timeout", "1s", "backup", "follow", self.name, "--to", self.saved, stderr=subprocess.PIPE)
+        self.assertTrue(any("fenced" in line for line in waiting.stderr))
+        waiting.kill()
+        self.node().admin.KeyspaceFence(request, timeout=30)
+        self.follow()
+        self.save(put(b"new"))
+        self.assertEqual(list(self.rows(self.restore())), [b"new"])
 
     def test_reset_within_one_segment(self):
         self.options = ["--timeout", "60s"]  # so that the watch outlasts the restarts

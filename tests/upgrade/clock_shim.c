@@ -3,6 +3,7 @@
 // CLOCK_SHIM_OFFSET_S seconds to their wall clock, so that outcomes, pins and TTLs have the same
 // age on any date. It also hides the host name, which RocksDB writes into every table.
 // The size of the file CLOCK_SHIM_SLEPT_FILE counts as seconds for which the machine was suspended.
+// That of CLOCK_SHIM_RAN_FILE advances the monotonic clock instead.
 //
 // Only calls from the executable are shifted. Libraries pass absolute deadlines to the kernel, and
 // would spin or hang on a clock that differs from the kernel's.
@@ -19,6 +20,7 @@ static uintptr_t code_start;
 static uintptr_t code_size;
 static long offset_s;
 static const char *slept_file;
+static const char *ran_file;
 
 static int find_code(struct dl_phdr_info *info, size_t size, void *ctx) {
     (void)size;
@@ -36,7 +38,13 @@ __attribute__((constructor)) static void start(void) {
     const char *offset = getenv("CLOCK_SHIM_OFFSET_S");
     offset_s = offset != NULL ? strtol(offset, NULL, 10) : 0;
     slept_file = getenv("CLOCK_SHIM_SLEPT_FILE");
+    ran_file = getenv("CLOCK_SHIM_RAN_FILE");
     (void)dl_iterate_phdr(find_code, NULL);
+}
+
+static off_t size_of(const char *path) {
+    struct stat file;
+    return path != NULL && stat(path, &file) == 0 ? file.st_size : 0;
 }
 
 int clock_gettime(clockid_t clock_id, struct timespec *tp) {
@@ -44,10 +52,8 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp) {
     const uintptr_t caller = (uintptr_t)__builtin_return_address(0);
     if (result != 0 || caller - code_start >= code_size) { return result; }
     if (clock_id == CLOCK_REALTIME) { tp->tv_sec += offset_s; }
-    struct stat slept;
-    if (clock_id == CLOCK_BOOTTIME && slept_file != NULL && stat(slept_file, &slept) == 0) {
-        tp->tv_sec += slept.st_size;
-    }
+    if (clock_id == CLOCK_BOOTTIME) { tp->tv_sec += size_of(slept_file); }
+    if (clock_id == CLOCK_MONOTONIC) { tp->tv_sec += size_of(ran_file); }
     return result;
 }
 

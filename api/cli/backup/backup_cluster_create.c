@@ -30,6 +30,7 @@ struct saving {
     json_t *keyspaces;  // a field of it
     uint64_t pin;
     uint64_t timestamp;
+    uint64_t renew_ns;
     json_t *backups;   // for the report
     bool unavailable;  // a keyspace did not answer its pin
     struct err err;
@@ -256,6 +257,17 @@ static enum status resume(struct saving *self) {
 
 // --- The keyspaces
 
+// One keyspace may take longer than the pins of the later ones last. A renewal that fails has more
+// chances, and each backup checks its pin.
+static void renew_waiting(void *ctx) {
+    struct saving *self = ctx;
+    if (progress_now_ns() < self->renew_ns) { return; }
+    for (size_t i = json_array_size(self->backups) + 1; i < json_array_size(self->keyspaces); i++) {
+        if (saved_before(self, i) == NULL) { (void)!pin_one(self, i, self->timestamp, 0); }
+    }
+    self->renew_ns = progress_now_ns() + RENEW_NS;
+}
+
 static enum status save(struct saving *self, size_t place) {
     struct session session = session_of(self, place);
     session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
@@ -266,6 +278,8 @@ static enum status save(struct saving *self, size_t place) {
     order.pin = self->pin;
     order.timestamp = self->timestamp;
     order.takes_pin = true;
+    order.on_row = renew_waiting;
+    order.ctx = self;
     order.positions = json_object_get(self->cluster, "positions");
     const enum status st =
         before != NULL ? STATUS_OK : backup_create(self->cli, &order, &backup, &self->err);
@@ -282,9 +296,10 @@ static enum status save(struct saving *self, size_t place) {
 }
 
 static enum status save_all(struct saving *self) {
-    uint64_t pinned_ns = progress_now_ns();
+    self->renew_ns = progress_now_ns() + RENEW_NS;
     for (size_t i = 0; i < json_array_size(self->keyspaces);) {
         const struct session session = session_of(self, i);
+        renew_waiting(self);
         enum status st = save(self, i);
         // The store may be what is unavailable.
         if (backup_is_unavailable(st) &&
@@ -292,10 +307,6 @@ static enum status save_all(struct saving *self) {
             st = leave_out(self, i, st);
         } else {
             i++;
-        }
-        if (st == STATUS_OK && progress_now_ns() > pinned_ns + RENEW_NS) {
-            st = pin_from(self, i, self->timestamp);
-            pinned_ns = progress_now_ns();
         }
         if (st != STATUS_OK) { return st; }
     }

@@ -256,12 +256,14 @@ static enum status write_row(struct creating *self, const struct backup_row *row
     return st == STATUS_OK ? step_parent(self) : st;
 }
 
-// A follower's pin is older than the backup, but only later moved to its timestamp.
+// A follower's pin is older than the backup, but only later moved to its timestamp. Reading the
+// rows needs no quorum, and a backup is most needed when that has just been lost.
 static enum status check_history(const struct creating *self) {
     const struct backup_create *order = self->order;
     const uint64_t at = self->backup->timestamp;
     const struct backup_pin_state held = {self->owns_pin ? self->backup->pin : order->pin,
-                                          .at_min = self->owns_pin ? 0 : at};
+                                          .at_min = self->owns_pin ? 0 : at,
+                                          .skips_unavailable = true};
     const enum status st = backup_check_recovery(order->session, at, self->err);
     return st == STATUS_OK ? backup_check_pin(order->session, held, self->err) : st;
 }
@@ -281,6 +283,7 @@ static enum status copy(struct creating *self) {
         st = live->next(live, &row, self->err);
         if (st == STATUS_OK) { st = write_gone(self, row.key); }
         if (st != STATUS_OK || row.key.size == 0) { break; }
+        if (self->order->on_row != NULL) { self->order->on_row(self->order->ctx); }
         st = write_row(self, &row);
         backup_pace(&pace, &row);
         progress_show(&progress, self->backup->state.rows, 0);

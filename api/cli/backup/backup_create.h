@@ -35,8 +35,10 @@ struct backup_create {
     // holds. Only a backup of that timestamp is resumed.
     uint64_t pin;
     uint64_t timestamp;
-    bool takes_pin;           // the backup renews that pin, and releases it when it is finished
-    const json_t *positions;  // with `pin`: from backup_home_positions, before that timestamp
+    bool takes_pin;             // the backup renews that pin, and releases it when it is finished
+    const json_t *positions;    // with `pin`: from backup_home_positions, before that timestamp
+    void (*on_row)(void *ctx);  // may be NULL
+    void *ctx;
 };
 // The caller ends *out, whatever the status. out->id is empty if there is nothing to resume.
 NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *order,

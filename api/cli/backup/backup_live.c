@@ -141,6 +141,7 @@ enum status backup_check_pin(const struct session *session, struct backup_pin_st
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     request.keyspace_id = session->keyspace;
     enum status st = retain_walk(session, request, look_for_pin, &search, err);
+    if (pin.skips_unavailable && backup_is_unavailable(st)) { st = STATUS_OK; }
     if (st == STATUS_OK && search.is_lost) {
         // A deposed leader may have answered. Releasing an unused id reads through the log.
         request.release = pin.id ^ 2;

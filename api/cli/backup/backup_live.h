@@ -53,6 +53,7 @@ struct backup_pin_state {
     uint64_t at_min;
     uint64_t at_max;  // 0 = any
     uint64_t until_min;
+    bool skips_unavailable;  // only a shard that answers can fail the check
 };
 // SNAPSHOT_TOO_OLD: a shard has no such pin.
 NODISCARD enum status backup_check_pin(const struct session *session, struct backup_pin_state pin,
