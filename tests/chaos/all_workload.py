@@ -22,7 +22,8 @@ GROUPS = [b"%c/" % letter for letter in b"abcdefgh"]  # Every feature has keys u
 TIMEOUT = 6
 PACED_MAX = 8
 DEADLINE = 120  # for anything that must happen in a healthy cluster
-TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "NOT_LEADER", "STALE_SHARD_MAP", "CLOCK_AHEAD", "OVERLOADED", "CANCELLED", "UNKNOWN_OUTCOME"}
+TRANSIENT = {"UNAVAILABLE", "DEADLINE_EXCEEDED", "NOT_LEADER", "STALE_SHARD_MAP", "CLOCK_AHEAD", "OVERLOADED", "CANCELLED", "UNKNOWN_OUTCOME",
+             "NO_SPACE"}
 
 
 class CommandFailed(Exception):

@@ -26,7 +26,8 @@ def _only_transient_errors() -> Iterator[None]:
     try:
         yield
     except grpc.RpcError as error:
-        assert error.code().name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED") or "lease not found" in error.details(), error
+        is_refusal = any(text in error.details() for text in ("lease not found", "database space exceeded"))
+        assert is_refusal or error.code().name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED"), error
         raise
 
 

@@ -104,5 +104,6 @@ def run(seed: int, seconds: float, samples: pathlib.Path) -> list[str]:
             stack.callback(node.close)
             node.start()
         soak_samples.found(cluster)
+        soak_samples.fill_cache(cluster)
         failures = all_run.drive(cluster, seed, FEATURES, lambda load: _attack(nemeses, load, seconds, samples), str(samples.parent))
     return failures

@@ -12,11 +12,11 @@ from typing import Any
 
 import scrape
 from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, Workload
-from cluster import Cluster, Node, get, put, transfer
+from cluster import Cluster, Node, cli, get, put, transfer
 from power_cut import PageCache
 from resharding import shard_at
 from secure import SecureCluster
-from soak_features import OPTIONS, persist
+from soak_features import OPTIONS, Limits, persist
 from stubs import pb
 
 PROBE = "probe"
@@ -35,6 +35,21 @@ def found(cluster: Cluster) -> None:
     cluster.found(deadline=DEADLINE)
     cluster.create(KEYSPACE, shards=0, splits=GROUPS[2::2], options=OPTIONS)
     cluster.create(PROBE, shards=0, splits=[b"b"], options=OPTIONS, policy={"regions": "region1,region2,region3", "leaders": "region1"})
+
+
+def fill_cache(cluster: Cluster) -> None:
+    """Fills the first node's block cache. The allocator's overhead grows with it, and would look like a leak."""
+    first, name = cluster.nodes[0], "filler"
+    cluster.create(name, shards=1, replicas=1, policy={"regions": "region1"})
+    budget = scrape.series(first)['memory_budget_bytes{owner="block_cache"}']
+    keys = [b"%06d" % number for number in range(int(1.3 * budget) // Limits.VALUE_SIZE)]
+    for key in keys:
+        put(first, name, key, random.randbytes(Limits.VALUE_SIZE), DEADLINE)
+    for key in keys:
+        get(first, name, key)
+    assert scrape.series(first)['memory_used_bytes{owner="block_cache"}'] > 0.95 * budget
+    cli("keyspace", "delete", name, address=first.rpc)
+    cli("keyspace", "erase", name, address=first.rpc)
 
 
 def _probes(cluster: Cluster) -> dict[str, Callable[[], object]]:
