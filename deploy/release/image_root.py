@@ -15,6 +15,8 @@ from debian_root import DebianRoot, run
 
 # `kubectl cp` needs tar and test. The other commands are available as `busybox NAME`.
 COMMANDS = "cat chmod chown cp date df du env grep gzip head hostname id kill ls mkdir mv ps rm sed sh sleep tail tar test true".split()
+# Without a UTF-8 locale, `lightcone shell` drops non-ASCII input. `kv import` needs gconv for other encodings.
+ON_DEMAND = ("lib/terminfo/*/*", "usr/lib/locale/C.utf8/LC_CTYPE", "usr/lib/*/gconv/**/*")
 CERTIFICATES = "/usr/share/ca-certificates.crt"
 LINKS = {"bin": "usr/bin", "lib": "usr/lib", "lib64": "usr/lib", "etc/os-release": "../usr/lib/os-release",
          "etc/ssl/certs/ca-certificates.crt": CERTIFICATES} | {f"usr/bin/{name}": "busybox" for name in COMMANDS}
@@ -29,7 +31,8 @@ def add_system(version: str, root: DebianRoot, top: Path) -> None:
     usr, busybox = top / "usr", root.path / "bin/busybox"
     targets = {file: f"lib/{file.name}" for file in root.needed([busybox, *usr.glob("bin/*")]) if root.owner(file).name in SYSTEM}
     targets |= {busybox: "bin/busybox", root.path / "usr/lib/os-release": "lib/os-release"}
-    targets |= {file: str(file.relative_to(root.path)) for file in sorted(root.path.glob("lib/terminfo/*/*"))}
+    targets |= {file: str(file.relative_to(root.path)).removeprefix("usr/")
+                for pattern in ON_DEMAND for file in sorted(root.path.glob(pattern)) if file.is_file()}
     files = defaultdict(list)
     for source, name in targets.items():
         (usr / name).parent.mkdir(parents=True, exist_ok=True)

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Podman loads and runs the image, with its own storage and in a network namespace of the test."""
 import json
+import os
+import subprocess
 import unittest
 
 import yaml
 
-from artifacts import ARCHES, SOURCE, artifact, isolate, scratch, tarball
+from artifacts import ARCHES, SOURCE, artifact, image, isolate, scratch, tarball
 from packages import VERSION
-from programs import documented, run, until
+from programs import PATIENCE_S, documented, run, until
 
 NAME = f"lightcone:{VERSION}"
 RESTRICTED = ("--read-only", "--read-only-tmpfs=false", "--cap-drop=all", "--security-opt=no-new-privileges")  # as in deploy/kubernetes
@@ -48,6 +50,18 @@ class Image(unittest.TestCase):
         self.lightcone("keyspace", "create", "users")
         self.lightcone("kv", "put", "users", "42", "Ada")
         self.assertEqual(self.lightcone("kv", "get", "users", "42"), "Ada")
+
+    def test_the_cli_reads_text_beyond_ascii(self):
+        # Regression: the image lacked glibc's locale and converters, so the shell stored "Zo", and the import failed.
+        self.start_node(*documented("a development node").split("docker run")[1].split())
+        self.lightcone("keyspace", "create", "users")
+        cli = ("env", "-i", "unshare", "--mount-proc", f"--root={image('amd64')}", "lightcone", "--address", "127.0.0.1:7401", "--timeout", "2m")
+        keyboard, terminal = (self.enterContext(open(end, "wb", buffering=0)) for end in os.openpty())
+        keyboard.write("put typed Zoë\nquit\n".encode())
+        subprocess.run([*cli, "shell", "users"], stdin=terminal, stdout=terminal, timeout=PATIENCE_S, check=True)
+        self.assertEqual(self.lightcone("kv", "get", "users", "typed"), "Zoë")
+        subprocess.run([*cli, "kv", "import", "users", "-"], input="key,value\nimported,Zoë\n".encode("utf-16"), check=True)
+        self.assertEqual(self.lightcone("kv", "get", "users", "imported"), "Zoë")
 
     def test_a_restricted_node_keeps_its_volume(self):
         words = (*RESTRICTED, "-v", "data:/var/lib/lightcone", "-p", "127.0.0.1:7401:7401", NAME,
