@@ -243,3 +243,11 @@ class Upgrade(InRoot):
         self.root.run("sed", "-i", "s|/usr/bin/|/usr/local/bin/|", "/etc/systemd/system/lightcone2.service")
         self.root.run("sh", "-c", "systemctl daemon-reload && systemctl start lightcone2")
         self.trio.check_rows(ADDRESSES[0])
+
+    def test_6_another_tarball_restarts_nothing_and_keeps_the_configuration(self):
+        # Regression: the documented commands replaced node.yaml with the default.
+        config = self.root.path / "etc/lightcone/node.yaml"
+        text, pid = config.read_text() + "# edited\n", self.unit("MainPID")
+        config.write_text(text)
+        self.root.online("sh", "-e", "-c", documented("as root"))
+        self.assertEqual((config.read_text(), self.unit("MainPID")), (text, pid))
