@@ -9,6 +9,7 @@ always added to them.
 _LANGUAGE = [
     "-std=c17",
     "-D_GNU_SOURCE",
+    "-fsigned-char",  # as on amd64, where the tests run
 ]
 
 _WARNINGS = [
