@@ -41,6 +41,7 @@ static uint64_t lag_size(const struct replica_table *table) {
 
 // Returns how many walks take turns. Like the lag, that scales with the node's memory.
 static uint64_t started_count(const struct replica_table *table) {
+    if (MUTANT(DIGEST_STARTS_ALL)) { return table->walk_count; }
     return min_u64(table->walk_count, max_u64(lag_size(table) / LAG_SIZE_PER_STARTED, STARTED_MIN));
 }
 

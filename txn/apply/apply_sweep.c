@@ -91,7 +91,7 @@ void apply_sweep_urge(struct apply *self, struct shard_id id) {
 
 void apply_sweep_set_full(struct apply *self, bool is_full) {
     self->flushed_since |= is_full && !self->disk_is_full;  // an idle node does not flush again
-    self->disk_is_full = is_full;
+    self->disk_is_full = is_full && !MUTANT(SWEEP_SKIPS_OUTBOX);
 }
 
 bool apply_sweep_needs_flush(struct apply *self) {

@@ -118,7 +118,7 @@ static bool gets_more_time(const struct duty *self, const struct etcd_revocation
 static void on_expired(struct etcd_op *op) {
     struct duty *self = op->ctx;
     struct etcd_revocation *revocation = (struct etcd_revocation *)op;
-    if (gets_more_time(self, revocation)) {
+    if (gets_more_time(self, revocation) && !MUTANT(ETCD_EXPIRY_STARVES)) {
         revocation->page_ns *= 2;
         etcd__revoke(revocation, on_expired);
         return;

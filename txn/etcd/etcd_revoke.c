@@ -70,7 +70,7 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
         reads[commit.read_count++].start = etcd_lease_key(keyspace, ETCD_KEY_RENEWAL, id, keys[2]);
     }
     if (has_read_index && !MUTANT(ETCD_INDEX_UNVALIDATED)) { reads[commit.read_count++] = index; }
-    const bool prunes = only_prunes(self);
+    const bool prunes = only_prunes(self) && !MUTANT(ETCD_STALE_ROWS_DIVIDE);
     if (page->count > 0 && !prunes) {
         writes[commit.mutation_count++] =
             (struct command_mutation){COMMAND_DELETE_RANGE, index.start, .value = index.end};

@@ -64,7 +64,7 @@ static uint64_t request_ops(const struct router_call *call) {
     if (call->kind == COMMAND_READ && command_read_open(&read, call->payload) == STATUS_OK) {
         return read.snapshot.ignores_fence ? 0 : read.key_count;
     }
-    if (call->kind == COMMAND_VERSIONS) { return 1; }
+    if (call->kind == COMMAND_VERSIONS && !MUTANT(RATE_HISTORY_FREE)) { return 1; }
     return (call->kind == COMMAND_SCAN || call->kind == COMMAND_COUNT_ROWS) &&
            command_snapshot_peek(call->payload, &snapshot) == STATUS_OK && !snapshot.ignores_fence;
 }
