@@ -79,6 +79,11 @@ static bool env_crowded_peer(void *ctx, struct node_id peer) {
            stats.queue_bytes >= NODE_CROWDED_SIZE;
 }
 
+static struct env_queue env_queue_peer(void *ctx, struct node_id peer, bool direct) {
+    (void)direct;
+    return transport_peer_queue(((struct node *)ctx)->transport, peer);
+}
+
 // --- log writer
 
 static void log_job_run(struct worker_job *job) {
@@ -464,8 +469,9 @@ enum status node_create(const struct node_options *options, struct node **out_no
     self->options = *options;
     copy_text(self->data_dir, sizeof(self->data_dir), options->data_dir);
     self->started_ns = loop_monotonic_ns();
-    self->env = (struct env){self,          env_monotonic,          env_wall,        env_bits,
-                             env_send_peer, &self->cluster.version, env_crowded_peer};
+    self->env =
+        (struct env){self,          env_monotonic,          env_wall,         env_bits,
+                     env_send_peer, &self->cluster.version, env_crowded_peer, env_queue_peer};
     self->machine = self->env;
     self->machine.wall_us = machine_wall;
     self->mark.fd = -1;

@@ -133,7 +133,8 @@ void node_core__clock_init(struct node_core *self) {
                              core_random,
                              node_core__send,
                              &self->cluster_version,
-                             node_core__is_crowded};
+                             node_core__is_crowded,
+                             node_core__queue};
     self->config.env = &self->env;
     const struct hlc_ts found = self->config.clock_floor;
     const uint64_t margin_us = mark_margin_us(self);

@@ -277,6 +277,12 @@ bool node_core__is_crowded(void *ctx, struct node_id peer) {
     return env_crowded(self->outer, link != NULL && link->via.v != 0 ? link->via : peer);
 }
 
+struct env_queue node_core__queue(void *ctx, struct node_id peer, bool direct) {
+    const struct node_core *self = ctx;
+    const struct link *link = direct ? NULL : find(self->detours, peer);
+    return env_queue(self->outer, link != NULL && link->via.v != 0 ? link->via : peer, true);
+}
+
 enum status node_core__on_detour(struct node_core *self, struct node_id from, struct slice body,
                                  struct node_forwarded *out) {
     struct codec_reader r;

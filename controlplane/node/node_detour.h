@@ -39,3 +39,4 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
 void node_core__send(void *ctx, struct node_id peer, enum peer_message_type type,
                      struct slice body);
 bool node_core__is_crowded(void *ctx, struct node_id peer);
+struct env_queue node_core__queue(void *ctx, struct node_id peer, bool direct);

@@ -44,6 +44,14 @@ enum peer_message_type {
     PEER_MESSAGE_TYPE_COUNT
 };
 
+// The send queue of one link. All zero while the link is down.
+struct env_queue {
+    struct node_id hop;  // the node at its other end
+    uint64_t added;      // bytes ever queued
+    uint64_t waiting;    // bytes that have not left yet
+    uint64_t idle_ns;    // since bytes last left; 0 if none wait
+};
+
 struct env {
     void *ctx;
     uint64_t (*monotonic_ns)(void *ctx);
@@ -56,6 +64,8 @@ struct env {
     const uint32_t *cluster_version;
     // Tells whether the queue to a peer holds enough to keep its link busy. NULL: it never does.
     bool (*crowded)(void *ctx, struct node_id peer);
+    // Returns the queue that messages to a peer enter; `direct` ignores detours. May be NULL.
+    struct env_queue (*queue)(void *ctx, struct node_id peer, bool direct);
 };
 
 static inline uint64_t env_now(const struct env *env) {
@@ -73,6 +83,9 @@ static inline void env_send(const struct env *env, struct node_id peer, enum pee
 }
 static inline bool env_crowded(const struct env *env, struct node_id peer) {
     return env->crowded != NULL && env->crowded(env->ctx, peer);
+}
+static inline struct env_queue env_queue(const struct env *env, struct node_id peer, bool direct) {
+    return env->queue != NULL ? env->queue(env->ctx, peer, direct) : (struct env_queue){0};
 }
 static inline uint32_t env_version(const struct env *env) {
     return env->cluster_version != NULL ? *env->cluster_version : UINT32_MAX;

@@ -374,6 +374,10 @@ void transport_send(struct transport *self, struct node_id node, enum peer_messa
 
 void transport_turn(struct transport *self) {
     ASSERT(loop_is_here(self->loop));
+    for (uint32_t i = 0; i < self->peers_count; i++) {
+        struct transport_connection *out = self->peers[i]->out;
+        if (out != NULL) { transport__connection_note_progress(out); }
+    }
     while (self->dirty != NULL) {
         struct transport_connection *conn = self->dirty;
         self->dirty = conn->dirty_next;

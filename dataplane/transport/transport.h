@@ -219,6 +219,8 @@ void transport_stats(const struct transport *self, struct transport_stats *out);
 // STATUS_NOT_FOUND for a node never heard of.
 NODISCARD enum status transport_peer_stats(const struct transport *self, struct node_id node,
                                            struct transport_peer_stats *out);
+// Returns the progress of what was sent to a peer. Dropped bytes count as having left.
+struct env_queue transport_peer_queue(const struct transport *self, struct node_id node);
 
 enum { TRANSPORT_PEERS_MAX = 1024 };  // not counting removed ones
 // Returns the bytes that wait to be sent, over all peers.

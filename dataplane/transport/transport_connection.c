@@ -293,6 +293,8 @@ static bool write_all(struct transport_connection *conn, uv_buf_t *bufs, unsigne
         return false;
     }
     conn->is_writing = true;
+    conn->unwritten = uv_stream_get_write_queue_size(stream);
+    conn->moved_ns = loop_monotonic_ns();
     return false;
 }
 
@@ -325,6 +327,13 @@ static bool write_sealed(struct transport_connection *conn) {
     if (buf.len == 0 || !write_all(conn, &buf, 1)) { return false; }
     reset_wire(conn);
     return true;
+}
+
+void transport__connection_note_progress(struct transport_connection *conn) {
+    if (!conn->is_writing) { return; }
+    const size_t unwritten = uv_stream_get_write_queue_size((uv_stream_t *)&conn->tcp);
+    if (unwritten != conn->unwritten) { conn->moved_ns = loop_monotonic_ns(); }
+    conn->unwritten = unwritten;
 }
 
 void transport__connection_flush(struct transport_connection *conn) {

@@ -109,6 +109,8 @@ struct transport_connection {
     struct transport_queue own;       // messages of a stranger's connection
     struct transport_frame *flying[TRANSPORT_FLYING_MAX];
     uint32_t flying_count;
+    size_t unwritten;   // of `write`, as of the last turn
+    uint64_t moved_ns;  // when that last changed
 
     struct transport_filter *filter;  // NULL: plain
     struct buf plain;                 // what the filter opened
@@ -196,6 +198,8 @@ void transport__connection_control(struct transport_connection *conn,
 // Something waits: it is written at the next turn.
 void transport__connection_touch(struct transport_connection *conn);
 void transport__connection_flush(struct transport_connection *conn);
+// Records how far the pending write is, since libuv reports only its end.
+void transport__connection_note_progress(struct transport_connection *conn);
 // Writes what waits, then closes.
 void transport__connection_end(struct transport_connection *conn);
 // Closes now. `text` is for the log; NULL when the caller has logged it.

@@ -340,6 +340,24 @@ enum status transport_block(struct transport *self, struct node_id node, bool in
     return STATUS_OK;
 }
 
+struct env_queue transport_peer_queue(const struct transport *self, struct node_id node) {
+    const struct transport_peer *peer = transport__peer_find(self, node);
+    if (peer == NULL || peer->out == NULL || peer->out->state != TRANSPORT_OPEN) {
+        return (struct env_queue){0};
+    }
+    struct transport_connection *conn = peer->out;
+    struct env_queue queue = {node, .added = peer->queue.added, .waiting = peer->queue.bytes};
+    if (!conn->is_writing) { return queue; }
+    // The queue counts plain frames in full until they are written, and encrypted ones not at all.
+    for (uint32_t i = 0; i < conn->flying_count; i++) {
+        queue.waiting -= conn->flying[i]->buf.size;
+    }
+    transport__connection_note_progress(conn);
+    queue.waiting += conn->unwritten;
+    queue.idle_ns = loop_monotonic_ns() - conn->moved_ns;
+    return queue;
+}
+
 enum status transport_peer_stats(const struct transport *self, struct node_id node,
                                  struct transport_peer_stats *out) {
     const struct transport_peer *peer = transport__peer_find(self, node);

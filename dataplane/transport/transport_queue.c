@@ -222,6 +222,7 @@ enum status transport_queue_push(struct transport_queue *self, enum peer_message
     frame->resendable += transport_message_is_resendable(type);
     *place = frame;
     self->bytes += more;
+    self->added += more;
 out:
     if (st != STATUS_OK) { self->dropped++; }
     return st;

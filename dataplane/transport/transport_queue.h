@@ -44,6 +44,7 @@ struct transport_queue {
     struct transport_frame *urgent;  // support, or NULL
     size_t bytes;                    // waiting and taken, headers included
     size_t frame_target;             // a frame is closed when the next message would pass this
+    uint64_t added;                  // bytes ever let in
     uint64_t dropped;                // messages thrown out or not let in
 };
 

@@ -183,6 +183,7 @@ TABLE = [
     "//tests/unit/txn/gateway:gateway_expiry_test",
     "//tests/unit/txn/gateway:gateway_forget_test",
     "//tests/unit/txn/router:router_route_test",
+    "//tests/unit/txn/router:router_transit_test",
     "//tests/unit/txn/gateway:gateway_full_test",
     "//tests/unit/txn/gateway:gateway_memory_test",
     "//tests/unit/txn/gateway:gateway_partial_test",

@@ -152,7 +152,7 @@ static uint32_t add(struct fleet *self, uint32_t through) {
     struct fleet_node *node = &self->nodes[++self->count];
     *node = (struct fleet_node){
         self, {self->count}, .flushes = true, .random = (uint64_t)self->count << 40};
-    node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL};
+    node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL, NULL};
     node->rebuild = self->nodes[through].rebuild;
     node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
     node->data_engine = sim_engine_create(&(struct sim_engine_options){0, true});

@@ -13,6 +13,7 @@
 #include "txn/participant/participant_claims.h"
 #include "txn/participant/participant_inflight.h"
 #include "txn/participant/participant_latch.h"
+#include "txn/participant/participant_transit.h"
 #include "txn/participant/participant_walk.h"
 #include "txn/participant/participant_window.h"
 
@@ -46,6 +47,14 @@ struct participant_wait {
     uint64_t until_ns;
 };
 
+// A large result that was sent. A collision in the table costs only a copy.
+struct participant_sent {
+    struct node_id to;
+    uint64_t call;  // the request ID without its attempt
+    struct participant_transit transit;
+};
+enum { PARTICIPANT_SENT_MAX = 1024 };
+
 struct participant {
     struct participant_config config;
     uint8_t retry_after[sizeof(uint32_t)];  // payload of the latest OVERLOADED
@@ -58,6 +67,7 @@ struct participant {
     uint32_t served_count;  // slots that were ever used; the rest is untouched memory
     struct fair_pool serving;
     struct participant_windows windows;
+    struct participant_sent sent[PARTICIPANT_SENT_MAX];
     struct buf message;      // being encoded for sending
     struct buf descriptors;  // delta of an answer being made
     struct buf spares[PARTICIPANT_SPARES_MAX];

@@ -13,6 +13,23 @@ static bool tells_waits(const struct participant *self) {
     return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
 }
 
+// A gateway cannot tell a slow response from a lost one, so it asks again. It accepts the result of
+// any attempt, so one in transit is enough.
+static void send_large_result(struct participant *self, struct node_id to, uint64_t id) {
+    enum { NODE_STRIDE = 397 };  // keeps the low places of different gateways apart
+    const struct env *env = self->config.env;
+    const uint64_t attempts = (UINT64_C(1) << PARTICIPANT_ID_ATTEMPT_BITS) - 1;
+    const uint64_t call = id & ~(attempts << PARTICIPANT_ID_PLACE_BITS);
+    struct participant_sent *sent =
+        &self->sent[(call + (uint64_t)to.v * NODE_STRIDE) % PARTICIPANT_SENT_MAX];
+    if (node_id_equal(sent->to, to) && sent->call == call &&
+        env_now(env) < participant_transit_until_ns(&sent->transit, env, self->config.attempt_ns)) {
+        return;
+    }
+    *sent = (struct participant_sent){
+        to, call, participant_transit_send(env, to, PEER_RESPONSE, buf_slice(&self->message))};
+}
+
 static void respond(struct participant *self, struct node_id to, uint64_t id,
                     const struct command_response *answer) {
     struct command_response response = *answer;
@@ -22,6 +39,11 @@ static void respond(struct participant *self, struct node_id to, uint64_t id,
     command_response_encode(&w, &response);
     // Without memory nothing is sent: to the gateway the answer is lost.
     if (w.status != STATUS_OK) { return; }
+    if (self->message.size >= PARTICIPANT_TRANSIT_SIZE_MIN &&
+        response.certificate.method != COMMAND_METHOD_NONE) {
+        send_large_result(self, to, id);
+        return;
+    }
     env_send(self->config.env, to, PEER_RESPONSE, buf_slice(&self->message));
 }
 

@@ -189,6 +189,7 @@ void router_on_leader(struct router *self, struct shard_id shard, struct node_id
         if (slot->state == ROUTER_SLOT_REMOTE) {
             if (!is_superseded(self, slot, leader)) { continue; }
             MARK("router.leader_superseded");
+            slot->transit = (struct participant_transit){0};
             slot->attempt_until_ns = now;
         } else {
             slot->avoid = (struct node_id){0};

@@ -24,7 +24,12 @@
 #include <stdio.h>
 
 // id = generation (36 bits) | attempt (8 bits) | place in the table (20 bits)
-enum { ID_PLACE_BITS = 20, ID_ATTEMPT_BITS = 8, ID_GENERATION_BITS = 36, DETAIL_SIZE = 200 };
+enum {
+    ID_PLACE_BITS = PARTICIPANT_ID_PLACE_BITS,
+    ID_ATTEMPT_BITS = PARTICIPANT_ID_ATTEMPT_BITS,
+    ID_GENERATION_BITS = 36,
+    DETAIL_SIZE = 200
+};
 
 static uint64_t low_bits(uint64_t v, unsigned bits) {
     return v & ((UINT64_C(1) << bits) - 1);
@@ -453,9 +458,11 @@ static void send_request(struct router_slot *slot, struct command_request *reque
     request->sequence = ++self->sequence;
     struct codec_writer w = codec_rewrite(&self->message);
     command_request_encode(&w, request);
+    slot->transit = (struct participant_transit){0};
     // Without memory it counts as sent and lost: the attempt times out.
     if (w.status == STATUS_OK) {
-        env_send(self->config.env, slot->target, PEER_REQUEST, buf_slice(&self->message));
+        slot->transit = participant_transit_send(self->config.env, slot->target, PEER_REQUEST,
+                                                 buf_slice(&self->message));
     }
     self->stats.forwarded++;
     router_silences_asked(&self->silences, slot->target, now_ns);
@@ -567,6 +574,12 @@ void router__timer_fired(struct router_slot *slot) {
     }
     if (slot->state == ROUTER_SLOT_REMOTE) {
         ASSERT(now >= slot->attempt_until_ns);
+        slot->attempt_until_ns = participant_transit_until_ns(
+            &slot->transit, slot->router->config.env, attempt_time(slot, now));
+        if (now < slot->attempt_until_ns) {
+            set_timer(slot, slot->attempt_until_ns);
+            return;
+        }
         metrics_count(METRIC_gateway_attempts_total, "silent");
         attempt_timed_out(slot);
         return;

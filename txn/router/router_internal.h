@@ -10,6 +10,7 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
+#include "txn/participant/participant_transit.h"
 #include "txn/router/router.h"
 #include "txn/router/router_clock.h"
 #include "txn/router/router_route.h"
@@ -39,6 +40,7 @@ struct router_slot {
     uint64_t started_ns;  // of a commit
     uint64_t asked_ns;    // when the attempt under way was sent
     uint64_t attempt_until_ns;
+    struct participant_transit transit;  // of its request
     uint64_t patient_ns;  // TXN_STATUS: the caller hears by then that there is no outcome
     uint32_t attempts;
     uint32_t hops;

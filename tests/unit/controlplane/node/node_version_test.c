@@ -161,7 +161,7 @@ static int setup(void **state) {
                               .spoken = CLUSTER_VERSION_2,
                               .versions = {CLUSTER_VERSION_1, CLUSTER_VERSION_1},
                               .random = i + 1};
-        node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL};
+        node->env = (struct env){node, env_clock, env_wall, env_bits, env_post, NULL, NULL, NULL};
         node->log_engine = sim_engine_create(&(struct sim_engine_options){0, false});
         node->data_engine = sim_engine_create(&(struct sim_engine_options){0, false});
         start(node);

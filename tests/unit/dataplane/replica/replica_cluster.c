@@ -133,7 +133,7 @@ static const struct state_machine *machine_for(void *ctx, struct shard_id shard)
 }
 
 static void node_ports(struct cluster_node *node) {
-    node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+    node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
     node->log = (struct log_store){
         .ctx = node,
         .submit = log_submit,

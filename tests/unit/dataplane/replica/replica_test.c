@@ -164,7 +164,7 @@ static int setup_with(void **state, uint32_t pending_max) {
         struct node *node = &world->nodes[i];
         node->world = world;
         node->id = (struct node_id){i + 1};
-        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
         node->machine = (struct state_machine){.ctx = node,
                                                .applied = machine_applied,
                                                .apply = machine_apply,

@@ -468,7 +468,7 @@ struct world *world_create(uint32_t node_count, uint32_t voters, uint64_t seed) 
         struct world_node *node = &self->nodes[i];
         node->world = self;
         node->id = (struct node_id){i + 1};
-        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+        node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
         node->flush_every_ns = 100000000;
         world_machine_init(node);
         log_init(&node->log);

@@ -197,6 +197,30 @@ static void test_tls_carries_messages(void **state) {
     }
 }
 
+// Goal: the queue shows how much of a message has left, with and without TLS.
+static void test_transport_reports_partial_writes(void **state) {
+    (void)state;
+    enum { SIZE = 16 << 20 };
+    for (int plain = 0; plain < 2; plain++) {
+        struct mesh mesh;
+        start_two(&mesh, plain == 0, true);
+        mesh_run(&mesh, both_up, NULL);
+        struct transport *first = mesh.nodes[0].transport;
+        const struct node_id second = mesh.nodes[1].id;
+        mesh_send_numbered(&mesh, PEER_RESPONSE, 0, SIZE);
+        const struct env_queue queued = transport_peer_queue(first, second);
+        assert_true(queued.added > SIZE);
+        assert_int_equal(queued.waiting, queued.added);
+        transport_turn(first);
+        assert_in_range(transport_peer_queue(first, second).waiting, 1, SIZE);
+        mesh_run(&mesh, received_all, &(uint64_t){1});
+        assert_int_equal(transport_peer_queue(first, second).waiting, 0);
+        transport_remove_peer(first, second);
+        assert_int_equal(transport_peer_queue(first, second).hop.v, 0);
+        mesh_deinit(&mesh);
+    }
+}
+
 // Goal: without plain_peers no connection with a plain node comes up, in either direction.
 static void test_tls_refuses_a_plain_node(void **state) {
     (void)state;
@@ -303,6 +327,7 @@ int main(void) {
         cmocka_unit_test(test_tls_refuses_an_altered_record),
         cmocka_unit_test(test_tls_goes_by_the_given_time),
         cmocka_unit_test(test_tls_carries_messages),
+        cmocka_unit_test(test_transport_reports_partial_writes),
         cmocka_unit_test(test_tls_refuses_a_plain_node),
         cmocka_unit_test(test_transport_filter_is_transparent),
         cmocka_unit_test(test_transport_filter_refuses_plain_peer),

@@ -536,7 +536,7 @@ static void run(uint64_t seed, uint32_t *committed, uint32_t *aborted) {
     the_race = race;
     prng_init(&race->prng, seed);
     race->now_ns = MS;
-    race->env = (struct env){race, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+    race->env = (struct env){race, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
     race->map = shard_map_create();
     race->loss_percent = (uint32_t)prng_below(&race->prng, 4) * 10;
     hlc_init(&race->hlc, 1000000);

@@ -119,7 +119,7 @@ struct world *world_create_queued(uint32_t txns_max, uint32_t recoveries_max, ui
     the_world = self;
     self->now_ns = 1000000000;
     prng_init(&self->prng, 11);
-    self->env = (struct env){self, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+    self->env = (struct env){self, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
     hlc_init(&self->hlc, 1000000);
     self->map = shard_map_create();
     world_put_shards(self);

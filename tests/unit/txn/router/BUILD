@@ -42,4 +42,5 @@ lightcone_cc_library(
     "router_silence_test",
     "router_story_test",
     "router_test",
+    "router_transit_test",
 ]]

@@ -280,7 +280,7 @@ static void node_create(struct world *self, uint32_t id, bool first_leaders) {
     struct world_node *node = &self->nodes[id - 1];
     node->world = self;
     node->id = (struct node_id){id};
-    node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL};
+    node->env = (struct env){node, env_mono, env_wall, env_bits, env_post, NULL, NULL, NULL};
     node->catalog = (struct state_machine){.ctx = node,
                                            .applied = catalog_applied,
                                            .apply = catalog_apply,
