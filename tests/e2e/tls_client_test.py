@@ -186,7 +186,7 @@ class OneNodeTest(Case):
             self.assertRegex(client(verb), "^UNAUTHENTICATED", verb)
         install(self.pki.client("robbed"), folder)
         for verb, client in clients.items():
-            client(verb)  # may still use the old connection
+            wait(lambda: not client(verb).startswith("UNAUTHENTICATED"))  # An open stream lasts until the node ends it.
             self.works(client, [verb])
 
     def test_a_keyspace_is_looked_up_again_after_not_found(self):
