@@ -382,8 +382,8 @@ static enum cli_exit run_line(struct shell *self, struct slice line) {
     } else {
         (void)cli_fail_err(self->cli, &err, "help");
     }
-    // Otherwise a pasted transaction would commit without this line.
-    if (exit != CLI_OK && self->txn != NULL) {
+    // Otherwise a pasted transaction would commit without this line. A script stops here anyway.
+    if (exit != CLI_OK && self->txn != NULL && self->script == NULL) {
         give_up(self);
         self->aborted = true;
         cli_warn_always(self->cli, "the open transaction was rolled back");
