@@ -62,6 +62,7 @@ class Workload:
         self.cluster, self.seed, self.history = cluster, seed, history
         self.recorder = Recorder(history, KEYSPACE)
         self.counts: collections.Counter[str] = collections.Counter()
+        self.stepping: list[Feature] = []  # once for each client that is in a step
         self.failures: list[str] = []
         self._reached: set[str] = set()
         self.cleanups = contextlib.ExitStack()  # for the processes of features
@@ -134,8 +135,10 @@ class Workload:
             while not stop.wait(chance.uniform(0, 2 * min(self.pace * feature.pause, feature.pause + PACED_MAX))):
                 while self.is_held:
                     time.sleep(0.5)
+                self.stepping.append(feature)
                 with self.tolerating_faults():
                     feature.step(chance, db)
+                self.stepping.remove(feature)
         except Exception:
             self.failures.append(f"{type(feature).__name__}: {traceback.format_exc(-3)}")
 

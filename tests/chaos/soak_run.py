@@ -16,8 +16,8 @@ import all_run
 import power_cut
 import secure
 import soak_samples
-from all_workload import Workload
-from cluster import Node
+from all_workload import DEADLINE, Workload
+from cluster import Node, wait
 from etcd_servers import SecureEtcdCluster
 from nemeses import Nemesis, progress
 from soak_etcd import Etcd, EtcdWatches
@@ -26,6 +26,8 @@ from soak_trends import SAMPLES_MIN
 
 SAMPLES = 60
 GOAL_PERIOD = 240
+# Their steps take longer as the history grows, and would overlap more and more samples.
+BULK = (all_features.Backups, all_features.PointsInTime, all_features.Replays)
 FEATURES = (Access, *all_features.ALL, Erasures, Strict, Limits, Etcd, EtcdWatches, Pacing)
 
 
@@ -54,6 +56,7 @@ class Renewal(Nemesis):
 def _sample(load: Workload, samples: pathlib.Path) -> None:
     load.is_held = True
     try:
+        wait(lambda: load.failures or not any(isinstance(it, BULK) for it in load.stepping[:]), 5 * DEADLINE, "the end of the bulk jobs")
         with samples.open("a") as file:
             print(json.dumps(soak_samples.take(load)), file=file)
         gc.collect()

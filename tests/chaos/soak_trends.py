@@ -13,7 +13,7 @@ SAMPLES_MIN = 12
 CACHES = ("block_cache", "memtables", "log_cache", "changes")  # may fill their budgets
 SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
-BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 24 * MIB}
+BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
 RESHARDED = "t"  # Its shards share the outcomes of their ancestors, which each node stores once.
 SHORT_RETENTION = "tenant"  # Its history has no reason to grow.
 
