@@ -129,7 +129,7 @@ class GrantTest(AccessCase):
                         tls.sendall(b"GET /version HTTP/1.1\r\nHost: node\r\n\r\n")
                     self.assertTrue(tls.recv(1))  # Tickets arrive before any data.
                     session = tls.session
-                self.assertFalse(tls.session_reused, (address, version))
+                self.assertEqual(tls.session_reused, False, (address, version))
 
     def test_the_json_thread_sleeps_during_a_slow_handshake(self) -> None:
         thread, = (it for it in pathlib.Path(f"/proc/{self.cluster.nodes[0].process.pid}/task").iterdir()
