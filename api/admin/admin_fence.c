@@ -3,6 +3,7 @@
 #include "api/admin/admin_fence.h"
 
 #include "dataplane/loop/clock.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <string.h>
 
@@ -109,16 +110,14 @@ static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal
     if (goal != FENCE_RAISE || restore > SHARD_HOME_SERIAL_MAX) { return goal == FENCE_LIFT; }
     const struct catalog_keyspace *staging =
         catalog_keyspace_by_id(catalog, shard_home_keyspace(restore, 0));
-    return staging != NULL &&
-           slice_has_prefix(slice_from_string(staging->name), SLICE_LITERAL("restoring-"));
+    return staging != NULL && shard_is_staging(staging->name);
 }
 
 // Release 0.3 stages every restore in an ordinary keyspace, and would drop the leases of records.
 static bool is_staged_in_other_mode(const struct catalog *catalog, uint32_t target,
                                     uint32_t restore) {
     const struct catalog_keyspace *staging = catalog_keyspace_by_id(catalog, restore);
-    return shard_is_strict(target) && staging != NULL &&
-           slice_has_prefix(slice_from_string(staging->name), SLICE_LITERAL("restoring-"));
+    return shard_is_strict(target) && staging != NULL && shard_is_staging(staging->name);
 }
 
 static enum status take_request(struct admin_call *call, struct fence_config *out,

@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/loop/clock.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -87,9 +88,7 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
     struct swap *self = call->progress = admin__alloc(call, sizeof(*self));
     *self = (struct swap){.call = call, .reply = reply, .keyspace = command->keyspace};
     const bool renames = request->name[0] != '\0' && strcmp(request->name, request->keyspace) != 0;
-    // Every release restores into a keyspace with this prefix.
-    const bool restored =
-        slice_has_prefix(slice_from_string(request->keyspace), SLICE_LITERAL("restoring-"));
+    const bool restored = shard_is_staging(request->keyspace);
     if (renames && (restored || (request->replace && !shard_is_home(command->keyspace)))) {
         node_swap_init(&self->steps, command);
         self->steps.expected = request->replaced_ids;

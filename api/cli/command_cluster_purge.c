@@ -8,6 +8,7 @@
 #include "api/cli/session/call.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -90,7 +91,7 @@ static enum cli_exit choose_keyspaces(struct purge *self) {
         return cli_fail_err(cli, &err, "omit any @REGION; after `keyspace erase`, use --erased");
     }
     for (size_t k = 0; k < list->n_keyspaces; k++) {
-        if (!backup_is_staging(list->keyspaces[k]->name)) { continue; }
+        if (!shard_is_staging(list->keyspaces[k]->name)) { continue; }
         cli_warn_always(cli, "an unfinished restore keeps its data in %s",
                         list->keyspaces[k]->name);
     }

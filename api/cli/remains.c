@@ -5,6 +5,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/json_fields.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -141,7 +142,7 @@ void remains_print_advice(FILE *out, struct remains remains) {
                           "  `backup restore --replace --swap`.\n",
                           it->name);
         }
-        if (slice_has_prefix(slice_from_string(it->name), SLICE_LITERAL("restoring-"))) {
+        if (shard_is_staging(it->name)) {
             (void)fprintf(out,
                           "Unfinished restore: %s\n"
                           "  Its target may be fenced or partly restored. Afterward, restore the\n"

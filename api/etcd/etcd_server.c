@@ -16,9 +16,9 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_staging.h"
 #include "txn/etcd/etcd_layout.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -29,7 +29,7 @@
 static bool is_in_use(void *core, uint32_t id) {
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(node_core_catalog(core), id);
     return keyspace != NULL && !catalog_keyspace_is_deleted(keyspace) &&
-           fnmatch("restoring-*-????????", keyspace->name, 0) != 0;
+           !shard_is_staging(keyspace->name);
 }
 
 static void start_services(struct etcd_server *self) {

@@ -318,6 +318,7 @@ enum status catalog__apply_create(struct catalog *self,
     if (self->cluster_version >= CLUSTER_VERSION_RETENTION) {
         keyspace.retention_ms = CATALOG_RETENTION_MS;
     }
+    // Not shard_is_staging: replicas of release 0.3 test only the prefix, and all must agree.
     keyspace.restored =
         self->cluster_version >= CLUSTER_VERSION_SHARD_MERGES &&
         slice_has_prefix(slice_from_string(keyspace.name), SLICE_LITERAL("restoring-"));

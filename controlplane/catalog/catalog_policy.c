@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_options.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_staging.h"
 #include "txn/command/command_expiry.h"
 
 #include <string.h>
@@ -261,10 +262,8 @@ static enum status check_name(const struct catalog *catalog,
                        self->name, shard_has_records(holder->id) ? "record" : "strict");
     }
     // A restore has checked that no home goes on accepting writes, or was told to give it up.
-    const bool restores =
-        catalog->cluster_version >= CLUSTER_VERSION_HOME_RESTORE &&
-        slice_has_prefix(slice_from_string(catalog_keyspace_by_id(catalog, self->keyspace)->name),
-                         SLICE_LITERAL("restoring-"));
+    const bool restores = catalog->cluster_version >= CLUSTER_VERSION_HOME_RESTORE &&
+                          shard_is_staging(catalog_keyspace_by_id(catalog, self->keyspace)->name);
     if (holder != NULL && !restores &&
         (shard_is_home(holder->id) || shard_is_home(self->keyspace))) {
         return err_set(

@@ -8,6 +8,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -133,9 +134,7 @@ static const char *obstacle(const struct operations_survey *survey,
     const struct shard_descriptor *next = catalog_right_neighbor(self->catalog, right);
     const struct catalog_keyspace *keyspace = operations__keyspace(self, right);
     if (catalog_keyspace_is_deleted(keyspace)) { return "the keyspace is deleted"; }
-    if (slice_has_prefix(slice_from_string(keyspace->name), SLICE_LITERAL("restoring-"))) {
-        return "the keyspace is being restored";
-    }
+    if (shard_is_staging(keyspace->name)) { return "the keyspace is being restored"; }
     if (left->merge == SHARD_MERGE_CEDED || (next != NULL && next->merge == SHARD_MERGE_CEDED)) {
         return "an adjacent merge must finish first";
     }

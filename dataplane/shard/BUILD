@@ -20,6 +20,7 @@ lightcone_cc_library(
         "shard_options.h",
         "shard_recovery.h",
         "shard_split.h",
+        "shard_staging.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

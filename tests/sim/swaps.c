@@ -227,7 +227,7 @@ static void told_step(struct sim_swaps *self, const struct router_result *result
 
 static bool ask_creation(struct sim_swaps *self, const struct catalog *catalog) {
     const struct slice split = SLICE_LITERAL("b");
-    struct catalog_create_keyspace command = {"restoring-0", .shard_count = SHARDS,
+    struct catalog_create_keyspace command = {"restoring-t-00000000", .shard_count = SHARDS,
                                               .split_count = 1, .splits = &split};
     command.mode = self->actor.call.world->plan.strict ? SHARD_STRICT_TAG : 0;
     command.name[strlen(command.name) - 1] = (char)('0' + self->count);

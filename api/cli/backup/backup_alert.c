@@ -11,6 +11,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_staging.h"
 #include "txn/command/command_backup.h"
 
 #include <inttypes.h>
@@ -108,8 +109,7 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
         const struct session target = {session->client, .keyspace = it->id};
-        if (session->keyspace != 0 ? is_named(cli, session, it->id)
-                                   : !backup_is_staging(it->name)) {
+        if (session->keyspace != 0 ? is_named(cli, session, it->id) : !shard_is_staging(it->name)) {
             record_schedule(cli, &target, it->name, 0);
         }
     }

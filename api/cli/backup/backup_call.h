@@ -8,8 +8,6 @@
 
 #include "api/cli/session/call.h"
 
-#include <fnmatch.h>
-
 // Options of CALL that outlast the loss of a node.
 #define BACKUP_RETRY .may_repeat = true, .retry_ms = 60000
 
@@ -20,10 +18,4 @@ static inline bool backup_is_unavailable(enum status st) {
 // A session that does not know its cluster's version leaves the check to the nodes.
 static inline bool backup_has_version(const struct session *session, uint32_t version) {
     return session->cluster_version == 0 || session->cluster_version >= version;
-}
-
-// The staging keyspace of a restore is not backed up.
-static inline bool backup_is_staging(const char *keyspace) {
-    return fnmatch("restoring-*-????????", keyspace, 0) == 0 ||
-           fnmatch("restoring-*-????????@*", keyspace, 0) == 0;
 }

@@ -15,6 +15,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <string.h>
 
@@ -147,7 +148,7 @@ static enum status list_keyspaces(struct saving *self) {
         char name[BACKUP_NAME_SIZE];
         (void)backup_home_base(it->name, name);
         if (self->only != NULL && strcmp(name, self->only) != 0) { continue; }
-        if (self->only == NULL && backup_is_staging(name)) {
+        if (self->only == NULL && shard_is_staging(name)) {
             cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
             continue;
         }

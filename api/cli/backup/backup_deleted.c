@@ -14,6 +14,7 @@
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_staging.h"
 
 #include <string.h>
 
@@ -50,7 +51,7 @@ struct evidence {
 static bool is_missing(const struct evidence *self, const struct backup_verdict *keyspace) {
     // Snapshots leave out staging keyspaces.
     return deleted_by(self->latest.before, keyspace) != UINT64_MAX &&
-           !backup_is_staging(keyspace->keyspace) &&
+           !shard_is_staging(keyspace->keyspace) &&
            (entry_of(self->latest.before, keyspace->keyspace_id) == NULL ||
             MUTANT(PRUNE_BEFORE_ERASURE));
 }

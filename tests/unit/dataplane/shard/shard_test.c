@@ -4,6 +4,7 @@
 #include "dataplane/shard/shard.h"
 
 #include "dataplane/base/prng.h"
+#include "dataplane/shard/shard_staging.h"
 #include "tests/unit/dataplane/base/death.h"
 
 #include <setjmp.h>
@@ -428,6 +429,20 @@ static void test_txn_id_begins_with_the_time_and_is_never_zero(void **state) {
     assert_false(txn_id_equal(early, txn_id_make(UINT64_C(0x0102030405fe), none)));
 }
 
+// Regression: users' keyspaces with similar names were left out of backups, and never merged.
+static void test_only_generated_names_are_staging(void **state) {
+    (void)state;
+    assert_true(shard_is_staging("restoring-a-0123abcd"));
+    assert_true(shard_is_staging("restoring-my-shop-0123abcd@eu-west"));
+    assert_true(shard_is_staging("restoring-kube-etcdcopy"));
+    assert_false(shard_is_staging("restoring-drill"));
+    assert_false(shard_is_staging("restoring-20261231"));
+    assert_false(shard_is_staging("restoring-art-projects"));
+    assert_false(shard_is_staging("restoring-art@eu-0123abcd"));
+    assert_false(shard_is_staging("restoring-shop-0123abcde"));
+    assert_false(shard_is_staging("my-restoring-shop-0123abcd"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_shard_contains_is_half_open),
@@ -445,6 +460,7 @@ int main(void) {
         cmocka_unit_test(test_shard_copy_shares_the_keys),
         cmocka_unit_test(test_shard_encode_asserts_soundness),
         cmocka_unit_test(test_txn_id_begins_with_the_time_and_is_never_zero),
+        cmocka_unit_test(test_only_generated_names_are_staging),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
