@@ -9,6 +9,7 @@
 #include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_memory.h"
 #include "controlplane/node/node_skew.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/obs/metrics.h"
 #include "storage/engine/write_buffer.h"
@@ -37,16 +38,26 @@ static void set_transport(const struct node *node) {
     }
 }
 
-static void set_peer(const struct node *node, struct node_id id) {
+static void add_series(struct node_peer_series *out, enum metric_name name, const char *label,
+                       uint64_t value) {
+    ASSERT(out->count < sizeof(out->acquired) / sizeof(out->acquired[0]));
+    struct metric *series = metric_acquire(name, label, NULL);
+    metric_set(series, (int64_t)value);
+    out->acquired[out->count++] = series;
+}
+
+static void set_peer(struct node_peer_series *out, const struct node *node, struct node_id id) {
     char label[16];
     struct transport_peer_stats stats;
     if (transport_peer_stats(node->transport, id, &stats) != STATUS_OK) { return; }
     (void)snprintf(label, sizeof(label), "%u", id.v);
     const bool direct = stats.is_heard && node_core_link_status(node->core, id).via.v == 0;
-    set(METRIC_peer_up, label, direct && node_health_hears(node->core, id));
-    set(METRIC_peer_queue_bytes, label, stats.queue_bytes);
+    add_series(out, METRIC_peer_up, label, direct && node_health_hears(node->core, id));
+    add_series(out, METRIC_peer_queue_bytes, label, stats.queue_bytes);
     const struct support_peer *peer = support_find(node_core_support(node->core), id);
-    if (peer != NULL) { set(METRIC_peer_round_trip_seconds, label, peer->round_trip_ns); }
+    if (peer != NULL) {
+        add_series(out, METRIC_peer_round_trip_seconds, label, peer->round_trip_ns);
+    }
 }
 
 static int by_offset(const void *a, const void *b) {
@@ -92,32 +103,20 @@ static void set_core(const struct node *node) {
     set(METRIC_cluster_version, NULL, node_core_cluster_version(node->core));
 }
 
-static void retire_peer(struct node_id id) {
-    char label[16];
-    (void)snprintf(label, sizeof(label), "%u", id.v);
-    metric_retire(metric_of(METRIC_peer_up, label, NULL));
-    metric_retire(metric_of(METRIC_peer_queue_bytes, label, NULL));
-    metric_retire(metric_of(METRIC_peer_round_trip_seconds, label, NULL));
-}
-
-static bool has_left(const struct catalog *catalog, struct node_id id) {
-    const struct catalog_node *known = catalog_node(catalog, id);
-    return known != NULL ? known->state == CATALOG_NODE_DECOMMISSIONED
-                         : catalog_node_is_removed(catalog, id);
-}
-
+// The series of a peer that has left are not acquired again, so they are freed.
 static void set_peers(struct node_metrics *self, const struct node *node) {
     const struct catalog *catalog = node_core_catalog(node->core);
-    for (uint32_t i = 0; i < self->peer_count; i++) {
-        if (has_left(catalog, self->peers[i])) { retire_peer(self->peers[i]); }
-    }
-    self->peer_count = 0;
+    struct node_peer_series current = {0};
     for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct node_id id = catalog_node_at(catalog, i)->id;
-        if (node_id_equal(id, node->self.id) || has_left(catalog, id)) { continue; }
-        self->peers[self->peer_count++] = id;
-        set_peer(node, id);
+        const struct catalog_node *peer = catalog_node_at(catalog, i);
+        if (!node_id_equal(peer->id, node->self.id) && peer->state != CATALOG_NODE_DECOMMISSIONED) {
+            set_peer(&current, node, peer->id);
+        }
     }
+    for (uint32_t i = 0; i < self->peers.count; i++) {
+        metric_release(self->peers.acquired[i]);
+    }
+    self->peers = current;
 }
 
 static void set_verdict(struct node *node, const struct node_survey *survey) {

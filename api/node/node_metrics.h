@@ -10,12 +10,16 @@
 #include "controlplane/node/node_backlog.h"
 #include "controlplane/node/node_survey.h"
 
+struct node_peer_series {
+    uint32_t count;
+    struct metric *acquired[3 * CATALOG_NODES_MAX];
+};
+
 struct node_metrics {
     uint64_t due_ns;
     struct node_survey survey;
     struct node_backlog backlog;
-    uint32_t peer_count;
-    struct node_id peers[CATALOG_NODES_MAX];  // that may have series
+    struct node_peer_series peers;
 };
 
 // The shard loop, at the end of each turn.

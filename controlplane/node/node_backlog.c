@@ -90,7 +90,7 @@ static struct node_backlog_series *series_of(struct node_backlog *self, const ch
     }
     if (i == self->series_count && i < NODE_BACKLOG_SERIES_MAX) {
         self->series[self->series_count++] = (struct node_backlog_series){
-            .name = name, .metric = metric_of(METRIC_outbox_due_seconds, keyspace, topic)};
+            .name = name, .metric = metric_acquire(METRIC_outbox_due_seconds, keyspace, topic)};
     }
     return &self->series[i];
 }
@@ -138,20 +138,24 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
     return true;
 }
 
+// Returns whether the series has a due message.
+static bool publish_age(struct node_backlog_series *series, uint64_t wall_us) {
+    const bool is_due = series->due_us != 0 && series->due_us < wall_us;
+    metric_set(series->metric, is_due ? (int64_t)(wall_us - series->due_us) * 1000 : 0);
+    series->due_us = 0;
+    return is_due;
+}
+
 static void publish_due(struct node_backlog *self, uint64_t wall_us) {
     struct node_backlog_series *other = &self->series[NODE_BACKLOG_SERIES_MAX];
     if (other->metric == NULL) {
-        other->metric = metric_of(METRIC_outbox_due_seconds, OTHER_LABEL, OTHER_LABEL);
+        other->metric = metric_acquire(METRIC_outbox_due_seconds, OTHER_LABEL, OTHER_LABEL);
     }
-    for (struct node_backlog_series *it = self->series; it <= other; it++) {
-        if (it->due_us != 0 && it->due_us < wall_us) {
-            metric_set(it->metric, (int64_t)(wall_us - it->due_us) * 1000);
-        } else if (it == other) {
-            metric_set(it->metric, 0);
-        } else if (it->metric != NULL) {
-            metric_retire(it->metric);
-        }
-        it->due_us = 0;
+    (void)publish_age(other, wall_us);
+    for (uint32_t i = self->series_count; i-- > 0;) {
+        if (publish_age(&self->series[i], wall_us)) { continue; }
+        metric_release(self->series[i].metric);
+        self->series[i] = self->series[--self->series_count];
     }
 }
 

@@ -10,7 +10,7 @@
 
 struct metric;
 
-// Series are never freed, so topics beyond the first this many with a backlog share one.
+// If more topics have a backlog at once, the rest share one series.
 enum { NODE_BACKLOG_SERIES_MAX = 256 };
 
 struct node_backlog_series {

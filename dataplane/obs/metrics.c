@@ -36,7 +36,6 @@ struct metric {
     struct metric *_Atomic next;  // released when it is linked, acquired by each walk
     char labels[LABELS_MAX][LABEL_SIZE];
     _Atomic int64_t value;  // of a histogram: the sum
-    atomic_bool retired;
     enum metric_name name;  // this and `holders` only if it was acquired
     uint32_t holders;
     uint32_t bucket_count;
@@ -114,7 +113,6 @@ void metric_add(struct metric *self, uint64_t more) {
 
 void metric_set(struct metric *self, int64_t value) {
     atomic_store_explicit(&self->value, value, memory_order_relaxed);
-    atomic_store_explicit(&self->retired, false, memory_order_relaxed);
 }
 
 void metric_observe(struct metric *self, uint64_t ns) {
@@ -159,10 +157,6 @@ void metrics_sum_buckets(enum metric_name name, const char *prefix,
             out[i] += atomic_load(&at->buckets[i]);
         }
     }
-}
-
-void metric_retire(struct metric *self) {
-    atomic_store(&self->retired, true);
 }
 
 // --- Export
@@ -239,7 +233,6 @@ static void put_family(struct writer *self, enum metric_name name) {
     put(self, "# HELP %s%s %s\n", self->prefix, family->name, family->help);
     put(self, "# TYPE %s%s %s\n", self->prefix, family->name, types[family->type]);
     for (; at != NULL; at = atomic_load(&at->next)) {
-        if (atomic_load(&at->retired)) { continue; }
         if (family->type == METRIC_HISTOGRAM) {
             put_histogram(self, at);
         } else {

@@ -45,9 +45,6 @@ uint64_t metrics_sum(enum metric_name name, const char *prefix, const char *seco
 void metrics_sum_buckets(enum metric_name name, const char *prefix,
                          uint64_t out[METRIC_BUCKET_COUNT]);
 
-// Stops exporting the series until it is set again. The pointer stays valid.
-void metric_retire(struct metric *self);
-
 // Shorthands for metrics with at most one label.
 static inline void metrics_count(enum metric_name name, const char *label) {
     metric_add(metric_of(name, label, NULL), 1);

@@ -130,6 +130,20 @@ class CountTest(unittest.TestCase):
         failing = 'outbox_due_seconds{keyspace="t",topic="failing"}'
         wait(lambda: aged(3) == aged(0) == {failing}, 30, "only the failing topic")
 
+    def test_past_backlogs_do_not_use_up_the_series(self):
+        # Regression: once 256 names had had a backlog, a node reported all later ones as "(other)".
+        name, topics = "renamed", [f"mail{number}" for number in range(60)]
+        self.cluster.create(name, shards=1)
+        self.addCleanup(lambda: cli("keyspace", "delete", name, address=self.cluster.addresses))
+        for topic in topics:
+            self.node.admin.TopicCreate(pb.TopicCreateRequest(keyspace=name, name=topic), timeout=30)
+        self.node.data_service.Commit(pb.CommitRequest(keyspace=name, mutations=[{"emit": {"topic": it, "key": b"a"}} for it in topics]), timeout=30)
+        for _ in range(5):
+            cli("keyspace", "alter", name, "--name", name + "x", address=self.cluster.addresses)
+            name += "x"
+            wanted = {f'outbox_due_seconds{{keyspace="{name}",topic="{topic}"}}' for topic in topics}
+            wait(lambda: wanted <= {it for node in self.nodes for it in series(node)}, 30, "a series for each topic")
+
     def test_peers_stores_and_the_process(self):
         put(self.node, "t", b"a", b"1")
         wait(lambda: series(self.node)['peer_up{peer="2"}'] == 1 and series(self.node)["clock_synced"] == 1, 30, "a peer, and a good clock")
