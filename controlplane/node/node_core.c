@@ -18,6 +18,7 @@
 #include "controlplane/node/node_share.h"
 #include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/node_tombstones.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -384,6 +385,7 @@ void node_core_destroy(struct node_core *self) {
     node_core__detours_destroy(self);
     mem_free(self->watches);
     mem_free(self->refused);
+    mem_free(self->tombstones);
     mem_free(self);
 }
 
@@ -567,7 +569,7 @@ bool node_core_flush_begin(struct node_core *self) {
     apply_flush_begin(self->apply);
     const bool saved = node_stored_catalog_save(self);
     const bool grants = node_grants_flush_begin(self);
-    const bool wanted = self->wants_flush;
+    const bool wanted = node_tombstones_flush_begin(self) || self->wants_flush;
     self->wants_flush = false;
     return replica_table_flush_begin(self->table) || saved || grants || wanted;
 }
@@ -580,6 +582,7 @@ void node_core_flush_done(struct node_core *self, bool flushed) {
         replica_table_repair(self->table);
     }
     replica_table_flush_done(self->table, flushed);
+    node_tombstones_flush_done(self, flushed);
     // The log indexes every entry in memory, so many shards cannot each keep the full lag.
     struct engine *log = self->config.log_engine;
     if (flushed && log != NULL && engine_memtable_percent(log) >= 100) {

@@ -158,6 +158,7 @@ struct node_core {
     struct shard_id *absorbed;  // see node_core__note_absorbed
     uint32_t absorbed_count;
     struct node_erase erase;
+    struct node_tombstones *tombstones;  // to drop after this flush; may be NULL
     struct node_retain retain;
     struct node_seal seal;
     struct node_purge *purge;

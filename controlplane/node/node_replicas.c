@@ -16,6 +16,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/node_tombstones.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -23,7 +24,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 
-enum { LAST_COPY_CHECK_NS = 500000000 };
+enum { LAST_COPY_CHECK_NS = 500000000, STALE_CHECK_NS = 500000000 };
 
 // Until the survivor of a recovery has reported, any replica may be the last copy of its shard.
 static bool keeps_replicas(const struct node_core *self, const struct shard_descriptor *at) {
@@ -54,6 +55,15 @@ static uint64_t written_by(const struct log_bounds *bounds) {
     const uint64_t written = bounds->hard_state.incarnation;
     // Written by a version that knew no incarnations: the first.
     return written == 0 && (bounds->last_index > 0 || bounds->hard_state.term > 0) ? 1 : written;
+}
+
+// A stale catalog may list a shard whose tombstone is gone. A new replica would vote a second time.
+static bool may_be_forgotten(struct node_core *self, struct shard_id shard) {
+    if (shard_id_equal(shard, SHARD_CATALOG) || !node_tombstones_catalog_is_stale(self)) {
+        return false;
+    }
+    const struct log_bounds bounds = node_core__bounds(self, shard);
+    return written_by(&bounds) == 0 && !MUTANT(PRUNED_REOPENS);
 }
 
 // The incarnation that is to live here now; 0 = none. What the log holds may be newer than the
@@ -294,6 +304,10 @@ void node_core__place_replicas(struct node_core *self) {
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
         if (at->map_version <= seen) { continue; }
+        if (may_be_forgotten(self, at->id)) {
+            node_core__place_within(self, STALE_CHECK_NS);
+            continue;
+        }
         place_replica(self, at);
         if (seen == 0) { route_unreported(self, at); }
         node_core__recover_here(self, at);
@@ -324,7 +338,7 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
         return NULL;
     }
     if (is_refused(self, shard) || replica_table_is_retiring(self->table, shard) ||
-        must_wait(self, at)) {
+        may_be_forgotten(self, shard) || must_wait(self, at)) {
         return NULL;
     }
     bool placed = shard_descriptor_has_node(at, self->config.self.id) ||

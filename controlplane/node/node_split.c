@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_tombstones.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -136,14 +137,19 @@ static bool was_absorbed(const struct node_core *self, struct shard_id shard) {
 
 enum status node_core__may_split(void *ctx, const struct shard_descriptor *shard,
                                  struct shard_id right, uint64_t *out_pause_ns, struct err *err) {
-    const struct node_core *self = ctx;
+    struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard->id);
     *out_pause_ns = node_core__pause_ns(self);
-    if (at == NULL || at->epoch != shard->epoch) { return STATUS_UNAVAILABLE; }
+    if (at == NULL || at->epoch != shard->epoch || node_tombstones_catalog_is_stale(self)) {
+        return STATUS_UNAVAILABLE;
+    }
     // A late retry. The nodes would take the new right half for the old one, and erase its keys.
     if (was_absorbed(self, right) && !MUTANT(SPLIT_ID_REUSED)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the shard was split there, and has merged again");
+    }
+    if (node_tombstones_may_be_dropped(self, right) && !MUTANT(PRUNED_ID_REUSED)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, "the split request is too old: try again");
     }
     if (catalog_merge_of(self->catalog, at) != NULL && !MUTANT(SPLIT_IN_MERGE)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,

@@ -457,6 +457,20 @@ void raftlog_each(struct raftlog *self,
     }
 }
 
+void raftlog_each_removed(const struct raftlog *self,
+                          bool (*visit)(void *ctx, struct shard_id shard), void *ctx) {
+    for (const struct raftlog_shard *it = self->shards; it != NULL; it = it->hh.next) {
+        if (!it->alive && !visit(ctx, (struct shard_id){it->id})) { return; }
+    }
+}
+
+void raftlog_forget(struct raftlog *self, struct shard_id shard) {
+    struct raftlog_shard *found = raftlog__find(self, shard);
+    if (found == NULL || found->alive) { return; }
+    found->bounds.removed_incarnation = 0;
+    store_remove(self, shard, 0);
+}
+
 const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shard) {
     const struct raftlog_shard *found = raftlog__find(self, shard);
     return found != NULL && found->damage.from != 0 ? found->damage_text : NULL;

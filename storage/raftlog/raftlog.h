@@ -64,6 +64,11 @@ bool raftlog_is_durable(const struct raftlog *self, uint64_t ticket);
 void raftlog_each(struct raftlog *self,
                   void (*visit)(void *ctx, struct shard_id shard, const struct log_bounds *bounds),
                   void *ctx);
+// Visits the shards that have only a tombstone, until `visit` returns false.
+void raftlog_each_removed(const struct raftlog *self,
+                          bool (*visit)(void *ctx, struct shard_id shard), void *ctx);
+// Drops the shard's tombstone with the next group, unless the shard has a log.
+void raftlog_forget(struct raftlog *self, struct shard_id shard);
 // What recovery found wrong with a shard's log, for people; NULL while it is whole.
 const char *raftlog_damage_text(const struct raftlog *self, struct shard_id shard);
 // Rewrites unreadable metadata from memory. Returns whether the `unreadable_index` of any shard has

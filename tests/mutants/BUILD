@@ -87,6 +87,7 @@ TABLE = [
     "//tests/sim:shard_merge_test",
     "//tests/sim:strict_test",
     "//tests/sim:swap_test",
+    "//tests/sim:tombstones_test",
     "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_directory_test",
     "//tests/unit/api/cli:backup_format_test",
@@ -212,6 +213,7 @@ TABLE = [
     "//tests/unit/api/stream:lock_wait_test",
     "//tests/unit/txn/changes:changes_index_test",
     "//tests/unit/txn/watch:watch_batch_test",
+    "//tests/unit/txn/watch:watch_lag_test",
     "//tests/unit/txn/watch:watch_test",
 ]
 

@@ -642,6 +642,22 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "tombstones_test",
+    size = "medium",
+    srcs = [
+        "merge_fixture.c",
+        "merge_fixture.h",
+        "tombstones_test.c",
+    ],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+    ],
+)
+
+lightcone_cc_test(
     name = "shard_merge_test",
     size = "medium",
     srcs = [

@@ -75,6 +75,8 @@ struct shard_range apply_range(struct apply *self, struct shard_id shard);
 bool apply_is_ranged(const struct apply *self, struct shard_id shard);
 // Returns such shards in no order; id 0 behind the last. A removal moves the last into its place.
 struct shard_id apply_ranged_at(const struct apply *self, uint32_t position);
+// Frees what memory holds of a removed shard, as a restart would. Has no effect on other shards.
+void apply_unload(struct apply *self, struct shard_id shard);
 // Returns whether no other shard holds a key of the range here, or the outcomes of that epoch.
 bool apply_is_free(const struct apply *self, struct shard_id shard,
                    const struct shard_range *range);

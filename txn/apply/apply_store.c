@@ -147,6 +147,13 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     mem_free(node);
 }
 
+void apply_unload(struct apply *self, struct shard_id shard) {
+    struct shard_node *node = find_node(self, shard);
+    if (node == NULL || !node->shard.removed || node->shard.ranged || node->shard.dirty) { return; }
+    self->last_shard = NULL;
+    node_destroy(self, node);
+}
+
 void apply__shards_destroy(struct apply *self) {
     self->last_shard = NULL;
     while (self->shards != NULL) {

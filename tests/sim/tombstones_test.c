@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// Nodes drop the tombstones of former shards, and those shards stay removed.
+#include "controlplane/catalog/catalog_adopt.h"
+#include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_tombstones.h"
+#include "tests/sim/merge_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+// The keyspace that is erased. Its shard ids start at THIRD.
+enum { KEYSPACE = 2, SHARDS = 2 * NODE_TOMBSTONES_BATCH };
+
+static uint32_t tombstones(uint32_t node, uint64_t first, uint32_t ids) {
+    const struct log_store *log = raftlog_store(fleet->nodes[node].log);
+    uint32_t count = 0;
+    for (struct shard_id id = {first}; id.v < first + ids; id.v++) {
+        struct log_bounds bounds;
+        assert_int_equal(log->bounds(log->ctx, id, &bounds), STATUS_OK);
+        count += bounds.removed_incarnation != 0;
+    }
+    return count;
+}
+
+static void create_keyspace(void) {
+    assert_int_equal(fleet_keyspace(fleet, "brief", SHARDS), STATUS_OK);
+    fleet_run(fleet, 3 * SECOND);
+}
+
+static void retire(enum catalog_retire_step step, uint64_t version) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_retire_encode(&w,
+                          &(struct catalog_retire){step, KEYSPACE, .deletion.version = version});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+static void erase_keyspace(void) {
+    const struct catalog *catalog = fleet_catalog(fleet, 1);
+    retire(CATALOG_RETIRE_DELETE, catalog_keyspace_by_id(catalog, KEYSPACE)->version);
+    retire(CATALOG_RETIRE_ERASE, catalog_keyspace_by_id(catalog, KEYSPACE)->deletion.version);
+    fleet_run(fleet, 4 * SECOND);
+}
+
+// Uses up ids until none of the earlier ones is recent.
+static void age(void) {
+    for (uint32_t i = 0; i < NODE_TOMBSTONES_RECENT_IDS; i++) {
+        struct codec_writer w = fleet_writer(fleet);
+        catalog_take_id_encode(&w);
+        assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    }
+    fleet_run(fleet, 4 * SECOND);
+}
+
+// Regression: every removed shard kept a record in memory and in the log.
+static void test_only_tombstones_of_unlisted_shards_are_dropped(void **state) {
+    (void)state;
+    merge();
+    expect_merged(2, 1);
+    create_keyspace();
+    erase_keyspace();
+    assert_int_equal(tombstones(1, THIRD, SHARDS), SHARDS);
+    const struct state_machine *machine = apply_machine(node_core_apply(fleet->nodes[1].core));
+    assert_int_equal(machine->range(machine->ctx, (struct shard_id){THIRD}).epoch, 1);
+    age();
+    assert_int_equal(tombstones(1, THIRD, SHARDS), 0);
+    assert_int_equal(machine->range(machine->ctx, (struct shard_id){THIRD}).epoch, 0);
+    crash_all();
+    for (uint32_t node = 1; node <= 3; node++) {
+        assert_int_equal(tombstones(node, THIRD, SHARDS), 0);
+        assert_int_equal(tombstones(node, RIGHT, 1), 1);
+    }
+    fleet_run(fleet, 4 * SECOND);
+    // A late retry is refused, and a split with a new id is not.
+    struct codec_writer w = fleet_writer(fleet);
+    command_split_encode(&w, &(struct command_split){{THIRD}, .key = BOUNDARY});
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_SPLIT, BOUNDARY), STATUS_FAILED_PRECONDITION);
+    start_split(BOUNDARY, false);
+    fleet_run(fleet, 4 * SECOND);
+    assert_int_equal(left_epoch(1), 3);
+    expect_both(1, 1);
+}
+
+static void test_tombstones_stay_until_splits_are_applied_and_flushed(void **state) {
+    (void)state;
+    struct fleet_node *node = &fleet->nodes[3];
+    create_keyspace();
+    erase_keyspace();
+    node->deaf_to_shard = LEFT;
+    start_split(MIDDLE, false);
+    age();
+    assert_int_equal(left_epoch(3), 1);
+    assert_int_equal(tombstones(3, THIRD, SHARDS), SHARDS);
+    node->flushes = false;
+    node->deaf_to_shard = 0;
+    put_both(1, 2);
+    AWAIT(left_epoch(3) == 2)
+    fleet_run(fleet, 4 * SECOND);
+    assert_true(node_core_flush_begin(node->core));
+    node_core_flush_done(node->core, false);
+    assert_int_equal(tombstones(3, THIRD, SHARDS), SHARDS);
+    node->flushes = true;
+    AWAIT(tombstones(3, THIRD, SHARDS) == 0)
+}
+
+// Node 4 loses its copy of the catalog, and hears only node 3, which still has the erased shards.
+// Together they would be a quorum.
+static void test_an_outdated_catalog_reopens_no_shard(void **state) {
+    (void)state;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    fleet_run(fleet, 3 * SECOND);
+    create_keyspace();
+    fleet->nodes[3].side = 1;
+    erase_keyspace();
+    const uint32_t before = tombstones(4, THIRD, SHARDS);
+    age();
+    assert_int_equal(tombstones(4, THIRD, SHARDS), before - NODE_TOMBSTONES_BATCH);
+    fleet->nodes[4].side = 1;
+    fleet_replace_data(fleet, 4);
+    fleet_run(fleet, 5 * SECOND);
+    assert_non_null(catalog_shard(fleet_catalog(fleet, 4), (struct shard_id){THIRD}));
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        assert_null(fleet_replica(fleet, 4, THIRD + i));
+    }
+    fleet->nodes[4].side = fleet->nodes[3].side = 0;
+    fleet_run(fleet, 10 * SECOND);
+    const uint64_t next = catalog_shard_next(fleet_catalog(fleet, 1));
+    assert_int_equal(fleet_keyspace(fleet, "later", 2), STATUS_OK);
+    AWAIT(fleet_replica(fleet, 4, next) != NULL || fleet_replica(fleet, 4, next + 1) != NULL)
+    expect_both(4, 1);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_only_tombstones_of_unlisted_shards_are_dropped),
+        TEST(test_tombstones_stay_until_splits_are_applied_and_flushed),
+        TEST(test_an_outdated_catalog_reopens_no_shard),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
