@@ -26,6 +26,7 @@
 // here can know; only a disk that lies about fdatasync does that.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/loop/thread.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
@@ -36,6 +37,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 enum {
@@ -61,9 +63,9 @@ enum {
     DATA_BUFFERS_SPARE = 3,
     // Out of reach: a full disk may allow no compaction, and the node limits level 0 otherwise.
     DATA_FILES_STOP = 1 << 24,
-    // A new MANIFEST starts with the list of live files, which must stay well below this size, or
-    // every edit would rewrite it. On a full disk, the ballast covers that list.
-    DATA_MANIFEST_SIZE_MAX = 16 << 20,
+    MANIFEST_LIMIT_MIN = 16 << 20,
+    MANIFEST_LIMIT_MAX = 1 << 30,
+    MANIFEST_DISK_DIVISOR = 2048,  // 32 KiB per table of 64 MiB, whose entry takes up to 8 KiB
     INFO_LOG_LEVEL_WARN = 2,
     INFO_LOG_FILES = 4,
     INFO_LOG_SIZE = 4 << 20,
@@ -186,14 +188,22 @@ static void set_log_options(rocksdb_options_t *options) {
     rocksdb_options_set_level0_stop_writes_trigger(options, LOG_FILES_STOP);
 }
 
-static void set_data_options(rocksdb_options_t *options) {
+// A new MANIFEST starts with the list of live files, which must stay well below the limit, or every
+// edit would rewrite it. The limit is fixed while the store is open, so it follows the disk's size.
+static uint64_t manifest_limit(const char *path) {
+    struct statvfs fs;
+    const uint64_t disk = statvfs(path, &fs) == 0 ? (uint64_t)fs.f_blocks * fs.f_frsize : 0;
+    return min_u64(max_u64(disk / MANIFEST_DISK_DIVISOR, MANIFEST_LIMIT_MIN), MANIFEST_LIMIT_MAX);
+}
+
+static void set_data_options(rocksdb_options_t *options, const char *path) {
     rocksdb_options_set_max_write_buffer_number(options,
                                                 ROCKSDB_DATA_BUFFERS_STALL + DATA_BUFFERS_SPARE);
     rocksdb_options_set_level0_slowdown_writes_trigger(options, DATA_FILES_STOP);
     rocksdb_options_set_level0_stop_writes_trigger(options, DATA_FILES_STOP);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(
         options, (size_t)2 * ROCKSDB_PENDING_GIB_STALL << 30);
-    rocksdb_options_set_max_manifest_file_size(options, DATA_MANIFEST_SIZE_MAX);
+    rocksdb_options_set_max_manifest_file_size(options, manifest_limit(path));
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, MEMTABLE_BLOOM_PERCENT / 100.0);
     rocksdb_options_set_memtable_whole_key_filtering(options, 0);
     // Else the last cursor to leave the inputs of a compaction deletes them, on the loop.
@@ -248,7 +258,7 @@ static enum status make_options(struct rocksdb_engine *self, struct err *err) {
     if (st != STATUS_OK) { return st; }
     set_common_options(self, self->options);
     if (self->use == ROCKSDB_ENGINE_DATA) {
-        set_data_options(self->options);
+        set_data_options(self->options, self->path);
         rocksdb_filter__install(self);
     } else {
         set_log_options(self->options);

@@ -32,6 +32,7 @@ static struct ballast *ballast;
 static struct engine *engine;
 static _Atomic uint64_t quota;  // 0 = none
 static atomic_uint refusals;
+static _Atomic uint64_t disk_size;
 
 static uint64_t used_size(void) {
     uint64_t size = 0;
@@ -62,6 +63,7 @@ int statvfs(const char *path, struct statvfs *out) {
     const fsblkcnt_t blocks = quota != 0 ? 0 : 1 << 20;
     *out =
         (struct statvfs){.f_bsize = 4096, .f_frsize = 4096, .f_bfree = blocks, .f_bavail = blocks};
+    out->f_blocks = disk_size / 4096;
     return 0;
 }
 #endif
@@ -283,6 +285,20 @@ static void test_the_manifest_is_bounded_on_a_full_disk(void **state) {
     buf_deinit(&value);
 }
 
+// Regression: once the list of live files exceeded 16 MiB, every flush rewrote it.
+static void test_the_manifest_has_space_for_a_disk_full_of_tables(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    close_store();
+    disk_size = UINT64_C(1) << 40;
+    open_store(true);
+    rocksdb_options_t *options = ((struct rocksdb_engine *)engine)->options;
+    const uint64_t tables = disk_size / rocksdb_options_get_target_file_size_base(options);
+    const uint64_t list_size = tables * 2 * 4096;  // the first and last key of each
+    disk_size = 0;
+    assert_in_range(rocksdb_options_get_max_manifest_file_size(options), 2 * list_size, 1 << 30);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -293,6 +309,7 @@ int main(void) {
         TEST(test_level0_blocks_nothing_on_a_full_disk),
         TEST(test_futile_sweeps_back_off),
         TEST(test_the_manifest_is_bounded_on_a_full_disk),
+        TEST(test_the_manifest_has_space_for_a_disk_full_of_tables),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
