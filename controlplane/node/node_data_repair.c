@@ -20,26 +20,43 @@ static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
            health.sickness != OPERATIONS_SICK_CLOCK;
 }
 
-static bool has_other_quorum(const struct node_core *core, const struct shard_descriptor *shard) {
+// Remembers the healthy peers during one check of all shards.
+struct peers {
+    const struct node_core *core;
+    struct node_id healthy[CATALOG_NODES_MAX];  // by id, modulo the size
+};
+
+static bool counts_as_healthy(struct peers *self, struct node_id node) {
+    struct node_id *slot = &self->healthy[node.v % CATALOG_NODES_MAX];
+    if (!node_id_equal(*slot, node) && is_healthy_peer(self->core, node)) { *slot = node; }
+    return node_id_equal(*slot, node);
+}
+
+static bool has_other_quorum(struct peers *peers, const struct shard_descriptor *shard) {
     int margin = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (shard->replicas[i].role != SHARD_VOTER) { continue; }
-        margin += is_healthy_peer(core, shard->replicas[i].node) ? 1 : -1;
+        margin += counts_as_healthy(peers, shard->replicas[i].node) ? 1 : -1;
     }
     return (margin > 0 && !shard_descriptor_is_joint(shard)) || MUTANT(REPAIR_WITHOUT_QUORUM);
 }
 
 // An outdated replica lists members that may have given up its keys long ago.
-static bool may_be_last_copy(const struct node_core *core, const struct replica *replica) {
+static bool may_be_last_copy(struct peers *peers, const struct replica *replica) {
+    const struct node_core *core = peers->core;
     if (shard_id_equal(replica_shard(replica), SHARD_CATALOG) || !replica_has_copy(replica) ||
         MUTANT(REPAIR_DROPS_LAST_COPY)) {
         return false;
     }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));
+    const struct shard_descriptor *at = catalog_shard(core->catalog, replica_shard(replica));
+    if (at != NULL && at->epoch == held.epoch && !catalog_has_gap(core->catalog)) {
+        return !has_other_quorum(peers, at);  // the same keys, without a search
+    }
     for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
          it = catalog_right_neighbor(core->catalog, it)) {
-        if (!has_other_quorum(core, it)) { return true; }
+        if (!has_other_quorum(peers, it)) { return true; }
     }
     return false;
 }
@@ -53,13 +70,14 @@ const char *node_data_repair_obstacle(struct node_core *core) {
         return "the cluster was recovered from this node";
     }
     if (!node_core_was_confirmed(core)) { return "the catalog may be out of date"; }
+    struct peers peers = {.core = core};
     bool has_last_copy = node_last_copy_remnant_count(core) > 0;
     for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
         const struct replica *replica = replica_table_at(core->table, i);
-        if (!has_other_quorum(core, replica_descriptor(replica))) {
+        if (!has_other_quorum(&peers, replica_descriptor(replica))) {
             return "a shard has no healthy quorum without this node";
         }
-        has_last_copy = has_last_copy || may_be_last_copy(core, replica);
+        has_last_copy = has_last_copy || may_be_last_copy(&peers, replica);
     }
     return has_last_copy ? "this node may have the last copy of a shard" : NULL;
 }

@@ -213,6 +213,25 @@ static void test_a_data_store_is_kept_while_a_quorum_needs_it(void **state) {
     assert_null(node_data_repair_obstacle(core));
 }
 
+static uint32_t clock_reads;
+
+static uint64_t counting_clock(void *ctx) {
+    (void)ctx;
+    clock_reads++;
+    return fleet->now_ns;
+}
+
+// Regression: idle nodes checked the health of each peer twice per shard, twice a second.
+static void test_the_redundancy_check_looks_at_each_peer_once(void **state) {
+    (void)state;
+    create(3);
+    assert_int_equal(fleet_keyspace(fleet, "many", 32), STATUS_OK);
+    fleet_run(fleet, SETTLE_MS);
+    fleet->nodes[1].env.monotonic_ns = counting_clock;
+    assert_null(node_data_repair_obstacle(fleet->nodes[1].core));
+    assert_in_range(clock_reads, 1, 8);
+}
+
 // Node 1 and node 3 have acknowledged a write that node 2 lacks.
 static void test_a_rebuilt_data_store_forgets_no_acknowledged_entry(void **state) {
     (void)state;
@@ -357,6 +376,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_snapshot_comes_from_the_node_that_can_read_it, teardown),
         cmocka_unit_test_teardown(test_an_unreadable_snapshot_is_retried_with_backoff, teardown),
         cmocka_unit_test_teardown(test_no_recovery_abandons_a_quarantined_shard, teardown),
+        cmocka_unit_test_teardown(test_the_redundancy_check_looks_at_each_peer_once, teardown),
         cmocka_unit_test_teardown(test_a_single_node_rebuilds_its_log, teardown),
         cmocka_unit_test_teardown(test_a_node_with_peers_may_not_rebuild_its_log, teardown),
     };
