@@ -150,6 +150,10 @@ void admin__shard_retain(struct admin_call *call) {
             "pinning outbox messages requires cluster version 11: run `lightcone cluster upgrade`");
         return;
     }
+    if (catalog_cluster_version(node_core_catalog(admin__core(call))) >=
+        CLUSTER_VERSION_BACKUP_ALERT) {
+        order.until_min.v = request->until_min;
+    }
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_retain_encode(&w, &order);

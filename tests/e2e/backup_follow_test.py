@@ -9,7 +9,8 @@ import shutil
 import signal
 import subprocess
 
-from cluster import Cluster, wait
+from breakpoint import Breakpoint
+from cluster import LIGHTCONE, Cluster, wait
 from stubs import pb
 from topic_case import TopicCase, consume, emit, put
 
@@ -366,6 +367,36 @@ class ResetTest(FollowCase):
         waiting.kill()
         self.node().admin.KeyspaceFence(request, timeout=30)
         self.follow()
+        self.save(put(b"new"))
+        self.assertEqual(list(self.rows(self.restore())), [b"new"])
+
+    def test_reset_between_the_check_of_a_pin_and_its_renewal(self):
+        def start(*words):
+            proxy = self.enterContext(Breakpoint(self.node().rpc, lambda method, message: (
+                method == "ShardRetain" and pb.ShardRetainRequest.FromString(message).HasField("pin"))))
+            process = self.spawn(LIGHTCONE, "--address", proxy.address, "--timeout", "90s", "--format", "json", "backup", *words,
+                                 stdout=subprocess.PIPE)
+            self.assertTrue(proxy.reached.wait(60))
+            process.send_signal(signal.SIGSTOP)
+            return proxy, process
+
+        self.follow()
+        self.copy()
+        self.save(put(b"undone", bytes(100000)))
+        self.stop()
+        create = "create", self.name, "--to", self.folder / "partial"
+        slow = self.command("backup", *create, "--rate", 100)
+        wait(lambda: any('"records"' in it.read_text() for it in create[-1].glob("*/progress")), 60)
+        slow.kill()
+        last = self.commit(put(b"undone")).timestamp
+        held = start("follow", self.name, "--to", self.saved, "--interval", "1s"), start(*create, "--resume")
+        self.reset()
+        for proxy, process in held:
+            proxy.release()
+            process.send_signal(signal.SIGCONT)
+        (_, self.follower), (_, resumed) = held
+        with self.subTest("resumed"):
+            self.assertGreater(int(json.load(resumed.stdout)["backup"]["timestamp"]), last)
         self.save(put(b"new"))
         self.assertEqual(list(self.rows(self.restore())), [b"new"])
 

@@ -64,9 +64,10 @@ static bool ask(struct sim_actor *actor) {
     if (actor->call.world->steward.last_client_done) { return ask_release(self); }
     if (!self->is_exporting) {
         struct codec_writer w = begin_call(self, COMMAND_RETAIN, bytes_slice(self->cursor));
-        command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_PIN, self->saved, PIN_ID,
-                                                           COMMAND_PIN_TTL_US_MAX,
-                                                           SHARD_FOLLOW_PIN_OWNER, true});
+        command_retain_encode(&w,
+                              &(struct command_retain){COMMAND_RETAIN_PIN, self->saved, PIN_ID,
+                                                       COMMAND_PIN_TTL_US_MAX,
+                                                       SHARD_FOLLOW_PIN_OWNER, .effects = true});
         return true;
     }
     struct command_export request = {.after = self->saved, .at = self->latest};

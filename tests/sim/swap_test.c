@@ -240,7 +240,7 @@ static struct hlc_ts now(void) {
 static struct hlc_ts follow(struct slice key) {
     const struct hlc_ts at = now();
     retain(key, (struct command_retain){COMMAND_RETAIN_PIN, at, FOLLOWER, HOUR_US,
-                                        SHARD_FOLLOW_PIN_OWNER, true});
+                                        SHARD_FOLLOW_PIN_OWNER, .effects = true});
     return at;
 }
 

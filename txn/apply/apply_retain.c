@@ -161,6 +161,10 @@ static uint32_t find_pin(const struct command_held *held, uint64_t id) {
 static enum status set_pin(struct command_held *held, const struct command_retain *order,
                            struct hlc_ts now) {
     const uint32_t at = find_pin(held, order->id);
+    const struct hlc_ts until = at < held->pin_count ? held->pins[at].until : HLC_ZERO;
+    if (hlc_before(until, order->until_min) && !MUTANT(RENEWS_LOST_PIN)) {
+        return STATUS_SNAPSHOT_TOO_OLD;
+    }
     if (order->at.v != 0 && hlc_before(order->at, held->gc) && !MUTANT(PIN_TOO_LATE)) {
         MARK("apply.pin_too_late");
         return STATUS_SNAPSHOT_TOO_OLD;

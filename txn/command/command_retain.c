@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //   order: u8 format | u8 action | varint at | varint id | varint ttl_us | slice owner
+//          | [u64 until_min]
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 //          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
 //          | if it has MERGED: u64 merged
@@ -34,6 +35,7 @@ void command_retain_encode(struct codec_writer *w, const struct command_retain *
     codec_put_varint(w, self->id);
     codec_put_varint(w, self->ttl_us);
     codec_put_slice(w, slice_from_string(self->owner));
+    if (self->until_min.v != 0) { codec_put_u64(w, self->until_min.v); }
 }
 
 enum status command_retain_decode(struct slice encoded, struct command_retain *out) {
@@ -46,6 +48,7 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
     out->id = codec_get_varint(&r);
     out->ttl_us = codec_get_varint(&r);
     get_owner(&r, out->owner);
+    out->until_min.v = codec_remaining(&r) > 0 ? codec_get_u64(&r) : 0;
     const bool is_backup = out->action == COMMAND_RETAIN_BACKUP;
     if (out->ttl_us > (is_backup ? COMMAND_BACKUP_AGE_US_MAX : COMMAND_PIN_TTL_US_MAX) ||
         (out->action >= COMMAND_RETAIN_PIN && out->id == 0)) {

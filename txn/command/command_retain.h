@@ -33,6 +33,8 @@ struct command_retain {
     uint64_t ttl_us;  // PIN: from its entry on
     char owner[COMMAND_PIN_OWNER_SIZE];
     bool effects;  // PIN: as in command_pin
+    // PIN: if not zero, the pin must exist and last this long. CLUSTER_VERSION_BACKUP_ALERT.
+    struct hlc_ts until_min;
 };
 bool command_is_retain(struct slice encoded);
 void command_retain_encode(struct codec_writer *w, const struct command_retain *self);

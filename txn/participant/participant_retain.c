@@ -5,8 +5,9 @@
 
 void participant__answer_space(struct participant_exec *self, struct command_response *out) {
     if (out->status == STATUS_SNAPSHOT_TOO_OLD) {
-        out->detail = SLICE_LITERAL("at: the timestamp is older than the retention period, "
-                                    "predates the keyspace, or falls within a restore");
+        out->detail = SLICE_LITERAL(
+            "at: the timestamp is older than the retention period, "
+            "predates the keyspace, or falls within a restore; or the pin to renew is lost");
     } else if (out->status == STATUS_RESOURCE_EXHAUSTED) {
         out->detail = SLICE_LITERAL("the shard has reached its limit of 64 pins; see `pin list`");
     }

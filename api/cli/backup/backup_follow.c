@@ -29,32 +29,31 @@ enum {
     RESOLVED_INTERVAL_MS = 1000,
 };
 
-static enum status set_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
-                           void *ctx, struct err *err) {
-    const struct backup_pin_spec pin = {self->log->pin, at, PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
-                                        true};
-    return backup_set_pin(self->session, pin, visit, ctx, err);
+static struct backup_pin_spec pin_at(const struct backup_follow *self, uint64_t at) {
+    return (struct backup_pin_spec){self->log->pin, at, PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
+                                    .effects = true};
 }
 
 enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,
                               struct err *err) {
     *out_present = 0;
-    return set_pin(self, at, retain_note_present, out_present, err);
+    return backup_set_pin(self->session, pin_at(self, at), retain_note_present, out_present, err);
 }
 
 // Every shard renews the pin after the end of a segment, and before that segment is durable.
-enum status backup_follow_check(const struct backup_follow *self, struct err *err) {
-    const struct hlc_ts renewed = {max_u64(self->saved, self->renewed)};
-    const struct backup_pin_state pin = {self->log->pin, .at_max = self->saved,
-                                         .until_min =
-                                             hlc_add_us(renewed, PIN_TTL_MS * UINT64_C(1000)).v};
-    return backup_check_pin(self->session, pin, err);
-}
-
 static enum status renew_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
                              void *ctx, struct err *err) {
-    const enum status st = backup_follow_check(self, err);
-    return st == STATUS_OK ? set_pin(self, at, visit, ctx, err) : st;
+    const struct hlc_ts renewed = {max_u64(self->saved, self->renewed)};
+    struct backup_pin_spec pin = pin_at(self, at);
+    pin.until_min = hlc_add_us(renewed, PIN_TTL_MS * UINT64_C(1000)).v;
+    const struct backup_pin_state held = {pin.id, .at_max = self->saved,
+                                          .until_min = pin.until_min};
+    const enum status st = backup_check_pin(self->session, held, err);
+    return st == STATUS_OK ? backup_set_pin(self->session, pin, visit, ctx, err) : st;
+}
+
+enum status backup_follow_renew(const struct backup_follow *self, struct err *err) {
+    return renew_pin(self, self->saved, NULL, NULL, err);
 }
 
 static void note_earliest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
@@ -201,7 +200,7 @@ static enum status finish(struct segment *self, struct err *err) {
     backup_alert_follow(follow->session, follow->log->pin, follow->saved);
     if (!self->deleted) { backup_follow_report(follow); }
     home_warn_of_omitted(follow->cli, follow->keyspace, self->rows_with_others);
-    return renew_pin(follow, follow->saved, NULL, NULL, err);
+    return backup_follow_renew(follow, err);
 }
 
 // --- The loop
@@ -236,7 +235,14 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
                                                               : add_changes(&self, watch, err);
     }
     schedule->due_ns = progress_now_ns() + follow->interval_ns;
-    if (st == STATUS_OK) { st = finish(&self, err); }
+    if (st == STATUS_OK) {
+        st = finish(&self, err);
+    } else if (st == STATUS_RESOURCE_EXHAUSTED && self.resolved > follow->saved) {
+        // A watch that falls behind may always end before the segment is due.
+        const struct err cause = *err;
+        st = finish(&self, err);
+        if (st == STATUS_OK) { st = err_set(err, cause.status, "%s", cause.message); }
+    }
     backup_segment_writer_deinit(&self.writer);
     return st;
 }

@@ -32,8 +32,8 @@ struct backup_follow {
 // acknowledged commits.
 NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64_t at,
                                         uint64_t *out_present, struct err *err);
-// SNAPSHOT_TOO_OLD: the pin is not as this log left it. Setting it again erases the evidence.
-NODISCARD enum status backup_follow_check(const struct backup_follow *self, struct err *err);
+// Renews the pin at `saved`. SNAPSHOT_TOO_OLD: it is not as this log left it.
+NODISCARD enum status backup_follow_renew(const struct backup_follow *self, struct err *err);
 // Prints `saved` in JSON mode.
 void backup_follow_report(const struct backup_follow *self);
 // Writes segments until it has `stopped`, or `goes_on` returns false after one. SNAPSHOT_TOO_OLD:

@@ -267,8 +267,8 @@ static enum status prepare(struct backup_follower *self, const struct backup_she
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
-    if (!is_new_chain) { st = backup_follow_check(follow, &self->err); }
-    if (st == STATUS_OK) { st = backup_follow_pin(follow, follow->saved, &present, &self->err); }
+    st = is_new_chain ? backup_follow_pin(follow, follow->saved, &present, &self->err)
+                      : backup_follow_renew(follow, &self->err);
     if (st != STATUS_OK || (base != NULL && base->finished)) { return st; }
     return take_backup(self, shelf, base != NULL);
 }

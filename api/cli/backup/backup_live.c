@@ -99,22 +99,32 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     request.keyspace_id = session->keyspace;
     request.pin = &pin;
     request.ttl_ms = spec.ttl_ms;
+    request.until_min = MUTANT(LOG_SPANS_RECOVERY) ? 0 : spec.until_min;
     return retain_walk(session, request, visit, ctx, err);
 }
 
 // The present is not known before all shards are pinned, so they are first held where they are.
-enum status backup_pin(const struct session *session, struct backup_manifest *backup,
-                       struct err *err) {
+static enum status pin_backup(const struct session *session, struct backup_manifest *backup,
+                              uint64_t until_min, struct err *err) {
     uint8_t random[LC_TXN_ID_SIZE];
     lc_txn_id_make(random);
     if (backup->pin == 0) { backup->pin = hash64(slice_make(random, sizeof(random)), 0) | 1; }
     const struct backup_pin_spec pin = {
-        backup->pin, backup->timestamp, PIN_TTL_MS, "backup by ",
-        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS)};
+        backup->pin,
+        backup->timestamp,
+        PIN_TTL_MS,
+        "backup by ",
+        backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS),
+        until_min};
     const enum status st =
         backup_set_pin(session, pin, retain_note_present, &backup->pinned_at, err);
     if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }
     return st;
+}
+
+enum status backup_pin(const struct session *session, struct backup_manifest *backup,
+                       struct err *err) {
+    return pin_backup(session, backup, 0, err);
 }
 
 struct pin_search {
@@ -143,10 +153,8 @@ enum status backup_check_pin(const struct session *session, struct backup_pin_st
     enum status st = retain_walk(session, request, look_for_pin, &search, err);
     if (pin.skips_unavailable && backup_is_unavailable(st)) { st = STATUS_OK; }
     if (st == STATUS_OK && search.is_lost) {
-        // A deposed leader may have answered. Releasing an unused id reads through the log.
-        request.release = pin.id ^ 2;
         search.is_lost = false;
-        st = retain_walk(session, request, look_for_pin, &search, err);
+        st = retain_walk_current(session, pin.id, look_for_pin, &search, err);
     }
     if (st != STATUS_OK || !search.is_lost || MUTANT(LOG_SPANS_RECOVERY)) { return st; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
@@ -156,10 +164,10 @@ enum status backup_check_pin(const struct session *session, struct backup_pin_st
 
 enum status backup_keep_pin(const struct session *session, struct backup_manifest *backup,
                             struct err *err) {
-    const struct backup_pin_state pin = {.id = backup->pin};
-    const enum status st =
-        pin.id != 0 && backup->timestamp != 0 ? backup_check_pin(session, pin, err) : STATUS_OK;
-    return st == STATUS_OK ? backup_pin(session, backup, err) : st;
+    if (backup->pin == 0 || backup->timestamp == 0) { return backup_pin(session, backup, err); }
+    const struct backup_pin_state pin = {.id = backup->pin, .until_min = 1};
+    const enum status st = backup_check_pin(session, pin, err);
+    return st == STATUS_OK ? pin_backup(session, backup, pin.until_min, err) : st;
 }
 
 // --- Its rows

@@ -42,12 +42,14 @@ struct backup_pin_spec {
     uint64_t ttl_ms;
     const char *owner_prefix;  // the operator's name follows
     bool effects;
+    uint64_t until_min;  // as in ShardRetainRequest
 };
 // Sets or renews a pin on every shard.
 NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
                                      retain_visit_fn visit, void *ctx, struct err *err);
 // A pin is the evidence that the cluster still has the history that was saved so far: nodes that
-// were reset to older files lack it, or its last renewal. So check it before every renewal.
+// were reset to older files lack it, or its last renewal. So every renewal passes `until_min`.
+// It also checks first, because the nodes may have gone back to a version that ignores that.
 struct backup_pin_state {
     uint64_t id;
     uint64_t at_min;

@@ -85,10 +85,8 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
     request.keyspace_id = cli->session->keyspace;
     enum status st = retain_walk(cli->session, request, note_newest, &newest, err);
     if (st == STATUS_OK && !starts && (newest.has_gap || !newest.is_pinned)) {
-        // A deposed leader may have answered. Releasing an unused id reads through the log.
-        request.release = newest.id ^ 2;
         newest.has_gap = newest.is_pinned = false;
-        st = retain_walk(cli->session, request, note_newest, &newest, err);
+        st = retain_walk_current(cli->session, newest.id, note_newest, &newest, err);
     }
     if (st == STATUS_OK && starts) {
         st = ask_all(cli->session, writer->source.keyspace_id, &newest, err);

@@ -49,6 +49,14 @@ enum status retain_walk(const struct session *session, Lightcone__V1__ShardRetai
     return fan_out(&walked, walk_range, &(struct walk){session, request, visit, ctx}, err);
 }
 
+enum status retain_walk_current(const struct session *session, uint64_t pin, retain_visit_fn visit,
+                                void *ctx, struct err *err) {
+    Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
+    request.keyspace_id = session->keyspace;
+    request.release = pin ^ 2;  // an unused id
+    return retain_walk(session, request, visit, ctx, err);
+}
+
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
     uint64_t *latest = ctx;
     if (shard->timestamp > *latest) { *latest = shard->timestamp; }

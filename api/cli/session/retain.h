@@ -14,6 +14,10 @@ typedef void (*retain_visit_fn)(void *ctx, const Lightcone__V1__ShardRetainRespo
 NODISCARD enum status retain_walk(const struct session *session,
                                   Lightcone__V1__ShardRetainRequest request, retain_visit_fn visit,
                                   void *ctx, struct err *err);
+// Visits each shard of the session's keyspace through its log, so no deposed leader can answer.
+// `pin` is the caller's, which stays as it is.
+NODISCARD enum status retain_walk_current(const struct session *session, uint64_t pin,
+                                          retain_visit_fn visit, void *ctx, struct err *err);
 // A visitor that raises the uint64_t at ctx to the timestamp of each answer.
 void retain_note_present(void *ctx, const Lightcone__V1__ShardRetainResponse *shard);
 NODISCARD enum status retain_release(const struct session *session, uint64_t id, struct err *err);

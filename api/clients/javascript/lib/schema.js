@@ -1668,6 +1668,7 @@ message ShardRetainRequest {
   uint64 ttl_ms = 4;
   fixed64 release = 5;
   BackupStatus backup = 6;
+  fixed64 until_min = 7;
 }
 message ShardRetainResponse {
   bytes next = 1;

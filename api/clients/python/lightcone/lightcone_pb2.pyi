@@ -2408,20 +2408,22 @@ class ShardReplica(_message.Message):
     def __init__(self, node: _Optional[int] = ..., role: _Optional[_Union[ReplicaRole, str]] = ..., incarnation: _Optional[int] = ..., outgoing: bool = ...) -> None: ...
 
 class ShardRetainRequest(_message.Message):
-    __slots__ = ["backup", "key", "keyspace_id", "pin", "release", "ttl_ms"]
+    __slots__ = ["backup", "key", "keyspace_id", "pin", "release", "ttl_ms", "until_min"]
     BACKUP_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     PIN_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MIN_FIELD_NUMBER: _ClassVar[int]
     backup: BackupStatus
     key: bytes
     keyspace_id: int
     pin: Pin
     release: int
     ttl_ms: int
-    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ..., backup: _Optional[_Union[BackupStatus, _Mapping]] = ...) -> None: ...
+    until_min: int
+    def __init__(self, keyspace_id: _Optional[int] = ..., key: _Optional[bytes] = ..., pin: _Optional[_Union[Pin, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., release: _Optional[int] = ..., backup: _Optional[_Union[BackupStatus, _Mapping]] = ..., until_min: _Optional[int] = ...) -> None: ...
 
 class ShardRetainResponse(_message.Message):
     __slots__ = ["alive_size", "backups", "dead_size", "effects_size", "fences", "gc", "history_size", "next", "outcomes_size", "pins", "retention_ms", "swept_gc", "timestamp", "versions_size"]

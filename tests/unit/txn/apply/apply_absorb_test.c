@@ -180,8 +180,8 @@ static void retain(char at, struct command_retain order) {
 }
 
 static void follow(char at, uint64_t pin) {
-    retain(at,
-           (struct command_retain){COMMAND_RETAIN_PIN, lazy.clock, pin, HOUR_US, FOLLOWER, true});
+    retain(at, (struct command_retain){COMMAND_RETAIN_PIN, lazy.clock, pin, HOUR_US, FOLLOWER,
+                                       .effects = true});
 }
 
 static void raise_gc(char at) {

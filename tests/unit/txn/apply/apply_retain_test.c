@@ -126,6 +126,19 @@ static void collect(struct fixture *self) {
 
 // --- The frontier
 
+static void test_a_renewal_needs_the_previous_one(void **state) {
+    (void)state;
+    struct command_retain renewal = {COMMAND_RETAIN_PIN, .id = 1, .ttl_us = HOUR_US,
+                                     .until_min = {1}};
+    assert_int_equal(order(&f, renewal), STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(pin(1, 0), STATUS_OK);
+    renewal.until_min = hlc_add_us(f.clock, HOUR_US);
+    assert_int_equal(order(&f, renewal), STATUS_OK);
+    renewal.until_min.v = hlc_add_us(f.clock, HOUR_US).v + 1;
+    assert_int_equal(order(&f, renewal), STATUS_SNAPSHOT_TOO_OLD);
+    assert_int_equal(order(&f, renewal), STATUS_SNAPSHOT_TOO_OLD);  // the refusal renewed nothing
+}
+
 static void test_the_frontier_stays_below_closed_and_living_pins(void **state) {
     (void)state;
     const uint64_t first = run(&f, OPS(PUT("a", "1")));
@@ -756,6 +769,7 @@ static void test_the_outcomes_of_a_home_outlast_jumps_and_then_expire(void **sta
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(test_a_renewal_needs_the_previous_one),
         TEST(test_the_frontier_stays_below_closed_and_living_pins),
         TEST(test_a_floor_overrides_only_the_pins_of_the_owner_that_it_names),
         TEST(test_a_shard_has_a_bounded_number_of_pins),
