@@ -84,6 +84,8 @@ struct node_core_config {
     struct dispatch_limits dispatch;
     struct changes_limits changes;
     struct homes_limits homes;
+    uint64_t recovery_hold_us;          // how long an unsafe recovery pauses a keyspace's GC
+    uint64_t renewal_retention_us_min;  // idle shards get entries from this retention on; 0 = never
     // The catalogue changed: addresses, keyspaces or shards. May be NULL.
     void (*catalog_changed)(void *ctx);
     void *ctx;

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 // Proposes FRONTIER for the shards that this node leads. It is the one place where a clock decides
 // what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
+#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_expunge.h"
 #include "controlplane/node/node_readers.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_recovery.h"
 
 #include <utlist.h>
 
@@ -80,17 +84,61 @@ static uint64_t recent_jump_us(const struct node_core *self, uint64_t retention_
     return since_us < retention_us && !MUTANT(JUMP_AGES_HISTORY) ? self->retain.jump_us : 0;
 }
 
-// A partitioned read replica of an idle shard must have a snapshot in common with busy shards. Only
-// an applied command gives it one that also survives a restart.
-static bool needs_renewal(struct node_core *self, const struct shard_descriptor *shard,
-                          uint64_t wall_us, uint64_t retention_us) {
-    const uint64_t latest_us = hlc_wall_us(apply_latest(self->apply, shard->id));
-    return retention_us != 0 && latest_us + retention_us / RENEWALS_PER_RETENTION < wall_us &&
-           node_core__has_read_replicas(self, bytes_slice(shard->start)) &&
-           !MUTANT(IDLE_READER_EXPIRES);
+// The keyspaces with a recent unsafe recovery. Each pass lists them at most once.
+struct recovered {
+    bool is_listed;
+    uint32_t *keyspaces;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+static bool contains(const struct recovered *self, uint32_t keyspace) {
+    for (uint32_t i = self->count; i > 0; i--) {
+        if (self->keyspaces[i - 1] == keyspace) { return true; }
+    }
+    return false;
 }
 
-static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us) {
+// The last consistent snapshot may become readable only through the recovery, and be older than the
+// retention period by then. So all shards of the keyspace keep it for a while.
+static bool is_held(struct node_core *self, struct recovered *recovered, struct slice key) {
+    if (self->config.recovery_hold_us == 0) { return false; }
+    const uint64_t wall_us = node_core_wall_us(self);
+    for (uint32_t i = 0; !recovered->is_listed && i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        struct shard_recovery recovery;
+        if (!shard_recovery_of(shard, &recovery) || shard_descriptor_is_empty(shard) ||
+            hlc_wall_us(recovery.since) + self->config.recovery_hold_us < wall_us) {
+            continue;
+        }
+        const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
+        if (contains(recovered, keyspace)) { continue; }
+        ARRAY_RESERVE(recovered->keyspaces, recovered->count, recovered->capacity, 16);
+        recovered->keyspaces[recovered->count++] = keyspace;
+    }
+    recovered->is_listed = true;
+    return contains(recovered, shard_keyspace_of(key));
+}
+
+// A partitioned read replica or a survivor of an idle shard must have a snapshot in common with busy
+// shards. Only an applied command gives it one that also survives a restart.
+static bool needs_renewal(struct node_core *self, const struct shard_descriptor *shard,
+                          uint64_t wall_us, uint64_t retention_us) {
+    const uint64_t period_us = retention_us / RENEWALS_PER_RETENTION;
+    const uint64_t due_us = hlc_wall_us(apply_latest(self->apply, shard->id)) + period_us;
+    if (retention_us == 0 || wall_us <= due_us || MUTANT(IDLE_READER_EXPIRES)) { return false; }
+    if (node_core__has_read_replicas(self, bytes_slice(shard->start))) { return true; }
+    const uint64_t least_us = self->config.renewal_retention_us_min;
+    const uint64_t spread_us = hash64_u64(shard->id.v) % (period_us / 4 + 1);
+    const bool has_neighbor = shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE ||
+                              shard->end->size > SHARD_KEYSPACE_PREFIX_SIZE;
+    return least_us != 0 && retention_us >= least_us && wall_us > due_us + spread_us &&
+           has_neighbor && shard->replica_count > 1 &&
+           !catalog_shard_is_deleted(self->catalog, shard);
+}
+
+static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us,
+                    struct recovered *recovered) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     struct hlc_ts want;
     if (!replica_is_ready(replica) || shard_descriptor_is_empty(shard)) { return; }
@@ -101,7 +149,7 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
         return;
     }
     if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
-        may_propose(self, shard->id)) {
+        may_propose(self, shard->id) && !is_held(self, recovered, bytes_slice(shard->start))) {
         // Neither writes nor expiries pull the frontier into the retention period.
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
@@ -143,8 +191,10 @@ void node_core__retain_on_time(void *ctx) {
         return;
     }
     const uint32_t count = replica_table_count(self->table);
+    struct recovered recovered = {0};
     for (uint32_t i = 0; i < count && i < LOOKS_MAX; i++) {
         self->retain.position = (self->retain.position + 1) % count;
-        look_at(self, replica_table_at(self->table, self->retain.position), wall_us);
+        look_at(self, replica_table_at(self->table, self->retain.position), wall_us, &recovered);
     }
+    mem_free(recovered.keyspaces);
 }

@@ -108,6 +108,26 @@ class RebuildTest(unittest.TestCase):
         self.command("keyspace create new")
         self.command("kv put new key value")
 
+    def test_the_reported_time_outlasts_the_retention_period(self):
+        def write(name):
+            mutations = [pb.Mutation(put=pb.Put(key=b"key", value=b"later"))]
+            return self.survivor.data_service.Commit(pb.CommitRequest(keyspace=name, mutations=mutations), timeout=30).timestamp
+
+        self.begin(Cluster(3))
+        self.command("keyspace alter t --retention 10s")
+        for key in "0Aa0Aa":
+            self.command(f"kv put t {key} value")
+        self.lose_others()
+        self.restart()
+        (keyspace,) = self.plan()["keyspaces"]
+        self.recover()
+        write("t")
+        self.command("keyspace create other")
+        self.command("keyspace alter other --retention 10s")
+        collected = f"kv get other key --at {write('other') - 1}"
+        wait(lambda: "retention" in self.command(collected, check=False).stderr, 60, "GC in a keyspace that was not recovered")
+        self.assertIn("kept", self.command(f"kv export t --at {keyspace['complete_until']}").stdout)
+
     def test_users_a_kill_after_the_commit_point_and_a_second_recovery(self):
         self.begin(SecureCluster(3))
         self.command("grant add ann reader t")

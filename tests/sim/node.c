@@ -519,6 +519,9 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->homes.window = plan->home_window;
     config->samples_heat = plan->id >= SIM_PLAN_V11_LOAD;
     if (plan->id < SIM_PLAN_V11_QUEUE) { config->queue_max = 0; }
+    if (plan->id >= SIM_PLAN_V12_RENEWALS) {
+        config->recovery_hold_us = config->renewal_retention_us_min = 1000000;
+    }
     config->calls_max = 64;  // a few clients
     config->served_max = 256;
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Node 1 outlives all others, and rebuilds the cluster. Node 2 leads the catalogue and shard HIGH,
 // and node 3 leads shard LOW, so a one-way partition leaves some of the survivor's logs behind.
+#include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_clock.h"
@@ -456,6 +457,41 @@ static void test_rebuild_names_a_consistent_time(void **state) {
     assert_int_equal(fleet_get_at(fleet, 1, key(3), snapshot), 1);
 }
 
+enum { RETENTION_MS = 10 * SECOND, HOLD_MS = 2 * RETENTION_MS };
+
+static void keep_history(struct node_core_config *config) {
+    config->recovery_hold_us = HOLD_MS * UINT64_C(1000);
+    config->renewal_retention_us_min = RETENTION_MS * UINT64_C(1000);
+}
+
+static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state) {
+    (void)state;
+    begin(true);
+    fleet->configure = keep_history;
+    for (uint32_t id = 1; id <= 3; id++) {
+        crash(id);
+    }
+    fleet_run(fleet, 4 * SECOND);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_alter_keyspace_encode(
+        &w,
+        &(struct catalog_alter_keyspace){1, CATALOG_ALTER_RETENTION, .retention_ms = RETENTION_MS});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    for (uint32_t ms = 0; ms < 5 * RETENTION_MS; ms += SECOND) {
+        assert_int_equal(fleet_put(fleet, 1, key(0), 2), STATUS_OK);
+        fleet_run(fleet, SECOND);
+    }
+    rebuild(1, true);
+    const struct command_snapshot snapshot = {
+        .consistency = COMMAND_AT, .at = hlc_smaller(complete_until(0), complete_until(3))};
+    put_all(1, 3);
+    fleet_run(fleet, RETENTION_MS + 2 * SECOND);
+    assert_int_equal(fleet_get_at(fleet, 1, key(0), snapshot), 2);
+    assert_int_equal(fleet_get_at(fleet, 1, key(3), snapshot), 1);
+    fleet_run(fleet, HOLD_MS);
+    assert_int_equal(fleet_get_at(fleet, 1, key(0), snapshot), UINT64_MAX);
+}
+
 static void test_rebuild_trusts_the_clock_unless_it_is_quarantined(void **state) {
     (void)state;
     for (int64_t days = -3; days <= 3; days += 6) {
@@ -504,6 +540,7 @@ int main(void) {
         TEST(test_rebuild_leaves_no_gap_between_shards),
         TEST(test_rebuild_resolves_prepared_transactions),
         TEST(test_rebuild_names_a_consistent_time),
+        TEST(test_the_named_time_stays_readable_beside_an_idle_shard),
         TEST(test_rebuild_trusts_the_clock_unless_it_is_quarantined),
         TEST(test_rebuild_twice),
     };
