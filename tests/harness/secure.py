@@ -3,6 +3,7 @@
 import pathlib
 import signal
 import subprocess
+import threading
 import time
 from typing import Any, Optional
 
@@ -39,6 +40,7 @@ class Pki:
     def __init__(self, folder: pathlib.Path, cluster: str = "test", parent: Optional["Pki"] = None) -> None:
         self.folder, self.cluster = folder, cluster
         self.count = 0
+        self.lock = threading.Lock()  # for the count and the files that openssl shares
         folder.mkdir(parents=True)
         (folder / "index").touch()
         issuer = ["-CA", f"{parent.folder}/ca.crt", "-CAkey", f"{parent.folder}/ca.key"] if parent else []
@@ -49,8 +51,9 @@ class Pki:
         subprocess.run(["openssl", *words], cwd=self.folder, check=True, capture_output=True)
 
     def _folder(self) -> pathlib.Path:
-        self.count += 1
-        made = self.folder / str(self.count)
+        with self.lock:
+            self.count += 1
+            made = self.folder / str(self.count)
         made.mkdir()
         (made / "ca.crt").write_text(self.ca)
         return made
@@ -59,11 +62,12 @@ class Pki:
               digest: str = "sha256") -> pathlib.Path:
         """Returns a new folder with ca.crt, STEM.crt and STEM.key. days: the first and the last of its life, from today."""
         made = self._folder()
-        (self.folder / "signing").write_text(f"{SIGNING}extendedKeyUsage = {usage}\nsubjectAltName = {names}\n")
         begin, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * DAY)) for day in days)
-        self._openssl("req", "-new", *(key or NEW_KEY), "-keyout", f"{made}/{stem}.key", "-out", "request", "-subj", "/CN=leaf")
-        self._openssl("ca", "-batch", "-notext", "-config", "signing", "-extensions", "leaf", "-cert", "ca.crt", "-keyfile", "ca.key",
-                      "-in", "request", "-out", f"{made}/{stem}.crt", "-startdate", begin, "-enddate", end, "-md", digest)
+        with self.lock:
+            (self.folder / "signing").write_text(f"{SIGNING}extendedKeyUsage = {usage}\nsubjectAltName = {names}\n")
+            self._openssl("req", "-new", *(key or NEW_KEY), "-keyout", f"{made}/{stem}.key", "-out", "request", "-subj", "/CN=leaf")
+            self._openssl("ca", "-batch", "-notext", "-config", "signing", "-extensions", "leaf", "-cert", "ca.crt", "-keyfile", "ca.key",
+                          "-in", "request", "-out", f"{made}/{stem}.crt", "-startdate", begin, "-enddate", end, "-md", digest)
         (made / f"{stem}.key").chmod(0o600)
         return made
 
