@@ -37,8 +37,8 @@ shard loop, so a large backlog shows late.
 
 A message is due if it is the first of its key, its topic is not paused, and it is neither scheduled for later nor in a
 retry backoff. The wait counts from its commit, its scheduled time or the end of its backoff, whichever is latest. A
-topic has a series only while a message has been due for over a second. After 256 topics, further ones share
-the label `(other)` until the node restarts."""),
+topic has a series only while a message has been due for over a second. Beyond 256 such topics, the rest share
+the label `(other)`."""),
 }
 
 
