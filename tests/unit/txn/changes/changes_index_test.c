@@ -89,8 +89,54 @@ static void test_skipping_loses_no_write(void **state) {
     (void)catch_up(hot);
 }
 
+// Returns the visits needed to list `count` writes to scattered keys, or their expiry times.
+static uint64_t cost_of(enum changes_kind kind, uint64_t count) {
+    store = sim_engine_create(&(struct sim_engine_options){0});
+    struct engine_batch *batch = engine_batch_create(store);
+    for (uint64_t i = 1; i <= count; i++) {
+        const uint64_t key = i * 40503;
+        mvcc_put_version(batch, slice_make((uint8_t[]){'k', (uint8_t)(key >> 8), (uint8_t)key}, 3),
+                         &(struct mvcc_version){
+                             .ts = {i}, .prepared = {i}, .kind = MVCC_PUT, .expires = {i + 1}});
+    }
+    assert_int_equal(engine_write(store, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
+    size_t total = 0;
+    uint64_t visited = 0;
+    struct changes_query query = {kind, SLICE_LITERAL("a"), .end = SLICE_LITERAL("z")};
+    struct changes_index previous;
+    changes_index_init(&previous, &query, HLC_ZERO, &total);
+    while (query.after.ts.v <= count) {
+        struct changes_index index;
+        changes_index_init(&index, &query, (struct hlc_ts){count + 1}, &total);
+        changes_index_inherit(&index, &previous);
+        while (index.state != CHANGES_LOADED) {
+            visited += changes_index_scan(&index, store, STEP);
+            changes_index_shrink(&index, INDEX_SIZE);
+        }
+        query.after.ts = index.to->ts;
+        changes_index_deinit(&previous);
+        previous = index;
+    }
+    changes_index_deinit(&previous);
+    engine_close(store);
+    return visited;
+}
+
+// The manual states this cost. An index has room for 232 positions.
+static void test_scattered_keys_need_one_pass_per_index(void **state) {
+    (void)state;
+    for (uint64_t passes = 4; passes <= 32; passes *= 2) {
+        const uint64_t count = passes * 232;
+        assert_in_range(cost_of(CHANGES_WRITES, count), (passes - 1) * count, passes * count);
+        assert_int_equal(cost_of(CHANGES_EXPIRIES, count), passes * count);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_ascending_keys_need_few_passes),
-                                       cmocka_unit_test(test_skipping_loses_no_write)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_ascending_keys_need_few_passes),
+        cmocka_unit_test(test_scattered_keys_need_one_pass_per_index),
+        cmocka_unit_test(test_skipping_loses_no_write)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
