@@ -68,6 +68,8 @@ struct participant {
     struct fair_pool serving;
     struct participant_windows windows;
     struct participant_sent sent[PARTICIPANT_SENT_MAX];
+    // The requests being served, indexed like `sent`.
+    const struct participant_served *running[PARTICIPANT_SENT_MAX];
     struct buf message;      // being encoded for sending
     struct buf descriptors;  // delta of an answer being made
     struct buf spares[PARTICIPANT_SPARES_MAX];

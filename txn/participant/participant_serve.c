@@ -13,15 +13,25 @@ static bool tells_waits(const struct participant *self) {
     return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
 }
 
+// All attempts and probes of a call have the same index.
+static size_t index_of(struct node_id gateway, uint64_t id) {
+    enum { NODE_STRIDE = 397 };  // keeps the low places of different gateways apart
+    _Static_assert((1 << PARTICIPANT_ID_PLACE_BITS) % PARTICIPANT_SENT_MAX == 0, "only the place");
+    return (id + (uint64_t)gateway.v * NODE_STRIDE) % PARTICIPANT_SENT_MAX;
+}
+
+static bool probes_running_call(const struct participant *self, struct node_id from, uint64_t id) {
+    const struct participant_served *served = self->running[index_of(from, id)];
+    return served != NULL && node_id_equal(served->from, from) &&
+           ((served->id ^ id) & ~PARTICIPANT_ID_ATTEMPT_MASK) == PARTICIPANT_ID_PROBE;
+}
+
 // A gateway cannot tell a slow response from a lost one, so it asks again. It accepts the result of
 // any attempt, so one in transit is enough.
 static void send_large_result(struct participant *self, struct node_id to, uint64_t id) {
-    enum { NODE_STRIDE = 397 };  // keeps the low places of different gateways apart
     const struct env *env = self->config.env;
-    const uint64_t attempts = (UINT64_C(1) << PARTICIPANT_ID_ATTEMPT_BITS) - 1;
-    const uint64_t call = id & ~(attempts << PARTICIPANT_ID_PLACE_BITS);
-    struct participant_sent *sent =
-        &self->sent[(call + (uint64_t)to.v * NODE_STRIDE) % PARTICIPANT_SENT_MAX];
+    const uint64_t call = id & ~PARTICIPANT_ID_ATTEMPT_MASK;
+    struct participant_sent *sent = &self->sent[index_of(to, id)];
     if (node_id_equal(sent->to, to) && sent->call == call &&
         env_now(env) < participant_transit_until_ns(&sent->transit, env, self->config.attempt_ns)) {
         return;
@@ -55,6 +65,8 @@ static void refuse(struct participant *self, struct node_id to, uint64_t id, enu
 
 static void served_end(struct participant_served *served) {
     struct participant *self = served->exec.participant;
+    const size_t index = index_of(served->from, served->id);
+    if (self->running[index] == served) { self->running[index] = NULL; }
     participant_finish(&served->exec);
     fair_pool_release(&self->serving, served->exec.owner, 1);
     served->next_free = self->served_free;
@@ -100,6 +112,8 @@ static void serve(struct participant *self, struct node_id from,
     served->exec.story = tells_waits(self) ? &served->story : NULL;
     served->from = from;
     served->id = request->id;
+    const size_t index = index_of(from, request->id);
+    if (self->running[index] == NULL) { self->running[index] = served; }
     struct command_response response;
     if (participant_execute(&served->exec, request, &response)) {
         served_done(&served->exec, &response);
@@ -130,6 +144,8 @@ enum status participant_on_request(struct participant *self, struct node_id from
     }
     // Nobody waits any more: the answer alone would cost more than it is worth.
     if (request.budget_us == 0) { return STATUS_OK; }
+    // A response would overtake the result, and the gateway would send the request again.
+    if (probes_running_call(self, from, request.id)) { return STATUS_OK; }
     serve(self, from, &request);
     return STATUS_OK;
 }

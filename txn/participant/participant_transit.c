@@ -11,7 +11,7 @@ struct participant_transit participant_transit_send(const struct env *env, struc
     env_send(env, peer, type, body);
     if (body.size < PARTICIPANT_TRANSIT_SIZE_MIN) { return (struct participant_transit){0}; }
     const struct env_queue queue = env_queue(env, peer, false);
-    return (struct participant_transit){.hop = queue.hop, .end = queue.added};
+    return (struct participant_transit){peer, queue.hop, env_now(env), .end = queue.added};
 }
 
 uint64_t participant_transit_until_ns(struct participant_transit *self, const struct env *env,
@@ -24,6 +24,11 @@ uint64_t participant_transit_until_ns(struct participant_transit *self, const st
     // If it left since the last check, its end may still be in the network.
     if (is_waiting || self->was_waiting) {
         self->until_ns = env_now(env) + patience_ns - queue.idle_ns;
+    }
+    // A probe would overtake that end on another route, so it gets as long again as the rest took.
+    if (self->was_waiting && !is_waiting &&
+        !node_id_equal(env_queue(env, self->peer, false).hop, self->hop)) {
+        self->until_ns += env_now(env) - self->sent_ns;
     }
     self->was_waiting = is_waiting;
     return self->until_ns;

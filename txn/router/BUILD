@@ -8,6 +8,7 @@ lightcone_cc_library(
         "router_call.c",
         "router_clock.c",
         "router_internal.h",
+        "router_probe.c",
         "router_route.c",
         "router_silence.c",
         "router_target.c",

@@ -87,8 +87,7 @@ void router_destroy(struct router *self) {
     router__free_if_closed(self);
 }
 
-// A read that needs no leader.
-static bool may_go_anywhere(const struct router_call *call) {
+bool router__may_go_anywhere(const struct router_call *call) {
     struct command_snapshot snapshot;
     return command_traits(call->kind).anywhere &&
            command_snapshot_peek(call->payload, &snapshot) == STATUS_OK &&
@@ -125,7 +124,7 @@ void router_start(struct router *self, struct router_call *call) {
     slot->call = call;
     slot->state = ROUTER_SLOT_LOCAL;
     slot->generation = generation + 1;
-    slot->anywhere = may_go_anywhere(call);
+    slot->anywhere = router__may_go_anywhere(call);
     slot->maybe_applied = call->maybe_applied;
     if (call->kind == COMMAND_COMMIT) { slot->started_ns = router__now(self); }
     if (call->kind == COMMAND_TXN_STATUS) {
@@ -186,6 +185,7 @@ void router_on_leader(struct router *self, struct shard_id shard, struct node_id
     for (struct router_slot *slot = *router__waiters(self, shard); slot != NULL;
          slot = slot->next) {
         if (!shard_id_equal(slot->shard, shard)) { continue; }
+        slot->probes.leader = leader;
         if (slot->state == ROUTER_SLOT_REMOTE) {
             if (!is_superseded(self, slot, leader)) { continue; }
             MARK("router.leader_superseded");

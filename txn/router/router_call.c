@@ -24,12 +24,7 @@
 #include <stdio.h>
 
 // id = generation (36 bits) | attempt (8 bits) | place in the table (20 bits)
-enum {
-    ID_PLACE_BITS = PARTICIPANT_ID_PLACE_BITS,
-    ID_ATTEMPT_BITS = PARTICIPANT_ID_ATTEMPT_BITS,
-    ID_GENERATION_BITS = 36,
-    DETAIL_SIZE = 200
-};
+enum { ID_GENERATION_BITS = 36, DETAIL_SIZE = 200 };
 
 static uint64_t low_bits(uint64_t v, unsigned bits) {
     return v & ((UINT64_C(1) << bits) - 1);
@@ -37,17 +32,18 @@ static uint64_t low_bits(uint64_t v, unsigned bits) {
 
 static uint64_t request_id(const struct router_slot *slot) {
     const struct router *self = slot->router;
-    return low_bits(slot->generation, ID_GENERATION_BITS) << (ID_ATTEMPT_BITS + ID_PLACE_BITS) |
-           low_bits(slot->attempts, ID_ATTEMPT_BITS) << ID_PLACE_BITS |
+    return low_bits(slot->generation, ID_GENERATION_BITS)
+               << (PARTICIPANT_ID_ATTEMPT_BITS + PARTICIPANT_ID_PLACE_BITS) |
+           low_bits(slot->attempts, PARTICIPANT_ID_ATTEMPT_BITS) << PARTICIPANT_ID_PLACE_BITS |
            (uint64_t)(slot - self->slots);
 }
 
 // The slot whose call the id names, whichever attempt; NULL when that call is over.
 static struct router_slot *slot_of_id(const struct router *self, uint64_t id) {
-    const uint64_t place = low_bits(id, ID_PLACE_BITS);
+    const uint64_t place = low_bits(id, PARTICIPANT_ID_PLACE_BITS);
     if (place >= self->slot_count) { return NULL; }
     struct router_slot *slot = &self->slots[place];
-    const uint64_t generation = id >> (ID_ATTEMPT_BITS + ID_PLACE_BITS);
+    const uint64_t generation = id >> (PARTICIPANT_ID_ATTEMPT_BITS + PARTICIPANT_ID_PLACE_BITS);
     const bool same = low_bits(slot->generation, ID_GENERATION_BITS) == generation;
     return same && slot->call != NULL ? slot : NULL;
 }
@@ -455,6 +451,7 @@ static uint64_t attempt_time(const struct router_slot *slot, uint64_t now_ns) {
 static void send_request(struct router_slot *slot, struct command_request *request,
                          uint64_t now_ns) {
     struct router *self = slot->router;
+    router__probe_if_needed(slot, request);
     request->sequence = ++self->sequence;
     struct codec_writer w = codec_rewrite(&self->message);
     command_request_encode(&w, request);
@@ -551,6 +548,7 @@ static void attempt_timed_out(struct router_slot *slot) {
     MARK("router.attempt_timed_out");
     leave_waiters(slot);
     if (command_traits(slot->call->kind).mutates) { slot->maybe_applied = true; }
+    router__probe_note_timeout(slot);
     slot->last_status = STATUS_DEADLINE_EXCEEDED;
     slot->avoid = slot->target;
     if (slot->silent.v == 0) { slot->silent = slot->target; }
@@ -600,6 +598,22 @@ static bool refused_as_old(const struct hlc_clock *hlc, struct hlc_ts now, enum 
            !hlc_before(hlc_add_us(response->hlc, lead_us), now);
 }
 
+// A large prepare that is too old again and again would fill its link until the deadline, and make
+// the prepares behind it too old as well. The coordinator aborts before it reports any refusal, so
+// unanswered attempts do not matter. Returns true if the call has ended.
+static bool ends_as_too_slow(struct router_slot *slot, const struct command_response *response) {
+    enum { LARGE_SIZE_MIN = 256 << 10, LATE_ARRIVALS_MAX = 3 };
+    if (slot->call->payload.size < LARGE_SIZE_MIN) { return false; }
+    const struct hlc_clock *hlc = slot->router->config.hlc;
+    const struct hlc_ts now = hlc_peek(hlc, router__wall(slot->router));
+    slot->late_arrivals += refused_as_old(hlc, now, slot->call->kind, response);
+    if (slot->late_arrivals < LATE_ARRIVALS_MAX) { return false; }
+    router__finish_text(slot, STATUS_CLOCK_AHEAD,
+                        "the transaction takes longer than clock.max_lead_ms to reach one of its "
+                        "shards; write less at once, or raise that setting");
+    return true;
+}
+
 // An answer from a clock that this node refuses to follow. A certified commit is what it is; a read
 // carries a timestamp that no other leader would serve from. True: *response is another one now.
 static bool refused_clock(struct router *self, const struct router_slot *slot, struct node_id from,
@@ -624,6 +638,25 @@ static bool refused_clock(struct router *self, const struct router_slot *slot, s
     return true;
 }
 
+// The response to a probe only steers the call. It is never its result.
+static void on_probe_response(struct router *self, struct node_id from,
+                              const struct command_response *response) {
+    struct router_slot *slot = slot_of_id(self, response->id ^ PARTICIPANT_ID_PROBE);
+    if (slot == NULL || !router__probe_note_response(slot, from, response)) { return; }
+    const uint64_t now = router__now(self);
+    if (slot->state != ROUTER_SLOT_REMOTE || !slot->probes.is_probing ||
+        !node_id_equal(from, slot->target) || now >= slot->call->deadline_ns) {
+        return;
+    }
+    leave_waiters(slot);
+    if (slot->probes.seeks_leader && response->status == STATUS_NOT_LEADER) {
+        if (on_answer(slot, from, response)) { router__drive(slot); }
+        return;
+    }
+    struct command_request request = make_request(slot, now);
+    send_request(slot, &request, now);
+}
+
 enum status router_on_response(struct router *self, struct node_id from, struct slice body) {
     struct command_response response;
     const enum status st = command_response_decode(body, &response);
@@ -634,7 +667,11 @@ enum status router_on_response(struct router *self, struct node_id from, struct 
         return STATUS_OK;
     }
     struct router_slot *slot = slot_of_id(self, response.id);
-    if (slot == NULL) { return STATUS_OK; }
+    if (slot == NULL) {
+        on_probe_response(self, from, &response);
+        return STATUS_OK;
+    }
+    if (ends_as_too_slow(slot, &response)) { return STATUS_OK; }
     const bool refused = refused_clock(self, slot, from, &response);
     const bool present = slot->state == ROUTER_SLOT_REMOTE && response.id == request_id(slot) &&
                          node_id_equal(from, slot->target);

@@ -15,9 +15,6 @@
 
 #define FRESH_NS UINT64_C(5000000000)  // older words do not count; all are asked again by then
 
-// No node holds such a shard: whoever is asked for it says so, and what its clock is.
-#define NO_SHARD ((struct shard_id){UINT64_MAX})
-
 static struct router_clock_word *word_of(struct router_clocks *self, struct node_id node) {
     struct router_clock_word *oldest = &self->words[0];
     for (uint32_t i = 0; i < self->count; i++) {
@@ -80,7 +77,7 @@ static void ask(struct router *self, const struct node_id *nodes, uint32_t count
             .boot = self->boot,
             .sequence = ++self->sequence,
             .kind = COMMAND_TXN_STATUS,
-            .shard = NO_SHARD,
+            .shard = ROUTER_NO_SHARD,
             .hlc = hlc_peek(self->config.hlc, router__wall(self)),
             .budget_us = self->config.attempt_ns / 1000,
             .payload = slice_make(any, sizeof(any)),

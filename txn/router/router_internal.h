@@ -24,6 +24,18 @@ enum router_slot_state {
     ROUTER_SLOT_ENDED
 };
 
+// No node holds such a shard: whoever is asked for it says so, and what its clock is.
+#define ROUTER_NO_SHARD ((struct shard_id){UINT64_MAX})
+
+// What a call knows about its timed-out requests. The masks have a bit for each node.
+struct router_probes {
+    uint64_t unanswered;    // the request or its result may still be in transit
+    uint64_t rounds;        // flips when the request times out, which voids earlier probes
+    struct node_id leader;  // the latest node that seemed to lead
+    bool seeks_leader;      // the request is too large to try on followers
+    bool is_probing;        // the latest remote attempt is a probe
+};
+
 struct router_slot {
     struct participant_exec exec;  // first
     struct router *router;
@@ -41,10 +53,12 @@ struct router_slot {
     uint64_t asked_ns;    // when the attempt under way was sent
     uint64_t attempt_until_ns;
     struct participant_transit transit;  // of its request
+    struct router_probes probes;
     uint64_t patient_ns;  // TXN_STATUS: the caller hears by then that there is no outcome
     uint32_t attempts;
     uint32_t hops;
     uint32_t waits;
+    uint32_t late_arrivals;  // of a large prepare
     bool maybe_applied;
     bool anywhere;            // any replica may serve it, and none has refused yet
     enum status last_status;  // of the last answer, for the text at the deadline
@@ -79,6 +93,8 @@ struct router {
     struct router_stats stats;
 };
 
+// Returns whether the call is a read that needs no leader.
+bool router__may_go_anywhere(const struct router_call *call);
 // Frees the router once it is closing and the participant holds none of its slots.
 void router__free_if_closed(struct router *self);
 
@@ -99,6 +115,16 @@ uint64_t router__farthest_ns(const struct router *self, struct shard_id shard);
 // The key by which the call is routed. False when its payload makes no sense.
 NODISCARD bool router__routing_key(const struct router_call *call, uint8_t out[SHARD_KEY_SIZE_MAX],
                                    struct slice *out_key);
+
+// --- router_probe.c: when a request may be resent ---
+
+// The attempt at slot->target has timed out.
+void router__probe_note_timeout(struct router_slot *slot);
+// Turns the request into a probe, unless slot->target may get it.
+void router__probe_if_needed(struct router_slot *slot, struct command_request *request);
+// Returns false if the probe was sent before the latest request that timed out on that node.
+NODISCARD bool router__probe_note_response(struct router_slot *slot, struct node_id from,
+                                           const struct command_response *response);
 
 // --- router_clock.c: clocks that lead this one ---
 

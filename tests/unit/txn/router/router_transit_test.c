@@ -26,7 +26,9 @@ static struct slow_link {
     uint64_t added;
     uint64_t left;
     uint64_t moved_ns;
+    uint32_t buffered_ms;  // added to the latency
     bool is_down;
+    bool has_detour;
 } slow;
 
 static void send_slowly(void *ctx, struct node_id peer, enum peer_message_type type,
@@ -44,7 +46,7 @@ static void send_slowly(void *ctx, struct node_id peer, enum peer_message_type t
 
 static struct env_queue queue_of(void *ctx, struct node_id peer, bool direct) {
     (void)ctx;
-    (void)direct;
+    if (slow.has_detour && !direct) { return (struct env_queue){.hop = {3}}; }
     if (slow.is_down) { return (struct env_queue){0}; }
     return (struct env_queue){peer, slow.added, slow.added - slow.left,
                               world->now_ns - slow.moved_ns};
@@ -56,7 +58,8 @@ static void run_link(uint32_t ms) {
         slow.added = max_u64(slow.added, slow.left + BYTES_PER_MS);
         slow.moved_ns = world->now_ns;
         if (slow.arrived < slow.copies &&
-            slow.left >= slow.ends[slow.arrived] + (uint64_t)LATENCY_MS * BYTES_PER_MS) {
+            slow.left >= slow.ends[slow.arrived] +
+                             (uint64_t)(LATENCY_MS + slow.buffered_ms) * BYTES_PER_MS) {
             const struct world_letter *letter = &slow.letters[slow.arrived++];
             assert_int_equal(world_receive(world_node(world, letter->to.v), letter), STATUS_OK);
         }
@@ -114,6 +117,17 @@ static void test_a_large_message_is_sent_once(void **state) {
     assert_int_equal(slow.copies, 1);
 }
 
+// The message itself makes its link look broken.
+static void test_a_new_detour_gets_no_copy(void **state) {
+    (void)state;
+    slow.buffered_ms = 1200;
+    run_link(1700);
+    slow.has_detour = true;
+    run_link(2000);
+    assert_int_equal(call.status, STATUS_OK);
+    assert_int_equal(slow.copies, 1);
+}
+
 static void test_a_loss_on_a_busy_link_is_retried(void **state) {
     (void)state;
     slow.arrived = 1;
@@ -164,6 +178,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         REQUEST(test_a_large_message_is_sent_once),
         RESPONSE(test_a_large_message_is_sent_once),
+        REQUEST(test_a_new_detour_gets_no_copy),
+        RESPONSE(test_a_new_detour_gets_no_copy),
         REQUEST(test_a_loss_on_a_busy_link_is_retried),
         RESPONSE(test_a_loss_on_a_busy_link_is_retried),
         REQUEST(test_a_stalled_link_holds_nothing_back),
