@@ -168,6 +168,17 @@ class PythonTest(Failover, Probes, JobCase):
 class JavaScriptTest(Failover, Probes, JobCase):
     language = "javascript"
 
+    # Regression: a consumer has its own connection, so the database had to detect the same frozen node again.
+    def test_calls_avoid_a_node_that_a_consumer_has_left(self) -> None:
+        relay, other = self.relay(), self.relay()
+        consumer = self.start(self.url(relay.address, other.address), "consume")
+        wait(lambda: relay.calls["Subscribe"], 60, "the subscription")
+        relay.rules["Check"] = itertools.repeat(relay.freezes)
+        wait(lambda: other.calls["Subscribe"], 60, "the failover")
+        self.db.commit(lightcone.emit("mails", "b"))
+        consumer.wait_for(1)
+        self.assertEqual(attempts(relay), 0)
+
 
 class OwnClusterTest(JobCase):
     def setUp(self):

@@ -54,6 +54,7 @@ class Nodes {
   #callsUntilSpread = SPREAD_CALLS;
   #address; // of the present or next link
   #failback = new Failback();
+  #original; // of a clone
   #present;
   #links = new Set();
 
@@ -68,6 +69,7 @@ class Nodes {
   clone() {
     const other = new Nodes(this.cluster, this.#credentials, this.#batchMode);
     other.#callsUntilSpread = Infinity;
+    other.#original = this;
     other.#address = this.#address;
     other.roundTripsMs = this.roundTripsMs;
     other.homes = this.homes;
@@ -151,17 +153,23 @@ class Nodes {
 
   // Goes on to the next address, unless another call has done so.
   leave(link, successor) {
-    if (!link || link !== this.#present) return;
+    if (link && link === this.#present) this.#moveOn(link.address, successor);
+  }
+
+  #moveOn(address, successor) {
+    if (address !== this.#address) return;
+    const link = this.#present;
     this.#present = undefined;
-    this.#address = successor ?? this.cluster.others(link.address)[0] ?? link.address;
+    this.#address = successor ?? this.cluster.others(address)[0] ?? address;
     this.#failback.onFailover(performance.now());
-    this.release(link);
+    if (link) this.release(link);
   }
 
   // Ends all calls on the link, as a broken connection would.
   abandon(link, successor, reason) {
     link.abandoned = reason;
     this.leave(link, successor);
+    this.#original?.#moveOn(link.address, successor); // If it is idle, it would have to detect the same failure again.
     link.calls.forEach((call) => call.cancel());
     this.release(link);
   }
