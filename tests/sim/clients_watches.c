@@ -61,11 +61,11 @@ static void resize_pools(const struct sim_stream *stream) {
     table->urgent.capacity = 1;
 }
 
-// A restore takes effect at its end, so a watch that opens during one starts before its writes.
 static void take_origin(struct sim_watcher *self) {
     self->origin = watch_origin(self->watch);
     if (self->origin.v != 0 && hlc_before(self->origin, self->origin_min)) {
-        sim_restores_expect(self->stream.world, self->origin, self->origin_min);
+        sim_fail(self->stream.world,
+                 "real time: a watch from now starts before a commit that was seen");
     }
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A keyspace of which an interrupted restore has fenced only the first shard.
 #include "dataplane/obs/log.h"
+#include "dataplane/shard/shard_mode.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_retain.h"
 #include "txn/watch/watch.h"
@@ -11,11 +12,12 @@
 
 #include <cmocka.h>
 
-#define LOW  SLICE_LITERAL("\0\0\0\1a")
-#define HIGH SLICE_LITERAL("\0\0\0\1\xf0")  // in the second shard
+#define LOW  slice_make((uint8_t[]){mode, 0, 0, 1, 'a'}, 5)
+#define HIGH slice_make((uint8_t[]){mode, 0, 0, 1, 0xf0}, 5)  // in the second shard
 enum { SETTLE_MS = 2000, SECOND_NS = 1000000000 };
 
 static struct fleet *fleet;
+static uint8_t mode;
 
 static struct node_core *core(void) {
     fleet->nodes[1].touched = true;
@@ -56,14 +58,18 @@ static void ignore(void *ctx) {
     (void)ctx;
 }
 
-// Regression: it ended as too old, although it had asked for no history.
-static void test_a_watch_from_now_waits_for_a_partial_fence(void **state) {
-    (void)state;
+static void begin_restore(uint8_t tag) {
+    mode = tag;
     fleet = fleet_create(1);
-    assert_int_equal(fleet_keyspace(fleet, "t", 2), STATUS_OK);
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_create_keyspace_encode(
+        &w, &(struct catalog_create_keyspace){"t", .shard_count = 2, .mode = mode});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     fleet_run(fleet, SETTLE_MS);
     fence_first_shard(COMMAND_FENCE_RAISE);
-    collect_second_shard();
+}
+
+static void assert_watch_waits(struct hlc_ts origin_min) {
     const struct watch *watch =
         watch_open(node_core_watches(core()),
                    &(struct watch_config){LOW, HIGH, .interval_ns = SECOND_NS, .wake = ignore});
@@ -74,13 +80,31 @@ static void test_a_watch_from_now_waits_for_a_partial_fence(void **state) {
     fence_first_shard(COMMAND_FENCE_FREEZE);
     fence_first_shard(COMMAND_FENCE_LIFT);
     assert_false(watch_is_too_old(watch));
-    assert_int_not_equal(watch_origin(watch).v, 0);
+    assert_in_range(watch_origin(watch).v, origin_min.v, UINT64_MAX);
     fleet_destroy(fleet);
+}
+
+// Regression: it ended as too old, although it had asked for no history.
+static void test_a_watch_from_now_waits_for_a_partial_fence(void **state) {
+    (void)state;
+    begin_restore(0);
+    collect_second_shard();
+    assert_watch_waits(now());
+}
+
+// Regression: it started at the fence, before a commit that had been acknowledged.
+static void test_a_strict_watch_waits_for_a_restore(void **state) {
+    (void)state;
+    begin_restore(SHARD_STRICT_TAG);
+    const struct hlc_ts sent = now();
+    assert_int_equal(fleet_put(fleet, 1, HIGH, 1), STATUS_OK);
+    assert_watch_waits(sent);
 }
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_watch_from_now_waits_for_a_partial_fence),
+        cmocka_unit_test(test_a_strict_watch_waits_for_a_restore),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,21 +21,6 @@ static bool pause_until_next(struct sim_restores *self) {
     return sim_actor_wait(&self->actor, prng_between(&self->actor.prng, most_ns / 4, most_ns));
 }
 
-void sim_restores_expect(struct sim_world *world, struct hlc_ts origin, struct hlc_ts seen) {
-    struct sim_restores *self = &world->scenarios.restores;
-    for (uint32_t i = 0; i < self->count; i++) {
-        const struct command_gap gap = self->gaps[i];
-        if (!hlc_before(origin, gap.after) && command_gap_contains(gap, seen)) { return; }
-    }
-    if (self->phase == SIM_RESTORE_IDLE) {
-        sim_fail(world, "real time: a watch from now starts before a commit that was seen");
-        return;
-    }
-    struct command_gap *expected = &self->expected;
-    expected->after = expected->after.v == 0 ? origin : hlc_smaller(expected->after, origin);
-    expected->before = hlc_larger(expected->before, seen);
-}
-
 // --- Fence jobs ---
 
 // Under faults, some deadlines are short enough to leave the keyspace partly fenced.
@@ -71,10 +56,6 @@ static void take_result(struct sim_restores *self, const struct fence_result *re
             (struct command_gap){result->first.frozen, result->first.reopened};
         self->written = 0;
         self->phase = SIM_RESTORE_IDLE;
-        if (self->expected.after.v != 0) {
-            sim_restores_expect(world, self->expected.after, self->expected.before);
-        }
-        self->expected = (struct command_gap){0};
         world->seen.milestones[SIM_MILESTONE_RESTORE] |= !world->clients_stop;
     }
 }

@@ -19,15 +19,11 @@ struct sim_restores {
     struct sim_fence_driver driver;
     uint32_t count;  // finished
     struct command_gap gaps[SIM_RESTORES_MAX];
-    struct command_gap expected;  // the restore in progress must span this; zero = nothing
 };
 
 // Returns the key in a shard that restore n sets to the byte n.
 struct slice sim_restored_key(const struct sim_world *world, uint32_t shard,
                               uint8_t out[SIM_KEY_SIZE]);
-
-// Fails the run, now or when the current restore ends, unless one restore spans both timestamps.
-void sim_restores_expect(struct sim_world *world, struct hlc_ts origin, struct hlc_ts seen);
 
 void sim_restores_start(struct sim_world *world);
 void sim_restores_deinit(struct sim_world *world);

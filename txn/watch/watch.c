@@ -11,8 +11,12 @@ enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY
 #define STALLED_NS UINT64_C(3000000000)
 #define RETRY_NS   UINT64_C(500000000)
 
+static bool starts_at_floor(const struct watch *self) {
+    return self->strict.keyspace != 0 && !MUTANT(WATCH_STARTS_AT_CLOCK);
+}
+
 static void choose_origin(struct watch *self) {
-    const bool takes_floor = self->strict.keyspace != 0 && !MUTANT(WATCH_STARTS_AT_CLOCK);
+    const bool takes_floor = starts_at_floor(self);
     struct hlc_ts origin = takes_floor ? (struct hlc_ts){1} : self->clock;
     for (const struct watch_feed *feed = self->feeds; feed != NULL; feed = feed->next) {
         origin = hlc_larger(origin, feed->after);
@@ -90,13 +94,18 @@ static void seek_oldest(struct watch *self) {
     }
 }
 
-// If a restore has fenced only some shards, the others may have collected the history at its start.
-// Like a read, the watch then waits for the restore.
+// If a restore has fenced only some shards, the others may have collected the history at its start,
+// or have acknowledged later commits. Like a read, the watch then waits for the restore.
+static bool awaits_restore(const struct watch *self) {
+    return lacks_history(self) ||
+           (starts_at_floor(self) && hlc_before(self->readable, self->origin));
+}
+
 static void find_origin(struct watch *self, uint64_t now_ns) {
     if (self->phase == WATCH_SEEKING || (self->config.oldest && MUTANT(OLDEST_SKIPS_LATER))) {
         seek_oldest(self);
     }
-    if (self->phase == WATCH_CLOSING && lacks_history(self)) {
+    if (self->phase == WATCH_CLOSING && awaits_restore(self)) {
         restart_feeds(self, HLC_MAX);
         self->phase = WATCH_NOTING;
         self->retry_ns = now_ns + RETRY_NS;
