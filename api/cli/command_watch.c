@@ -131,14 +131,6 @@ static void check_expirations(struct watching *self, const struct lc_watch *watc
     }
 }
 
-static void print_checkpoint(const struct watching *self) {
-    char time[TEXT_SIZE];
-    if (self->resolved == 0) { return; }
-    cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(self->cli->session, ""),
-             self->cli->session->home != NULL ? " " : "",
-             text_format_timestamp(self->resolved, time));
-}
-
 static enum cli_exit follow(struct watching *self) {
     const bool expirations = !args_flag(&self->cli->args, "no-expirations");
     uint32_t flags = expirations ? LC_WATCH_EXPIRATIONS : 0;
@@ -155,7 +147,6 @@ static enum cli_exit follow(struct watching *self) {
         if (st == STATUS_UNAVAILABLE) {
             cli_warn(self->cli, "the range is unavailable, retrying: %s", err.message);
         } else if (st != STATUS_OK) {
-            if (st == STATUS_RESOURCE_EXHAUSTED) { print_checkpoint(self); }
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
             if (expirations) { check_expirations(self, watch); }
@@ -164,9 +155,14 @@ static enum cli_exit follow(struct watching *self) {
     }
     interrupt_release();
     lc_watch_close(watch);
+    char time[TEXT_SIZE];
     if (exit != CLI_OK) { return exit; }
     cli_hold_reports(self->cli);  // the watch has ended, and an error may follow
-    print_checkpoint(self);
+    if (self->resolved != 0) {
+        cli_warn(self->cli, "to resume: %s%s--after %s", home_full_name(self->cli->session, ""),
+                 self->cli->session->home != NULL ? " " : "",
+                 text_format_timestamp(self->resolved, time));
+    }
     if (self->until == UINT64_MAX || self->resolved == self->until) { return CLI_OK; }
     return cli_fail_text(self->cli, STATUS_CANCELLED, "interrupted before --until", NULL);
 }

@@ -370,19 +370,12 @@ static enum status check(struct stream *stream, struct err *err) {
                        "the cluster was upgraded: resume the watch to receive expirations");
     }
     const bool has_lost_rows = self->rows != NULL && stream_rows_is_too_old(self->rows);
-    const bool is_too_old = watch_is_too_old(self->watch) || has_lost_rows;
-    if (!is_too_old && !watch_is_outpaced(self->watch)) { return STATUS_OK; }
+    if (!watch_is_too_old(self->watch) && !has_lost_rows) { return STATUS_OK; }
     if (self->request.initial) {
         self->scan_delay_ns = has_lost_rows ? RESCAN_PAUSE_NS : 0;
         end(stream);
         open_watch(self, true);
         return STATUS_OK;
-    }
-    if (!is_too_old) {
-        return err_set(err, STATUS_RESOURCE_EXHAUSTED,
-                       "the watch keeps falling behind: the range changed faster than replicas can "
-                       "scan its history; slow the writers and resume from the last checkpoint, or "
-                       "start over with a new scan");
     }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
                    "after: the timestamp is older than the retention period of the keyspace; "

@@ -364,38 +364,6 @@ static void test_collected_history_is_compacted(void **state) {
     expect(watch(client, "az", seen->compact_revision, 0), "b");
 }
 
-// A scan of 500 keys then takes seconds, and yields one change.
-static void limit_scans(struct node_core_config *config) {
-    config->changes = (struct changes_limits){100, 1, 100};
-}
-
-// Regression: the watch fell further and further behind without an error.
-static void test_an_outpaced_watch_is_canceled(void **state) {
-    (void)state;
-    const int64_t start = write_keys("a");
-    for (uint32_t i = 0; i < 500; i++) {
-        (void)put(1, (char[]){'b', (char)('a' + i % 23), (char)('a' + i % 25), '\0'}, "1", 0);
-    }
-    fleet->configure = limit_scans;
-    for (uint32_t node = 1; node <= 3; node++) {
-        stop_node(node);
-        start_node(node);
-        fleet_run(fleet, 5 * SECOND);
-    }
-    struct client *client = open_client(2);
-    const struct seen *live = watch(client, "az", 0, 0);
-    const struct seen *seen = watch(client, "az", start, 0);
-    for (uint32_t seconds = 0; !seen->is_canceled; seconds++) {
-        assert_true(seconds < 700);
-        fleet_run(fleet, SECOND);
-    }
-    assert_true(seen->has_reason && seen->compact_revision > seen->revision);
-    assert_in_range(strlen(seen->keys), 100, 400);
-    (void)write_keys("c");
-    expect(watch(client, "az", seen->compact_revision, 0), "c");
-    expect(live, "c");
-}
-
 static void test_only_hasleader_ends_a_stalled_stream(void **state) {
     (void)state;
     const struct seen *seen = watch(open_client(3), "q", 0, 0);
@@ -705,7 +673,6 @@ int main(void) {
         WATCH_TEST(test_a_watch_ends_with_its_permission),
         WATCH_TEST(test_a_restore_ends_watches_as_compacted),
         WATCH_TEST(test_collected_history_is_compacted),
-        WATCH_TEST(test_an_outpaced_watch_is_canceled),
         WATCH_TEST(test_only_hasleader_ends_a_stalled_stream),
         WATCH_TEST(test_a_wait_ends_at_the_first_deletion),
         WATCH_TEST(test_watches_share_sources_by_shard),

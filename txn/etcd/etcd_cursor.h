@@ -42,7 +42,6 @@ struct etcd_cursor {
     // Nonzero once it has ended because events are missing: the revision to start again from.
     int64_t compact_revision;
     bool is_oversized;  // it has ended at a revision that does not fit in memory
-    bool is_outpaced;   // it has ended because its source kept falling behind
     // Private.
     struct etcd_watches *hub;
     struct etcd_source *source;  // NULL = detached

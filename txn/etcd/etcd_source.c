@@ -135,7 +135,6 @@ static void skip_to(struct etcd_source *self, struct hlc_ts end, struct hlc_ts r
     for (uint32_t i = self->count; i > 0; i--) {
         struct etcd_cursor *cursor = self->cursors[i - 1];
         if (hlc_before(etcd_cursor_resolved(cursor), end)) {
-            cursor->is_outpaced = watch_is_outpaced(self->watch);
             etcd__cursor_end(cursor, hlc_larger(end, restart));
         } else {
             earliest = hlc_smaller(earliest, etcd_cursor_resolved(cursor));
@@ -212,7 +211,7 @@ static void advance(struct etcd_source *self, uint64_t now_ns) {
     self->resolved =
         hlc_larger(self->resolved, hlc_smaller(reached, hlc_larger(mark, self->taken)));
     notify(self, now_ns);
-    if (watch_is_too_old(self->watch) || watch_is_outpaced(self->watch)) {
+    if (watch_is_too_old(self->watch)) {
         skip_to(self, (struct hlc_ts){self->resolved.v + 1}, mark);
         reopen_later(self, now_ns);
     } else if (hlc_equal(reached, limit)) {

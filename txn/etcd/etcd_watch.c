@@ -28,8 +28,6 @@ enum {
 #define TOO_MANY_TEXT "lightcone: this node has too many watches; cancel some, or use another node"
 #define OVERSIZED_TEXT \
     "lightcone: a revision is too large for one message; watch with fragment, or without prev_kv"
-#define OUTPACED_TEXT \
-    "lightcone: the range changed faster than its history can be scanned; list and watch again"
 
 struct watcher {
     int64_t id;
@@ -215,8 +213,6 @@ static size_t serve(struct session *self, struct watcher *watcher) {
     dequeue(watcher);
     if (watcher->compacted != 0) {
         cancel(watcher, watcher->compacted, "");
-    } else if (cursor->is_outpaced) {
-        cancel(watcher, cursor->compact_revision, OUTPACED_TEXT);
     } else if (cursor->compact_revision != 0) {
         cancel(watcher, cursor->compact_revision, cursor->is_oversized ? OVERSIZED_TEXT : "");
     } else if (!is_permitted(watcher) && !MUTANT(ETCD_WATCH_KEEPS_GRANT)) {

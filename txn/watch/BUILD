@@ -7,13 +7,9 @@ lightcone_cc_library(
         "watch.c",
         "watch_feed.c",
         "watch_internal.h",
-        "watch_lag.c",
         "watch_strict.c",
     ],
-    hdrs = [
-        "watch.h",
-        "watch_lag.h",
-    ],
+    hdrs = ["watch.h"],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

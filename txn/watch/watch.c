@@ -144,31 +144,11 @@ static void await_expiries(struct watch *self, uint64_t now_ns) {
     }
 }
 
-// A client may be unable to resume inside a restore. A watch after 1 may begin with restored rows,
-// and the gateway knows only that they precede the watch.
-static bool is_resumable(const struct watch *self) {
-    const struct hlc_ts resolved = watch_resolved(self);
-    return MUTANT(WATCH_ENDS_IN_RESTORE) ||
-           (hlc_equal(watch_snapshot(self), resolved) &&
-            (self->origin.v != 1 || hlc_before(self->first_clock, resolved)));
-}
-
-static void measure_lag(struct watch *self, uint64_t now_ns) {
-    const struct watch_feed *first = (const struct watch_feed *)heap_peek(&self->order);
-    if (self->first_clock.v == 0) { self->first_clock = self->clock; }
-    const struct watch_lag_sample sample = {
-        .now_us = now_ns / 1000,
-        .resolved_us = is_resumable(self) ? hlc_wall_us(watch_resolved(self)) : 0,
-        .awaits_scan = first->scanning && now_ns <= first->good_ns + STALLED_NS};
-    watch_lag_update(&self->lag, sample);
-}
-
 static void on_timer(void *ctx) {
     struct watch *self = ctx;
     const uint64_t now_ns = env_now(self->table->env);
     follow_clock(self);
     find_origin(self, now_ns);
-    measure_lag(self, now_ns);
     watch__publish(self);
     if (!MUTANT(EXPIRY_NOT_AWAITED)) { await_expiries(self, now_ns); }
     if (now_ns >= self->tick_ns) {
@@ -251,10 +231,6 @@ struct hlc_ts watch_snapshot(const struct watch *self) {
 
 bool watch_is_too_old(const struct watch *self) {
     return self->phase == WATCH_OPEN && lacks_history(self);
-}
-
-bool watch_is_outpaced(const struct watch *self) {
-    return watch_lag_is_excessive(&self->lag);
 }
 
 bool watch_is_stalled(const struct watch *self) {

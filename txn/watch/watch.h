@@ -77,7 +77,5 @@ struct command_gap watch_first_restore(const struct watch *self);
 struct hlc_ts watch_snapshot(const struct watch *self);
 // Tells whether changes that it has yet to take may be gone: it cannot go on.
 bool watch_is_too_old(const struct watch *self);
-// Tells whether it keeps falling behind because of catch-up scans. It has lost no change.
-bool watch_is_outpaced(const struct watch *self);
 // Tells whether some shard has given nothing of use for seconds: another gateway may do better.
 bool watch_is_stalled(const struct watch *self);

@@ -9,7 +9,6 @@
 #include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_strict.h"
 #include "txn/watch/watch.h"
-#include "txn/watch/watch_lag.h"
 
 struct watch_feed {
     struct heap_node order;  // first
@@ -82,8 +81,6 @@ struct watch {
     struct buf message;
     struct command_gap first_restore;
     struct watch_strict strict;
-    struct hlc_ts first_clock;
-    struct watch_lag lag;
 };
 
 // watch.c

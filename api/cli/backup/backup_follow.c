@@ -235,14 +235,7 @@ static enum status write_segment(struct backup_follow *follow, struct lc_watch *
                                                               : add_changes(&self, watch, err);
     }
     schedule->due_ns = progress_now_ns() + follow->interval_ns;
-    if (st == STATUS_OK) {
-        st = finish(&self, err);
-    } else if (st == STATUS_RESOURCE_EXHAUSTED && self.resolved > follow->saved) {
-        // A watch that falls behind may always end before the segment is due.
-        const struct err cause = *err;
-        st = finish(&self, err);
-        if (st == STATUS_OK) { st = err_set(err, cause.status, "%s", cause.message); }
-    }
+    if (st == STATUS_OK) { st = finish(&self, err); }
     backup_segment_writer_deinit(&self.writer);
     return st;
 }

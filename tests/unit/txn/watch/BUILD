@@ -18,9 +18,3 @@ lightcone_cc_test(
     srcs = ["watch_batch_test.c"],
     deps = ["//txn/watch:watch_batch"],
 )
-
-lightcone_cc_test(
-    name = "watch_lag_test",
-    srcs = ["watch_lag_test.c"],
-    deps = ["//txn/watch"],
-)

@@ -655,28 +655,6 @@ static void test_a_lagging_replica_does_not_end_a_restore(void **state) {
     assert_int_equal(watch_snapshot(watch).v, 40);
 }
 
-// Plays a replica that is always scanning, and advances by 1 ms at a time for 11 minutes.
-static bool is_outpaced_after(uint64_t after, struct command_gap gap) {
-    open_unanswered(after);
-    for (uint64_t i = 1; i <= 66; i++) {
-        reply_from(1, (struct command_changes){.state = COMMAND_CHANGES_WALKING,
-                                               .next.ts = hlc_from_wall(1000 * i),
-                                               .gap = gap});
-        if (watch_is_outpaced(watch)) { return true; }
-        world->now_ns += UINT64_C(10000000000);
-        world_run(world, 1);
-    }
-    watch_close(watch);
-    return false;
-}
-
-static void test_a_watch_is_outpaced_only_where_it_can_resume(void **state) {
-    (void)state;
-    assert_false(is_outpaced_after(10, (struct command_gap){{20}, HLC_MAX}));
-    assert_false(is_outpaced_after(1, (struct command_gap){0}));
-    assert_true(is_outpaced_after(10, (struct command_gap){0}));
-}
-
 static void test_a_watch_delivers_in_order_with_memory_for_one_change(void **state) {
     (void)state;
     const struct slice keys[] = {KEY("c"), KEY("x"), KEY("d")};
@@ -700,8 +678,6 @@ static void test_a_watch_delivers_in_order_with_memory_for_one_change(void **sta
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_watch_is_outpaced_only_where_it_can_resume, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_watch_delivers_in_order_with_memory_for_one_change,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
