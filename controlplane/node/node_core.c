@@ -264,6 +264,7 @@ static void upkeep(void *ctx) {
     node_core__detours_check(self);
     node_core__orphans_check(self);
     node_last_copy_drop_remnants(self);
+    node_tombstones_drop_batch(self);
     node_core__infer_commits(self);
 }
 

@@ -32,26 +32,35 @@ static void create_keyspace(void) {
     fleet_run(fleet, 3 * SECOND);
 }
 
-static void retire(enum catalog_retire_step step, uint64_t version) {
+static void retire(uint32_t id, enum catalog_retire_step step, uint64_t version) {
     struct codec_writer w = fleet_writer(fleet);
-    catalog_retire_encode(&w,
-                          &(struct catalog_retire){step, KEYSPACE, .deletion.version = version});
+    catalog_retire_encode(&w, &(struct catalog_retire){step, id, .deletion.version = version});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
 }
 
-static void erase_keyspace(void) {
+static void erase_keyspace(uint32_t id) {
     const struct catalog *catalog = fleet_catalog(fleet, 1);
-    retire(CATALOG_RETIRE_DELETE, catalog_keyspace_by_id(catalog, KEYSPACE)->version);
-    retire(CATALOG_RETIRE_ERASE, catalog_keyspace_by_id(catalog, KEYSPACE)->deletion.version);
-    fleet_run(fleet, 4 * SECOND);
+    retire(id, CATALOG_RETIRE_DELETE, catalog_keyspace_by_id(catalog, id)->version);
+    retire(id, CATALOG_RETIRE_ERASE, catalog_keyspace_by_id(catalog, id)->deletion.version);
 }
 
-// Uses up ids until none of the earlier ones is recent.
+// Uses up ids until none of the earlier ones is recent. Leaves flushes off.
 static void age(void) {
+    for (uint32_t node = 1; node <= fleet->count; node++) {
+        fleet->nodes[node].flushes = false;
+    }
     for (uint32_t i = 0; i < NODE_TOMBSTONES_RECENT_IDS; i++) {
         struct codec_writer w = fleet_writer(fleet);
         catalog_take_id_encode(&w);
         assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    }
+    fleet_run(fleet, SECOND);  // until all nodes have seen the last id
+}
+
+static void age_and_flush(void) {
+    age();
+    for (uint32_t node = 1; node <= fleet->count; node++) {
+        fleet->nodes[node].flushes = true;
     }
     fleet_run(fleet, 4 * SECOND);
 }
@@ -62,11 +71,12 @@ static void test_only_tombstones_of_unlisted_shards_are_dropped(void **state) {
     merge();
     expect_merged(2, 1);
     create_keyspace();
-    erase_keyspace();
+    erase_keyspace(KEYSPACE);
+    fleet_run(fleet, 4 * SECOND);
     assert_int_equal(tombstones(1, THIRD, SHARDS), SHARDS);
     const struct state_machine *machine = apply_machine(node_core_apply(fleet->nodes[1].core));
     assert_int_equal(machine->range(machine->ctx, (struct shard_id){THIRD}).epoch, 1);
-    age();
+    age_and_flush();
     assert_int_equal(tombstones(1, THIRD, SHARDS), 0);
     assert_int_equal(machine->range(machine->ctx, (struct shard_id){THIRD}).epoch, 0);
     crash_all();
@@ -89,10 +99,11 @@ static void test_tombstones_stay_until_splits_are_applied_and_flushed(void **sta
     (void)state;
     struct fleet_node *node = &fleet->nodes[3];
     create_keyspace();
-    erase_keyspace();
+    erase_keyspace(KEYSPACE);
+    fleet_run(fleet, 4 * SECOND);
     node->deaf_to_shard = LEFT;
     start_split(MIDDLE, false);
-    age();
+    age_and_flush();
     assert_int_equal(left_epoch(3), 1);
     assert_int_equal(tombstones(3, THIRD, SHARDS), SHARDS);
     node->flushes = false;
@@ -102,6 +113,7 @@ static void test_tombstones_stay_until_splits_are_applied_and_flushed(void **sta
     fleet_run(fleet, 4 * SECOND);
     assert_true(node_core_flush_begin(node->core));
     node_core_flush_done(node->core, false);
+    fleet_run(fleet, SECOND);
     assert_int_equal(tombstones(3, THIRD, SHARDS), SHARDS);
     node->flushes = true;
     AWAIT(tombstones(3, THIRD, SHARDS) == 0)
@@ -115,10 +127,11 @@ static void test_an_outdated_catalog_reopens_no_shard(void **state) {
     fleet_run(fleet, 3 * SECOND);
     create_keyspace();
     fleet->nodes[3].side = 1;
-    erase_keyspace();
-    const uint32_t before = tombstones(4, THIRD, SHARDS);
-    age();
-    assert_int_equal(tombstones(4, THIRD, SHARDS), before - NODE_TOMBSTONES_BATCH);
+    erase_keyspace(KEYSPACE);
+    fleet_run(fleet, 4 * SECOND);
+    assert_true(tombstones(4, THIRD, SHARDS) >= NODE_TOMBSTONES_BATCH);
+    age_and_flush();
+    AWAIT(tombstones(4, THIRD, SHARDS) == 0)
     fleet->nodes[4].side = 1;
     fleet_replace_data(fleet, 4);
     fleet_run(fleet, 5 * SECOND);
@@ -134,6 +147,22 @@ static void test_an_outdated_catalog_reopens_no_shard(void **state) {
     expect_both(4, 1);
 }
 
+// A node may be erasing all the time, and should not flush for each batch.
+static void test_one_flush_during_an_erasure_is_enough(void **state) {
+    (void)state;
+    struct node_core *core = fleet->nodes[1].core;
+    create_keyspace();
+    erase_keyspace(KEYSPACE);
+    age();
+    create_keyspace();
+    erase_keyspace(KEYSPACE + 1);
+    assert_true(node_core_is_erasing(core));
+    assert_int_equal(tombstones(1, THIRD, SHARDS), SHARDS);
+    assert_true(node_core_flush_begin(core));
+    node_core_flush_done(core, true);
+    AWAIT(tombstones(1, THIRD, SHARDS) == 0)
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -141,6 +170,7 @@ int main(void) {
         TEST(test_only_tombstones_of_unlisted_shards_are_dropped),
         TEST(test_tombstones_stay_until_splits_are_applied_and_flushed),
         TEST(test_an_outdated_catalog_reopens_no_shard),
+        TEST(test_one_flush_during_an_erasure_is_enough),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
