@@ -29,12 +29,14 @@ struct node_frontier {
     struct node_frontier *next;
 };
 
+static const struct catalog_keyspace *keyspace_of(const struct node_core *self, struct slice key) {
+    return key.size >= SHARD_KEYSPACE_PREFIX_SIZE
+               ? catalog_keyspace_by_id(self->catalog, shard_keyspace_of(key))
+               : NULL;
+}
+
 uint64_t node_core__retention_us(void *ctx, struct slice key) {
-    const struct node_core *self = ctx;
-    const struct catalog_keyspace *keyspace =
-        key.size >= SHARD_KEYSPACE_PREFIX_SIZE
-            ? catalog_keyspace_by_id(self->catalog, shard_keyspace_of(key))
-            : NULL;
+    const struct catalog_keyspace *keyspace = keyspace_of(ctx, key);
     return keyspace != NULL ? keyspace->retention_ms * 1000 : 0;
 }
 
@@ -102,12 +104,15 @@ static bool contains(const struct recovered *self, uint32_t keyspace) {
 // The last consistent snapshot may become readable only through the recovery, and be older than the
 // retention period by then. So all shards of the keyspace keep it for a while.
 static bool is_held(struct node_core *self, struct recovered *recovered, struct slice key) {
-    if (self->config.recovery_hold_us == 0) { return false; }
+    if (self->config.recovery_hold_us == 0 || key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
+        return false;
+    }
     const uint64_t wall_us = node_core_wall_us(self);
     for (uint32_t i = 0; !recovered->is_listed && i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         struct shard_recovery recovery;
-        if (!shard_recovery_of(shard, &recovery) || shard_descriptor_is_empty(shard) ||
+        if (!shard_recovery_of(shard, &recovery) ||
+            shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE ||
             hlc_wall_us(recovery.since) + self->config.recovery_hold_us < wall_us) {
             continue;
         }
@@ -120,14 +125,18 @@ static bool is_held(struct node_core *self, struct recovered *recovered, struct 
     return contains(recovered, shard_keyspace_of(key));
 }
 
-// A partitioned read replica or a survivor of an idle shard must have a snapshot in common with busy
-// shards. Only an applied command gives it one that also survives a restart.
+// A partitioned read replica or a survivor of an idle shard must have a snapshot in common with
+// busy shards. Only an applied command gives it one that also survives a restart.
 static bool needs_renewal(struct node_core *self, const struct shard_descriptor *shard,
                           uint64_t wall_us, uint64_t retention_us) {
     const uint64_t period_us = retention_us / RENEWALS_PER_RETENTION;
-    const uint64_t due_us = hlc_wall_us(apply_latest(self->apply, shard->id)) + period_us;
+    const struct hlc_ts latest = apply_latest(self->apply, shard->id);
+    uint64_t due_us = hlc_wall_us(latest) + period_us;
     if (retention_us == 0 || wall_us <= due_us || MUTANT(IDLE_READER_EXPIRES)) { return false; }
     if (node_core__has_read_replicas(self, bytes_slice(shard->start))) { return true; }
+    // A shard without any command counts from the creation of its keyspace.
+    const struct catalog_keyspace *keyspace = keyspace_of(self, bytes_slice(shard->start));
+    if (latest.v == 0 && keyspace != NULL) { due_us += hlc_wall_us(keyspace->named_at); }
     const uint64_t least_us = self->config.renewal_retention_us_min;
     const uint64_t spread_us = hash64_u64(shard->id.v) % (period_us / 4 + 1);
     const bool has_neighbor = shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE ||

@@ -477,10 +477,13 @@ static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state
         &w,
         &(struct catalog_alter_keyspace){1, CATALOG_ALTER_RETENTION, .retention_ms = RETENTION_MS});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    assert_int_equal(fleet_keyspace(fleet, "new", 2), STATUS_OK);
     for (uint32_t ms = 0; ms < 5 * RETENTION_MS; ms += SECOND) {
         assert_int_equal(fleet_put(fleet, 1, key(0), 2), STATUS_OK);
         fleet_run(fleet, SECOND);
     }
+    // The shards of the new keyspace are not due yet.
+    assert_int_equal(apply_latest(node_core_apply(core(1)), (struct shard_id){HIGH + 1}).v, 0);
     rebuild(1, true);
     const struct command_snapshot snapshot = {
         .consistency = COMMAND_AT, .at = hlc_smaller(complete_until(0), complete_until(3))};

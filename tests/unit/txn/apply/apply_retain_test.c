@@ -128,8 +128,7 @@ static void collect(struct fixture *self) {
 
 static void test_a_renewal_needs_the_previous_one(void **state) {
     (void)state;
-    struct command_retain renewal = {COMMAND_RETAIN_PIN, .id = 1, .ttl_us = HOUR_US,
-                                     .until_min = {1}};
+    struct command_retain renewal = {COMMAND_RETAIN_PIN, {0}, 1, HOUR_US, .until_min = {1}};
     assert_int_equal(order(&f, renewal), STATUS_SNAPSHOT_TOO_OLD);
     assert_int_equal(pin(1, 0), STATUS_OK);
     renewal.until_min = hlc_add_us(f.clock, HOUR_US);
