@@ -111,4 +111,5 @@ enum cluster_version {
     CLUSTER_VERSION_HISTORY = CLUSTER_VERSION_12,     // paged history; watches from the oldest
     CLUSTER_VERSION_LIMITS = CLUSTER_VERSION_12,      // keyspace quotas and rate limits
     CLUSTER_VERSION_REVOCATION = CLUSTER_VERSION_12,  // revoked certificates in the catalog
+    CLUSTER_VERSION_FRAGMENTS = CLUSTER_VERSION_12,   // large peer messages are sent in parts
 };

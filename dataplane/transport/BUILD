@@ -7,6 +7,7 @@ lightcone_cc_library(
         "transport.c",
         "transport_address.c",
         "transport_connection.c",
+        "transport_fragment.c",
         "transport_frame.c",
         "transport_handshake.c",
         "transport_input.c",
@@ -22,6 +23,7 @@ lightcone_cc_library(
     hdrs = [
         "transport.h",
         "transport_address.h",
+        "transport_fragment.h",
         "transport_frame.h",
         "transport_input.h",
         "transport_queue.h",

@@ -185,7 +185,7 @@ void transport_remove_peer(struct transport *self, struct node_id node);
 void transport_send(struct transport *self, struct node_id node, enum peer_message_type type,
                     struct slice body);
 
-// Writes what gathered: one frame per peer when the socket takes it. For the loop's on_turn, last.
+// Writes what gathered, as far as each socket takes it. For the loop's on_turn, last.
 void transport_turn(struct transport *self);
 
 // The join phase: one attempt at an address, whose node is unknown. Messages may be sent

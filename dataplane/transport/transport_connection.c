@@ -12,7 +12,9 @@
 // no callback is needed.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 #include "dataplane/transport/transport_tls.h"
@@ -133,6 +135,7 @@ static void free_if_unused(struct transport_connection *conn) {
     ASSERT(!conn->is_writing && conn->flying_count == 0);
     if (conn->filter != NULL) { transport_filter_destroy(conn->filter); }
     transport_input_deinit(&conn->input);
+    transport_reassembly_deinit(&conn->reassembly);
     buf_deinit(&conn->plain);
     buf_deinit(&conn->wire);
     buf_deinit(&conn->wire_next);
@@ -211,12 +214,49 @@ void transport__connection_control(struct transport_connection *conn,
     transport__connection_touch(conn);
 }
 
+// Returns the number of messages in the released frame.
+static uint32_t release_large(struct transport_connection *conn) {
+    const uint32_t messages = conn->large->messages;
+    transport_frame_release(&conn->transport->pool, conn->large);
+    conn->large = NULL;
+    conn->large_offset = 0;
+    return messages;
+}
+
+static struct transport_frame *take_fragment(struct transport_connection *conn) {
+    const struct slice payload = slice_make(conn->large->buf.data + TRANSPORT_FRAME_HEADER_SIZE,
+                                            conn->large->buf.size - TRANSPORT_FRAME_HEADER_SIZE);
+    struct transport_frame *frame = transport_frame_acquire(&conn->transport->pool);
+    conn->large_offset = transport_fragment_put(&frame->buf, payload, conn->large_offset);
+    transport_frame_seal(frame->buf.data, frame->buf.size);
+    if (conn->large_offset == payload.size) { frame->messages = release_large(conn); }
+    return frame;
+}
+
+// On a slow link, a large frame would delay liveness messages until the leases expire. It is sent
+// in fragments, and only those messages may pass it: Raft relies on the order of the others.
+static struct transport_frame *take_for_peer(struct transport_connection *conn) {
+    struct transport_queue *queue = &conn->peer->queue;
+    if (conn->large != NULL) {
+        const bool yields = queue->urgent != NULL && !MUTANT(LIVENESS_BEHIND_BULK);
+        return yields ? transport_queue_take(queue) : take_fragment(conn);
+    }
+    struct transport_frame *frame = transport_queue_take(queue);
+    if (frame == NULL || frame->buf.size <= TRANSPORT_FRAME_HEADER_SIZE + TRANSPORT_FRAGMENT_SIZE) {
+        return frame;
+    }
+    const bool is_old = transport_hello_version(&conn->hello) < CLUSTER_VERSION_FRAGMENTS;
+    if (is_old && !MUTANT(FRAGMENTS_TO_OLD_PEER)) { return frame; }
+    conn->large = frame;
+    return take_fragment(conn);
+}
+
 static struct transport_frame *take_frame(struct transport_connection *conn) {
     struct transport_frame *frame = conn->control;
     conn->control = NULL;
     if (frame != NULL) { return frame; }
     if (conn->state != TRANSPORT_OPEN && conn->state != TRANSPORT_ENDING) { return NULL; }
-    if (conn->role == TRANSPORT_TO_PEER) { return transport_queue_take(&conn->peer->queue); }
+    if (conn->role == TRANSPORT_TO_PEER) { return take_for_peer(conn); }
     return transport_queue_take(&conn->own);
 }
 
@@ -252,7 +292,7 @@ static void release_flying(struct transport_connection *conn, bool sent) {
 
 // One large message must not enlarge a connection for the rest of its life.
 static void reset_wire(struct transport_connection *conn) {
-    if (conn->wire.capacity > TRANSPORT_FRAME_TARGET) { buf_deinit(&conn->wire); }
+    if (conn->wire.capacity > TRANSPORT_BUFFER_SIZE_KEPT) { buf_deinit(&conn->wire); }
     buf_reset(&conn->wire);
 }
 
@@ -432,6 +472,7 @@ void transport__connection_close(struct transport_connection *conn, enum status 
     leave_tables(conn);
     log_close(conn, why, text, was_open);
     if (!conn->is_writing) { release_flying(conn, false); }
+    if (conn->large != NULL) { self->stats.messages_lost += release_large(conn); }
     if (conn->control != NULL) { transport_frame_release(&self->pool, conn->control); }
     conn->control = NULL;
     self->stats.messages_lost += transport_queue_clear(&conn->own);

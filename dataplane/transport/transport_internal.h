@@ -13,6 +13,7 @@
 #include "dataplane/base/heap.h"
 #include "dataplane/transport/transport.h"
 #include "dataplane/transport/transport_address.h"
+#include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_input.h"
 #include "dataplane/transport/transport_queue.h"
 #include "dataplane/transport/transport_resolver.h"
@@ -23,7 +24,7 @@
 enum {
     TRANSPORT_FLYING_MAX = 16,  // frames in one write
     // Bytes that cannot be thrown out any more, and that support has to wait for.
-    TRANSPORT_FLYING_BYTES_MAX = 256 << 10,
+    TRANSPORT_FLYING_BYTES_MAX = TRANSPORT_FRAGMENT_SIZE,
     TRANSPORT_WIRE_ROOM_SIZE = 64 << 10,   // one read when there is a filter
     TRANSPORT_WIRE_BYTES_MAX = 128 << 20,  // sealed bytes of one connection
     TRANSPORT_BACKOFF_MS_MIN = 20,
@@ -105,6 +106,9 @@ struct transport_connection {
     struct transport_connection *dirty_next;
 
     struct transport_input input;
+    struct transport_reassembly reassembly;
+    struct transport_frame *large;    // being sent in fragments, or NULL
+    size_t large_offset;              // of the next fragment in its payload
     struct transport_frame *control;  // hello or refusal that has to leave first
     struct transport_queue own;       // messages of a stranger's connection
     struct transport_frame *flying[TRANSPORT_FLYING_MAX];

@@ -347,10 +347,11 @@ struct env_queue transport_peer_queue(const struct transport *self, struct node_
     }
     struct transport_connection *conn = peer->out;
     struct env_queue queue = {node, .added = peer->queue.added, .waiting = peer->queue.bytes};
+    queue.waiting -= conn->large_offset;
     if (!conn->is_writing) { return queue; }
     // The queue counts plain frames in full until they are written, and encrypted ones not at all.
     for (uint32_t i = 0; i < conn->flying_count; i++) {
-        queue.waiting -= conn->flying[i]->buf.size;
+        if (conn->flying[i]->queue != NULL) { queue.waiting -= conn->flying[i]->buf.size; }
     }
     transport__connection_note_progress(conn);
     queue.waiting += conn->unwritten;

@@ -11,12 +11,13 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_frame.h"
 
 #include <string.h>
 
 enum {
-    POOLED_CAPACITY_MAX = 2 * TRANSPORT_FRAME_TARGET,
+    POOLED_CAPACITY_MAX = 2 * TRANSPORT_BUFFER_SIZE_KEPT,
     URGENT_BYTES_MAX = 4096,  // what support gathers for a peer that is away
 };
 
@@ -123,7 +124,8 @@ void transport_queue_init(struct transport_queue *self, struct transport_pool *p
                           size_t bytes_max) {
     // Several frames under a small maximum too, so that there is something old to throw out.
     size_t target = bytes_max / 8;
-    if (target > TRANSPORT_FRAME_TARGET) { target = TRANSPORT_FRAME_TARGET; }
+    // A batch of small messages never needs fragments.
+    if (target > TRANSPORT_FRAGMENT_SIZE) { target = TRANSPORT_FRAGMENT_SIZE; }
     *self = (struct transport_queue){.pool = pool, .frame_target = target};
 }
 

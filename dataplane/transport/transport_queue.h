@@ -18,13 +18,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { TRANSPORT_FRAME_TARGET = 1 << 20, TRANSPORT_POOL_COUNT_MAX = 8 };
+enum { TRANSPORT_BUFFER_SIZE_KEPT = 1 << 20, TRANSPORT_POOL_COUNT_MAX = 8 };
 
 struct transport_queue;
 
 struct transport_frame {
     struct transport_frame *next;
-    struct transport_queue *queue;  // whose bytes it counts for; NULL for hello and refusal
+    struct transport_queue *queue;  // whose bytes it counts for; NULL if it was never queued
     struct buf buf;                 // room for the header, then items
     uint32_t messages;
     uint32_t resendable;  // messages that may be thrown out

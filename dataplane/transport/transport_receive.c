@@ -14,7 +14,7 @@ static void deliver(struct transport_connection *conn, struct bytes *owner,
                     struct transport_item item) {
     struct transport *self = conn->transport;
     if (item.type >= TRANSPORT_ITEM_HELLO) {
-        transport__connection_corrupt(conn, "unexpected second handshake");
+        transport__connection_corrupt(conn, "unexpected handshake or fragment");
         return;
     }
     if (item.type >= PEER_MESSAGE_TYPE_COUNT) {
@@ -63,6 +63,16 @@ static void handle_messages(struct transport_connection *conn, struct bytes *own
     conn->transport->stats.messages_received += messages;
 }
 
+static void handle_fragment(struct transport_connection *conn, struct slice item) {
+    struct bytes *payload = NULL;
+    if (transport_reassembly_add(&conn->reassembly, item, &payload) != STATUS_OK) {
+        transport__connection_corrupt(conn, "malformed fragment");
+    } else if (payload != NULL) {
+        handle_messages(conn, payload, bytes_slice(payload));
+        bytes_unref(payload);
+    }
+}
+
 static void handle_frames(struct transport_connection *conn) {
     while (conn->state == TRANSPORT_GREETING || conn->state == TRANSPORT_OPEN) {
         bool ready = false;
@@ -77,6 +87,9 @@ static void handle_frames(struct transport_connection *conn) {
         conn->transport->stats.frames_received++;
         if (conn->state == TRANSPORT_GREETING) {
             transport__handshake_frame(conn, payload);
+        } else if (payload.data[0] == TRANSPORT_ITEM_FRAGMENT && conn->peer != NULL &&
+                   conn->peer->in == conn) {
+            handle_fragment(conn, payload);
         } else {
             handle_messages(conn, owner, payload);
         }

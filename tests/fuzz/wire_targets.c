@@ -7,6 +7,7 @@
 #include "dataplane/raft/raft.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/support/support.h"
+#include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_frame.h"
 #include "dataplane/transport/transport_input.h"
 #include "storage/raftlog/raftlog_internal.h"
@@ -93,6 +94,34 @@ static void seed_frames(const struct fuzz_seeds *seeds) {
         fuzz_seed_buf(seeds, &buf);
     }
     buf_deinit(&buf);
+}
+
+// The input is a series of items, each preceded by its size.
+static void run_fragments(struct slice in) {
+    struct transport_reassembly reassembly = {0};
+    struct codec_reader r;
+    codec_reader_init(&r, in);
+    struct bytes *payload = NULL;
+    while (transport_reassembly_add(&reassembly, codec_get_slice(&r, BUF_MAX), &payload) ==
+           STATUS_OK) {
+        (void)!transport_payload_check(bytes_slice(payload));
+        bytes_unref(payload);
+    }
+    transport_reassembly_deinit(&reassembly);
+}
+
+static void seed_fragments(const struct fuzz_seeds *seeds) {
+    struct buf item;
+    struct buf buf;
+    buf_init(&item, BUF_MAX);
+    struct codec_writer w = writer(&buf);
+    (void)transport_fragment_put(&item, SLICE_LITERAL("two halves"), 5);
+    for (int i = 0; i < 5; i++) {
+        codec_put_slice(&w, buf_slice(&item));
+    }
+    fuzz_seed_buf(seeds, &buf);
+    buf_deinit(&buf);
+    buf_deinit(&item);
 }
 
 static void run_hello(struct slice in) {
@@ -384,6 +413,7 @@ static void seed_snapshot_message(const struct fuzz_seeds *seeds) {
 
 const struct fuzz_target fuzz_wire_targets[] = {
     {"frames", run_frames, seed_frames, false},
+    {"fragments", run_fragments, seed_fragments, false},
     {"hello", run_hello, seed_hello, false},
     {"join", run_join, seed_join, false},
     {"log_record", run_log_record, seed_log_record, false},

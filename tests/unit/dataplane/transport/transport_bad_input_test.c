@@ -2,6 +2,7 @@
 // What arrives from programs that are no peers, and from peers that are sick: garbage, lies about
 // lengths, silence, slow readers. Each: no crash, no leak, the reason counted, peers unharmed.
 #include "dataplane/transport/transport.h"
+#include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_frame.h"
 #include "tests/unit/dataplane/transport/mesh.h"
 
@@ -285,6 +286,28 @@ static void test_transport_stranger_may_only_join(void **state) {
     fixture_deinit(&f);
 }
 
+// Goal: a malformed or nested fragment closes the connection, as does any from a joining node.
+static void test_transport_bad_fragments_close(void **state) {
+    (void)state;
+    uint8_t frame[512];
+    size_t size = make_frame(frame, sizeof(frame), TRANSPORT_ITEM_FRAGMENT, SLICE_EMPTY);
+    expect_corrupt_after_hello(slice_make(frame, size));
+    const struct slice nested = SLICE_LITERAL("\x07\0\0\0\xf2\x05\x02\0\0\0z");
+    size = make_frame(frame, sizeof(frame), TRANSPORT_ITEM_FRAGMENT, nested);
+    expect_corrupt_after_hello(slice_make(frame, size));
+    struct fixture f;
+    fixture_init(&f);
+    struct transport_hello hello = good_hello();
+    hello.purpose = TRANSPORT_JOIN;
+    hello.node.v = 0;
+    send_raw(f.fd, slice_make(frame, make_hello(frame, sizeof(frame), &hello)));
+    size = make_frame(frame, sizeof(frame), TRANSPORT_ITEM_FRAGMENT, SLICE_LITERAL("\x02\0\0\0z"));
+    send_raw(f.fd, slice_make(frame, size));
+    (void)read_to_end(&f, frame, sizeof(frame));
+    assert_int_equal(mesh_stats(&f.mesh, 0).connections_corrupt, 1);
+    fixture_deinit(&f);
+}
+
 // Goal: the hello of a join does not buy the frames of a peer: 1 MiB is accepted, more is not.
 static void test_transport_stranger_frames_are_small(void **state) {
     (void)state;
@@ -558,6 +581,7 @@ int main(void) {
         cmocka_unit_test(test_transport_corrupt_frames_of_a_peer_close),
         cmocka_unit_test(test_transport_unknown_message_type_is_skipped),
         cmocka_unit_test(test_transport_stranger_may_only_join),
+        cmocka_unit_test(test_transport_bad_fragments_close),
         cmocka_unit_test(test_transport_stranger_frames_are_small),
         cmocka_unit_test(test_transport_half_frames_then_close),
         cmocka_unit_test(test_transport_hello_byte_by_byte_is_accepted),

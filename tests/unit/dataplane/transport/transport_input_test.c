@@ -5,6 +5,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/codec/codec.h"
+#include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_frame.h"
 
 #include <setjmp.h>
@@ -175,8 +176,32 @@ static void test_transport_input_reuses_only_unshared_chunks(void **state) {
     buf_deinit(&stream);
 }
 
+// Goal: a fragment must be well formed, within the size limit, and fit the payload in progress.
+static void test_reassembly_rejects_bad_fragments(void **state) {
+    (void)state;
+    const struct slice two_of_three = SLICE_LITERAL("\xf2\x06\x03\0\0\0xy");
+    const struct slice too_large = SLICE_LITERAL("\xf2\x05\x06\0\x40\x01z");
+    const struct slice bad[] = {
+        two_of_three,
+        SLICE_LITERAL("\xf2\x05\x04\0\0\0z"),   // another total
+        SLICE_LITERAL("\xf2\x04\x03\0\0\0"),    // empty
+        SLICE_LITERAL("\xf2\x05\x03\0\0\0"),    // truncated
+        SLICE_LITERAL("\xf2\x05\x03\0\0\0zz"),  // not alone in its frame
+    };
+    struct transport_reassembly reassembly = {0};
+    struct bytes *payload = NULL;
+    assert_int_equal(transport_reassembly_add(&reassembly, too_large, &payload), STATUS_CORRUPT);
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        assert_int_equal(transport_reassembly_add(&reassembly, two_of_three, &payload), STATUS_OK);
+        assert_null(payload);
+        assert_int_equal(transport_reassembly_add(&reassembly, bad[i], &payload), STATUS_CORRUPT);
+        transport_reassembly_deinit(&reassembly);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_reassembly_rejects_bad_fragments),
         cmocka_unit_test(test_transport_input_frames_survive_any_cut),
         cmocka_unit_test(test_transport_input_memory_follows_bytes),
         cmocka_unit_test(test_transport_input_before_handshake_is_small),

@@ -74,7 +74,8 @@ static void test_transport_three_nodes_talk_both_ways(void **state) {
     mesh_deinit(&mesh);
 }
 
-// Goal: all messages of a turn for one peer leave as one frame, in order.
+// Goal: up to 64 KiB of messages of a turn leave as one frame, in order. A larger batch is split
+// between messages, without fragments.
 static void test_transport_messages_of_a_turn_are_one_frame(void **state) {
     (void)state;
     struct mesh mesh;
@@ -82,12 +83,17 @@ static void test_transport_messages_of_a_turn_are_one_frame(void **state) {
     mesh_start_all(&mesh, 2);
     struct transport_stats before = mesh_stats(&mesh, 0);
     for (uint64_t i = 0; i < 1000; i++) {
-        mesh_send_numbered(&mesh, PEER_RAFT, i, 200);
+        mesh_send_numbered(&mesh, PEER_RAFT, i, 60);
     }
     await_received(&mesh, 1, 1000);
     struct transport_stats after = mesh_stats(&mesh, 0);
     assert_int_equal(after.frames_sent - before.frames_sent, 1);
     assert_int_equal(after.messages_sent - before.messages_sent, 1000);
+    for (uint64_t i = 1000; i < 1010; i++) {
+        mesh_send_numbered(&mesh, PEER_RAFT, i, 40000);
+    }
+    await_received(&mesh, 1, 1010);
+    assert_int_equal(mesh_stats(&mesh, 0).frames_sent - after.frames_sent, 10);
     assert_int_equal(mesh.nodes[1].out_of_order, 0);
     mesh_deinit(&mesh);
 }

@@ -3,6 +3,7 @@
 #include "dataplane/transport/transport_tls.h"
 
 #include "api/cert/cert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "tests/unit/dataplane/transport/mesh.h"
 
@@ -221,6 +222,75 @@ static void test_transport_reports_partial_writes(void **state) {
     }
 }
 
+// Goal: a liveness message overtakes the largest message in transit, and a request does not.
+static void test_transport_liveness_overtakes_a_large_message(void **state) {
+    (void)state;
+    struct bytes *large = bytes_create(TRANSPORT_MESSAGE_SIZE_MAX);
+    for (uint32_t i = 0; i < large->size; i++) {
+        large->data[i] = (uint8_t)(i % 251);
+    }
+    for (int plain = 0; plain < 2; plain++) {
+        struct mesh mesh;
+        start_two(&mesh, plain == 0, true);
+        mesh_run(&mesh, both_up, NULL);
+        struct transport *first = mesh.nodes[0].transport;
+        struct mesh_node *second = &mesh.nodes[1];
+        second->keep = true;
+        for (uint64_t round = 0; round < 2; round++) {
+            transport_send(first, second->id, PEER_RAFT, bytes_slice(large));
+            transport_turn(first);
+            if (round == 1) { mesh_send(&mesh, 0, 1, "last"); }
+            transport_send(first, second->id, PEER_SUPPORT_REQUEST, SLICE_LITERAL("alive"));
+            mesh_run(&mesh, received_all, &(uint64_t){2 + 3 * round});
+            assert_true(slice_equal(second->kept_body,
+                                    round == 0 ? bytes_slice(large) : SLICE_LITERAL("last")));
+        }
+        assert_int_equal(mesh_stats(&mesh, 0).messages_sent, 5);
+        assert_int_equal(mesh_stats(&mesh, 1).messages_received, 5);
+        mesh_deinit(&mesh);
+    }
+    bytes_unref(large);
+}
+
+// Goal: a broken connection loses only the message in transit. The peer returns as release 0.3,
+// which needs each message in one frame.
+static void test_transport_old_peer_gets_no_fragments(void **state) {
+    (void)state;
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh_start_all(&mesh, 2);
+    mesh_send_numbered(&mesh, PEER_RAFT, 0, TRANSPORT_MESSAGE_SIZE_MAX);
+    mesh_send_numbered(&mesh, PEER_RAFT, 1, 1 << 20);
+    transport_turn(mesh.nodes[0].transport);
+    mesh_stop(&mesh, 1);
+    struct transport_config config = mesh_config(&mesh, 1);
+    config.identity.boot = 2;
+    config.spoken_version = CLUSTER_VERSION_11;
+    mesh_start(&mesh, 1, &config);
+    mesh_introduce(&mesh, 0, 1);
+    mesh_run(&mesh, received_all, &(uint64_t){1});
+    assert_int_equal(mesh.nodes[1].received_bytes, 1 << 20);
+    assert_int_equal(mesh_stats(&mesh, 1).frames_received, 3);  // two are handshakes
+    assert_int_equal(mesh_stats(&mesh, 0).messages_lost, 1);
+    mesh_deinit(&mesh);
+}
+
+// Goal: a full queue evicts waiting messages, but not the rest of one in transit.
+static void test_transport_eviction_spares_a_message_in_transit(void **state) {
+    (void)state;
+    struct mesh mesh;
+    mesh_init(&mesh);
+    mesh_start_all(&mesh, 2);
+    for (uint64_t i = 0; i < 4; i++) {
+        mesh_send_numbered(&mesh, PEER_RAFT, i, TRANSPORT_MESSAGE_SIZE_MAX - i);
+        transport_turn(mesh.nodes[0].transport);
+    }
+    mesh_run(&mesh, received_all, &(uint64_t){3});
+    assert_int_equal(mesh_stats(&mesh, 0).messages_dropped, 1);
+    assert_int_equal(mesh.nodes[1].received_bytes, 3 * TRANSPORT_MESSAGE_SIZE_MAX - 2 - 3);
+    mesh_deinit(&mesh);
+}
+
 // Goal: without plain_peers no connection with a plain node comes up, in either direction.
 static void test_tls_refuses_a_plain_node(void **state) {
     (void)state;
@@ -328,6 +398,9 @@ int main(void) {
         cmocka_unit_test(test_tls_goes_by_the_given_time),
         cmocka_unit_test(test_tls_carries_messages),
         cmocka_unit_test(test_transport_reports_partial_writes),
+        cmocka_unit_test(test_transport_liveness_overtakes_a_large_message),
+        cmocka_unit_test(test_transport_old_peer_gets_no_fragments),
+        cmocka_unit_test(test_transport_eviction_spares_a_message_in_transit),
         cmocka_unit_test(test_tls_refuses_a_plain_node),
         cmocka_unit_test(test_transport_filter_is_transparent),
         cmocka_unit_test(test_transport_filter_refuses_plain_peer),
