@@ -78,6 +78,13 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
     struct sim_node *self = ctx;
     sim_net_send(&self->world->net, self, peer, type, body);
 }
+// Nothing waits to be sent, and every link looks connected, so the router probes after a timeout.
+static struct env_queue env_send_queue(void *ctx, struct node_id peer, bool direct) {
+    (void)direct;
+    const struct sim_node *self = ctx;
+    return (struct env_queue){.hop = {self->world->plan.id >= SIM_PLAN_V12_RENEWALS ? peer.v : 0}};
+}
+
 static bool env_is_crowded(void *ctx, struct node_id peer) {
     struct sim_node *self = ctx;
     return sim_net_is_crowded(&self->world->net, self, peer);
@@ -340,7 +347,8 @@ void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t posi
                              .wall_us = env_wall,
                              .random = env_draw,
                              .send = env_post,
-                             .crowded = env_is_crowded};
+                             .crowded = env_is_crowded,
+                             .queue = env_send_queue};
     self->timer = (struct sim_event){.fire = on_timer, .node = self};
     self->turn = (struct sim_event){.fire = on_turn, .node = self};
     self->sync_done = (struct sim_event){.fire = on_sync_done, .node = self};
