@@ -606,9 +606,14 @@ static bool ends_as_too_slow(struct router_slot *slot, const struct command_resp
     if (slot->call->payload.size < LARGE_SIZE_MIN) { return false; }
     const struct hlc_clock *hlc = slot->router->config.hlc;
     const struct hlc_ts now = hlc_peek(hlc, router__wall(slot->router));
-    slot->late_arrivals += refused_as_old(hlc, now, slot->call->kind, response);
+    if (!refused_as_old(hlc, now, slot->call->kind, response)) { return false; }
+    // Copies that waited for a connection arrive together, and count as one.
+    const uint64_t now_ns = router__now(slot->router);
+    if (now_ns < slot->late_ns) { return false; }
+    slot->late_ns = now_ns + hlc->lead_us_max * 1000;
+    slot->late_arrivals++;
     if (slot->late_arrivals < LATE_ARRIVALS_MAX) { return false; }
-    router__finish_text(slot, STATUS_CLOCK_AHEAD,
+    router__finish_text(slot, STATUS_UNAVAILABLE,
                         "the transaction takes longer than clock.max_lead_ms to reach one of its "
                         "shards; write less at once, or raise that setting");
     return true;

@@ -55,6 +55,7 @@ struct router_slot {
     struct participant_transit transit;  // of its request
     struct router_probes probes;
     uint64_t patient_ns;  // TXN_STATUS: the caller hears by then that there is no outcome
+    uint64_t late_ns;     // late arrivals count again from then on
     uint32_t attempts;
     uint32_t hops;
     uint32_t waits;

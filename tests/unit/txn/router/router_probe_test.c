@@ -168,19 +168,40 @@ static void test_an_unanswered_commit_stays_unknown(void **state) {
     assert_int_equal(call.status, STATUS_UNKNOWN_OUTCOME);
 }
 
-// Regression: each copy was too old on arrival, and the next one followed until the deadline.
-static void test_a_prepare_that_cannot_arrive_in_time_fails(void **state) {
-    (void)state;
+static void start_large_prepare(void) {
     const struct world_part part = {.id = 2,
                                     .attempt = 1,
                                     .begin = {1},
                                     .key = KEY("a"),
                                     .value = slice_make(value, sizeof(value))};
     world_prepare(world_node(world, GATEWAY), &call, &part, 60000);
+}
+
+// Regression: each copy was too old on arrival, and the next one followed until the deadline.
+static void test_a_prepare_that_cannot_arrive_in_time_fails(void **state) {
+    (void)state;
+    start_large_prepare();
     run_links(27000);
     assert_int_equal(slow.copies, 3);
-    assert_int_equal(call.status, STATUS_CLOCK_AHEAD);
+    assert_int_equal(call.status, STATUS_UNAVAILABLE);
     assert_non_null(strstr(call.detail, "clock.max_lead_ms"));
+}
+
+static struct env_queue no_connection(void *ctx, struct node_id peer, bool direct) {
+    (void)peer;
+    return empty_queue(ctx, (struct node_id){0}, direct);
+}
+
+// Regression: the copies that had waited for a connection were taken for a slow link.
+static void test_a_large_prepare_survives_a_reconnection(void **state) {
+    (void)state;
+    world_node(world, GATEWAY)->env.queue = no_connection;
+    start_large_prepare();
+    world_run(world, 5000);
+    assert_true(slow.copies > 3);
+    memset(slow.due_ns, 0, sizeof(slow.due_ns));
+    world_node(world, GATEWAY)->env.send = network.send;
+    expect_success(2000, slow.copies);
 }
 
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -196,6 +217,7 @@ int main(void) {
         TEST(test_probes_find_the_next_leader),
         TEST(test_an_unanswered_commit_stays_unknown),
         TEST(test_a_prepare_that_cannot_arrive_in_time_fails),
+        TEST(test_a_large_prepare_survives_a_reconnection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
