@@ -11,6 +11,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_room.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <utlist.h>
@@ -127,17 +128,20 @@ static bool is_held(struct node_core *self, struct recovered *recovered, struct 
 
 // A partitioned read replica or a survivor of an idle shard must have a snapshot in common with
 // busy shards. Only an applied command gives it one that also survives a restart.
-static bool needs_renewal(struct node_core *self, const struct shard_descriptor *shard,
-                          uint64_t wall_us, uint64_t retention_us) {
+static bool needs_renewal(struct node_core *self, const struct replica *replica, uint64_t wall_us,
+                          uint64_t retention_us) {
+    const struct shard_descriptor *shard = replica_descriptor(replica);
     const uint64_t period_us = retention_us / RENEWALS_PER_RETENTION;
     const struct hlc_ts latest = apply_latest(self->apply, shard->id);
     uint64_t due_us = hlc_wall_us(latest) + period_us;
     if (retention_us == 0 || wall_us <= due_us || MUTANT(IDLE_READER_EXPIRES)) { return false; }
+    const uint64_t least_us = self->config.renewal_retention_us_min;
+    // Renewals free no space, and would use up the ballast. Older simulator plans keep theirs.
+    if (least_us != 0 && replica_space_refusal(replica) != NULL) { return false; }
     if (node_core__has_read_replicas(self, bytes_slice(shard->start))) { return true; }
     // A shard without any command counts from the creation of its keyspace.
     const struct catalog_keyspace *keyspace = keyspace_of(self, bytes_slice(shard->start));
     if (latest.v == 0 && keyspace != NULL) { due_us += hlc_wall_us(keyspace->named_at); }
-    const uint64_t least_us = self->config.renewal_retention_us_min;
     const uint64_t spread_us = hash64_u64(shard->id.v) % (period_us / 4 + 1);
     const bool has_neighbor = shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE ||
                               shard->end->size > SHARD_KEYSPACE_PREFIX_SIZE;
@@ -163,7 +167,8 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
         propose(self, replica, want);
-    } else if (needs_renewal(self, shard, wall_us, retention_us) && may_propose(self, shard->id)) {
+    } else if (needs_renewal(self, replica, wall_us, retention_us) &&
+               may_propose(self, shard->id)) {
         propose(self, replica, HLC_ZERO);
     }
 }

@@ -582,6 +582,7 @@ lightcone_cc_test(
         "//controlplane/node:node_core",
         "//controlplane/catalog",
         "//dataplane/obs",
+        "//dataplane/replica",
     ],
 )
 

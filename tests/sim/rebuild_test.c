@@ -8,6 +8,7 @@
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_room.h"
 #include "tests/sim/fleet_recovery.h"
 
 #include <setjmp.h>
@@ -464,8 +465,7 @@ static void keep_history(struct node_core_config *config) {
     config->renewal_retention_us_min = RETENTION_MS * UINT64_C(1000);
 }
 
-static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state) {
-    (void)state;
+static void begin_with_renewals(void) {
     begin(true);
     fleet->configure = keep_history;
     for (uint32_t id = 1; id <= 3; id++) {
@@ -477,6 +477,34 @@ static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state
         &w,
         &(struct catalog_alter_keyspace){1, CATALOG_ALTER_RETENTION, .retention_ms = RETENTION_MS});
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+}
+
+static void set_room(enum replica_room room) {
+    for (uint32_t id = 1; id <= 3; id++) {
+        replica_table_set_room(node_core_table(core(id)), room, "full");
+    }
+}
+
+// Regression: renewals used up the ballast.
+static void test_renewals_pause_on_full_disks(void **state) {
+    (void)state;
+    begin_with_renewals();
+    fleet_run(fleet, 2 * RETENTION_MS);
+    set_room(REPLICA_ROOM_RESERVE);
+    fleet_run(fleet, SECOND);
+    struct apply *apply = node_core_apply(core(1));
+    const struct shard_id shard = {HIGH};
+    const struct hlc_ts latest = apply_latest(apply, shard);
+    fleet_run(fleet, RETENTION_MS);
+    assert_int_equal(apply_latest(apply, shard).v, latest.v);
+    set_room(REPLICA_ROOM_ENOUGH);
+    fleet_run(fleet, RETENTION_MS);
+    assert_true(hlc_before(latest, apply_latest(apply, shard)));
+}
+
+static void test_the_named_time_stays_readable_beside_an_idle_shard(void **state) {
+    (void)state;
+    begin_with_renewals();
     assert_int_equal(fleet_keyspace(fleet, "new", 2), STATUS_OK);
     for (uint32_t ms = 0; ms < 5 * RETENTION_MS; ms += SECOND) {
         assert_int_equal(fleet_put(fleet, 1, key(0), 2), STATUS_OK);
@@ -543,6 +571,7 @@ int main(void) {
         TEST(test_rebuild_leaves_no_gap_between_shards),
         TEST(test_rebuild_resolves_prepared_transactions),
         TEST(test_rebuild_names_a_consistent_time),
+        TEST(test_renewals_pause_on_full_disks),
         TEST(test_the_named_time_stays_readable_beside_an_idle_shard),
         TEST(test_rebuild_trusts_the_clock_unless_it_is_quarantined),
         TEST(test_rebuild_twice),
