@@ -213,7 +213,6 @@ TABLE = [
     "//tests/unit/api/stream:lock_wait_test",
     "//tests/unit/txn/changes:changes_index_test",
     "//tests/unit/txn/watch:watch_batch_test",
-    "//tests/unit/txn/watch:watch_lag_test",
     "//tests/unit/txn/watch:watch_test",
 ]
 
