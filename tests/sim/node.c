@@ -528,7 +528,9 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->samples_heat = plan->id >= SIM_PLAN_V11_LOAD;
     if (plan->id < SIM_PLAN_V11_QUEUE) { config->queue_max = 0; }
     if (plan->id >= SIM_PLAN_V12_RENEWALS) {
-        config->recovery_hold_us = config->renewal_retention_us_min = 1000000;
+        config->recovery_hold_us = 1000000;
+        // As with the daemon's minute, renewals are many round trips apart.
+        config->renewal_retention_us_min = 1000000 + 80 * plan->far_ns_max / 1000;
     }
     config->calls_max = 64;  // a few clients
     config->served_max = 256;
