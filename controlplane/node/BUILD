@@ -21,6 +21,7 @@ lightcone_cc_library(
         "node_forecast.c",
         "node_forecast.h",
         "node_freshness.c",
+        "node_flatten.c",
         "node_gossip.c",
         "node_grants.c",
         "node_group.c",

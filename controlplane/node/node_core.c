@@ -259,6 +259,7 @@ static void upkeep(void *ctx) {
     node_core__skew_turn(self, true);
     node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
+    node_core__flatten(self);
     node_core__splits_begin(self);
     node_core__read_age_check(self);
     node_core__detours_check(self);
@@ -280,6 +281,7 @@ static void start_tasks(struct node_core *self) {
         [NODE_TASK_OPERATIONS] = node_core__operations_on_time,
         [NODE_TASK_READ_AGE] = node_core__read_age_on_time,
     };
+    self->flatten_timer = (struct timer){.fire = node_core__flatten, .ctx = self};
     heap_init(&self->task_timers);
     for (enum node_task task = 0; task < NODE_TASK_COUNT; task++) {
         self->tasks[task] = (struct timer){.fire = run[task], .ctx = self};
@@ -358,6 +360,7 @@ void node_core_destroy(struct node_core *self) {
     timer_stop(&self->timers, &self->rebuild.timer);
     bytes_unref(self->rebuild.command);
     timer_stop(&self->timers, &self->erase.timer);
+    timer_stop(&self->timers, &self->flatten_timer);
     timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);
     node_core__home_status_deinit(self);

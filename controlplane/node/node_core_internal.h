@@ -159,6 +159,7 @@ struct node_core {
     uint32_t absorbed_count;
     struct node_erase erase;
     struct node_tombstones *tombstones;  // to drop after this flush; may be NULL
+    struct timer flatten_timer;
     struct node_retain retain;
     struct node_seal seal;
     struct node_purge *purge;
@@ -391,3 +392,7 @@ void node_core__version_end(struct node_core *self);
 
 // node_status.c
 enum status node_core__on_status(struct node_core *self, struct node_id from, struct slice body);
+
+// node_flatten.c
+// Takes one step, and sets flatten_timer if more are needed.
+void node_core__flatten(void *ctx);

@@ -105,7 +105,8 @@ static bool contains(const struct recovered *self, uint32_t keyspace) {
 // The last consistent snapshot may become readable only through the recovery, and be older than the
 // retention period by then. So all shards of the keyspace keep it for a while.
 static bool is_held(struct node_core *self, struct recovered *recovered, struct slice key) {
-    if (self->config.recovery_hold_us == 0 || key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
+    if (self->config.recovery_hold_us == 0 || key.size < SHARD_KEYSPACE_PREFIX_SIZE ||
+        MUTANT(GC_IGNORES_RECOVERY)) {
         return false;
     }
     const uint64_t wall_us = node_core_wall_us(self);

@@ -438,9 +438,42 @@ static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state
     expect_merged(3, 1);
 }
 
+static uint32_t stored_outcomes(uint32_t node) {
+    const struct slice prefix = SLICE_LITERAL("\x11");
+    struct engine_cursor *it = engine_cursor_create(fleet->nodes[node].data_engine, ENGINE_LOCAL);
+    uint32_t count = 0;
+    for (engine_cursor_seek(it, prefix);
+         engine_cursor_valid(it) && slice_has_prefix(engine_cursor_key(it), prefix);
+         engine_cursor_next(it)) {
+        count++;
+    }
+    engine_cursor_destroy(it);
+    return count;
+}
+
+// Regression: each split or merge interrupted the flattening, and left another partial copy.
+static void test_repeated_merges_do_not_pile_up_outcomes(void **state) {
+    (void)state;
+    enum { COMMITS = 4000, MERGES = 20 };
+    for (uint32_t i = 0; i < COMMITS; i++) {
+        assert_int_equal(fleet_put(fleet, 1, LOW, i), STATUS_OK);
+    }
+    for (struct shard_id right = {RIGHT}; right.v < RIGHT + MERGES; right.v++) {
+        struct codec_writer w = fleet_writer(fleet);
+        catalog_plan_merge_encode(&w, right, catalog_shard(fleet_catalog(fleet, 1), right)->epoch);
+        assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+        AWAIT(catalog_absorbed(fleet_catalog(fleet, 1), right) != NULL)
+        start_split(BOUNDARY, false);
+        fleet_run(fleet, SECOND);
+        assert_in_range(stored_outcomes(3), COMMITS, 5 * COMMITS);
+    }
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_repeated_merges_do_not_pile_up_outcomes, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_data_store_is_rebuilt_during_a_merge_and_a_split,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_retry_is_recognized_after_a_merge, setup, teardown),

@@ -66,6 +66,7 @@ lightcone_cc_library(
         "apply.h",
         "apply_absorb.h",
         "apply_decided.h",
+        "apply_flatten.h",
         "apply_preview.h",
         "apply_purge.h",
         "apply_remnant.h",

@@ -2,6 +2,8 @@
 // Under a lineage, deleting any one record can change which other one wins. So nothing is deleted
 // there. Instead the shard copies the results to its open space, as a snapshot would, and then
 // drops all its closed spaces at once. It waits until most have expired, unless merges pile up.
+#include "txn/apply/apply_flatten.h"
+
 #include "dataplane/base/mark.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_gaps.h"
@@ -10,7 +12,7 @@
 
 #include <string.h>
 
-enum { MERGES_MAX = 2, KIND_COUNT = 2 };
+enum { MERGES_MAX = 2, MERGES_OVERDUE = 5, KIND_COUNT = 2 };
 static const uint8_t kinds[KIND_COUNT] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
 
 // A staged snapshot holds only what differs from the open space, which must therefore not change.
@@ -56,16 +58,34 @@ static bool copy_some(struct apply *self, struct apply_shard *shard, uint32_t *b
     return done;
 }
 
+static void advance(struct apply *self, struct apply_shard *shard, uint32_t *budget) {
+    while (shard->flattening.kinds_done < KIND_COUNT && is_due(self, shard) &&
+           copy_some(self, shard, budget)) {
+        shard->flattening =
+            (struct apply_flattening){.kinds_done = shard->flattening.kinds_done + 1};
+    }
+}
+
 void apply__flatten(struct apply *self, uint32_t count_max) {
     for (uint32_t i = 0; i < self->ranged_count && count_max > 0; i++) {
-        struct apply_shard *shard = self->ranged[i];
-        while (shard->flattening.kinds_done < KIND_COUNT && is_due(self, shard) &&
-               copy_some(self, shard, &count_max)) {
-            shard->flattening =
-                (struct apply_flattening){.kinds_done = shard->flattening.kinds_done + 1};
-        }
+        advance(self, self->ranged[i], &count_max);
     }
     if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+}
+
+enum apply_flatten_need apply_flatten_overdue(struct apply *self, uint32_t count_max) {
+    enum apply_flatten_need need = APPLY_FLATTEN_NOTHING;
+    apply__write(self);
+    for (uint32_t i = 0; i < self->ranged_count && count_max > 0; i++) {
+        struct apply_shard *shard = self->ranged[i];
+        if (shard->lineage == NULL || apply__lineage_merges(shard->lineage) < MERGES_OVERDUE) {
+            continue;
+        }
+        advance(self, shard, &count_max);
+        if (shard->flattening.kinds_done == KIND_COUNT) { need = APPLY_FLATTEN_FLUSH; }
+    }
+    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+    return count_max == 0 ? APPLY_FLATTEN_MORE : need;
 }
 
 // Filters go by the lists as they are when a flush ends, so that flush has to cover this.
