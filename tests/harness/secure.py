@@ -44,7 +44,8 @@ class Pki:
         folder.mkdir(parents=True)
         (folder / "index").touch()
         issuer = ["-CA", f"{parent.folder}/ca.crt", "-CAkey", f"{parent.folder}/ca.key"] if parent else []
-        self._openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.crt", "-days", "3650", "-subj", f"/CN=CA {folder.name}", *issuer)
+        self._openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.crt", "-days", "3650", "-subj", f"/CN=CA {folder.name}",
+                      "-addext", "keyUsage = critical,keyCertSign", *issuer)
         self.ca = (folder / "ca.crt").read_text()
 
     def _openssl(self, *words: str) -> None:
