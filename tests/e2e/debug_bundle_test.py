@@ -6,7 +6,6 @@ import gzip
 import json
 import os
 import pathlib
-import resource
 import signal
 import subprocess
 import tempfile
@@ -80,8 +79,8 @@ class FilesTest(unittest.TestCase):
         self.log, self.output = self.folder / "log", self.folder / "out"
         self.log.write_text(alive(1))
 
-    def start(self, *arguments: object, **options: Any) -> "subprocess.Popen[str]":
-        command = [LIGHTCONE, "--address", self.nowhere, "debug", "bundle", "--output", str(self.output), *map(str, arguments)]
+    def start(self, *arguments: object, wrapper: tuple[str, ...] = (), **options: Any) -> "subprocess.Popen[str]":
+        command = [*wrapper, LIGHTCONE, "--address", self.nowhere, "debug", "bundle", "--output", str(self.output), *map(str, arguments)]
         return self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                                   text=True, **options))
 
@@ -96,7 +95,7 @@ class FilesTest(unittest.TestCase):
         self.fails(self.start("--from", "soon"), 2, "--from")
         self.fails(self.start("--offline", self.folder / "typo"), 1, "No such file")
         self.fails(self.start("--offline", self.log, env={**os.environ, "TMPDIR": str(self.folder / "none")}), 1, "TMPDIR")
-        self.fails(self.start("--offline", self.log, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (500, 500))), 1, "cannot write")
+        self.fails(self.start("--offline", self.log, wrapper=("prlimit", "--fsize=500")), 1, "cannot write")
         process = self.start("--offline", "-")
         wait(lambda: any("(deleted)" in os.path.realpath(fd) for fd in pathlib.Path(f"/proc/{process.pid}/fd").iterdir()))
         process.terminate()

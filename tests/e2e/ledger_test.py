@@ -3,7 +3,6 @@
 import base64
 import json
 import pathlib
-import resource
 import shutil
 import signal
 import subprocess
@@ -11,7 +10,7 @@ import tempfile
 from typing import Any
 
 from active_case import ActiveCase
-from cluster import Cluster, cli, wait
+from cluster import LIGHTCONE, Cluster, cli, wait
 from stubs import pb
 from topic_case import TopicCase, put
 
@@ -37,6 +36,11 @@ class LedgerCase(TopicCase):
 
     def ask(self, *words: Any) -> Any:
         return json.loads(self.cli("--format", "json", *words).stdout)
+
+    def runs_out_of_space(self, size: int, *words: Any) -> None:
+        """A preexec_fn would run gRPC's fork handler, which can hang."""
+        process = self.spawn("prlimit", f"--fsize={size}", LIGHTCONE, "--address", self.cluster.addresses, *words, stderr=subprocess.PIPE)
+        self.ends(process, 1, "0.jsonl: File too large")
 
     def refused(self, says: str, *words: Any) -> None:
         done = self.cli(*words, check=False)
@@ -173,8 +177,7 @@ class LedgerTest(LedgerCase):
 
     def test_a_full_disk_loses_nothing(self) -> None:
         def fail() -> None:
-            self.ends(self.command(*self.following("--once"), stderr=subprocess.PIPE,
-                                   preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (4096, 4096))), 1, "0.jsonl: File too large")
+            self.runs_out_of_space(4096, *self.following("--once"))
         self.commit(put(b"a", b"v" * 5000))
         fail()
         self.once()
@@ -283,8 +286,7 @@ class EventTest(LedgerCase):
             name = f"lost{number}"
             self.refused(says, "ledger", "verify", self.folder / str(number), "--public-key", self.folder / f"{name}.pub", "--live", name)
         self.refused("(?s)older files.*--accept-gap", *early)
-        self.ends(self.command(*early, "--accept-gap", stderr=subprocess.PIPE,
-                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (512, 512))), 1, "0.jsonl: File too large")
+        self.runs_out_of_space(512, *early, "--accept-gap")
         self.refused("older files", *early)
         self.cli(*early, "--accept-gap")
         self.assertEqual(self.cli(*early).stderr, "")
