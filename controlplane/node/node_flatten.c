@@ -12,6 +12,7 @@ enum { STEP_IDS = 512, REST_TIMES = 3, REST_NS_MIN = 1000000 };
 
 void node_core__flatten(void *ctx) {
     struct node_core *self = ctx;
+    if (heap_has(&self->flatten_timer.node)) { return; }  // resting
     if (replica_table_room(self->table) != REPLICA_ROOM_ENOUGH ||
         replica_table_debt(self->table).slows || MUTANT(FLATTEN_STARVES)) {
         return;
