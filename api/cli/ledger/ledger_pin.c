@@ -103,7 +103,7 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
         if (out_is_gone == NULL) {
             return err_set(err, STATUS_UNAVAILABLE, "the ledger's pin is gone");
         }
-        *out_is_gone = true;
+        *out_is_gone = !MUTANT(LEDGER_HIDES_GAP);
     }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,
