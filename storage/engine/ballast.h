@@ -12,6 +12,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+// A write that found the disk full continues in pieces of this size, because another program may
+// take the released space first.
+enum { BALLAST_WRITE_SIZE_MAX = 32 << 10 };
+
 struct ballast;
 
 struct ballast_status {

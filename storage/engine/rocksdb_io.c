@@ -107,6 +107,8 @@ ssize_t rocksdb_io__write(int fd, const void *data, size_t size) {
         (void)!readlink(link, path, sizeof(path) - 1);
         // The info log is expendable, and RocksDB aborts when it is written after an error.
         if (fnmatch("*/LOG", path, 0) == 0) { return (ssize_t)size; }
+        // RocksDB continues a short write.
+        if (size > BALLAST_WRITE_SIZE_MAX) { size = BALLAST_WRITE_SIZE_MAX; }
         if (!make_space(path, size)) { return -1; }
     }
 }

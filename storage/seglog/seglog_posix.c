@@ -4,6 +4,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -90,9 +91,14 @@ static enum status dir_read(struct seglog_dir *dir, int file, uint64_t offset, s
 }
 
 static enum status dir_write(struct seglog_dir *dir, int file, uint64_t offset, struct slice data) {
-    for (size_t done = 0; done < data.size;) {
-        const ssize_t n = pwrite(file, data.data + done, data.size - done, (off_t)(offset + done));
-        if (n < 0 && (errno == EINTR || make_space(dir, data.size - done))) { continue; }
+    for (size_t done = 0, size_max = data.size; done < data.size;) {
+        const size_t size = min_u64(data.size - done, size_max);
+        const ssize_t n = pwrite(file, data.data + done, size, (off_t)(offset + done));
+        if (n < 0 && errno == EINTR) { continue; }
+        if (n < 0 && make_space(dir, min_u64(size, BALLAST_WRITE_SIZE_MAX))) {
+            size_max = BALLAST_WRITE_SIZE_MAX;
+            continue;
+        }
         if (n <= 0) { return last_error(); }
         done += (size_t)n;
     }

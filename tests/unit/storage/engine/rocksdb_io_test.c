@@ -32,6 +32,7 @@ static struct ballast *ballast;
 static struct engine *engine;
 static _Atomic uint64_t quota;  // 0 = none
 static atomic_uint refusals;
+static atomic_uint thefts;  // how often another program will still take the free space
 static _Atomic uint64_t disk_size;
 
 static uint64_t used_size(void) {
@@ -49,6 +50,10 @@ static uint64_t used_size(void) {
 
 #if REDIRECTED
 ssize_t write(int fd, const void *data, size_t size) {
+    if (thefts > 0 && used_size() < quota) {
+        thefts--;
+        quota = used_size();
+    }
     const uint64_t limit = quota;
     if (fd > STDERR_FILENO && limit != 0 && used_size() + size > limit) {
         refusals++;
@@ -137,6 +142,19 @@ static void test_the_ballast_covers_a_flush_and_a_restart(void **state) {
     open_store(true);
     ballast_fill(ballast, BALLAST_SIZE);
     assert_false(ballast_status(ballast).is_short);
+}
+
+// Regression: each lost race cost 1 MiB, so a few left no ballast for an erasure.
+static void test_another_program_gets_little_of_the_ballast(void **state) {
+    (void)state;
+    if (!REDIRECTED) { skip(); }
+    ballast_fill(ballast, (uint64_t)8 * BALLAST_SIZE);
+    put(KEYS, VALUE_SIZE);
+    quota = used_size();
+    thefts = 3;
+    assert_int_equal(engine_flush(engine), STATUS_OK);
+    assert_int_equal(thefts, 0);
+    assert_in_range(ballast_status(ballast).size, 9 * BALLAST_SIZE / 2, 5 * BALLAST_SIZE);
 }
 
 static void *flush(void *out_status) {
@@ -304,6 +322,7 @@ static void test_the_manifest_has_space_for_a_disk_full_of_tables(void **state) 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_the_ballast_covers_a_flush_and_a_restart),
+        TEST(test_another_program_gets_little_of_the_ballast),
         TEST(test_a_flush_waits_for_space_while_writes_continue),
         TEST(test_garbage_is_dropped_after_a_compaction_has_failed),
         TEST(test_level0_blocks_nothing_on_a_full_disk),
