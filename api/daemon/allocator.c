@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each of jemalloc's arenas keeps freed memory for ten seconds, and only its own threads can reuse
+// Each of jemalloc's arenas keeps freed memory for a while, and only its own threads can reuse
 // it. Bursts on different threads would therefore add up. So all threads take large blocks from
-// one arena, the one for "oversize" allocations.
+// one arena, the one for "oversize" allocations. A background thread returns freed memory, which
+// an idle arena would otherwise keep.
 #include "api/daemon/allocator.h"
 
 #include "dataplane/base/mem.h"
@@ -10,9 +11,10 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-enum { DECAY_MS = 10000, PURGED_SIZE_MIN = 8 << 20 };
+enum { DECAY_MS = 2000, PURGED_SIZE_MIN = 8 << 20 };
 
-const char *malloc_conf __attribute__((used, visibility("default"))) = "oversize_threshold:65536";
+const char *malloc_conf __attribute__((used, visibility("default"))) =
+    "oversize_threshold:65536,dirty_decay_ms:2000,background_thread:true,max_background_threads:1";
 
 // By default, that arena returns every block to the kernel at once, which costs page faults. A
 // failure here only leaves it that way.
