@@ -151,7 +151,7 @@ void admin__shard_retain(struct admin_call *call) {
         return;
     }
     if (catalog_cluster_version(node_core_catalog(admin__core(call))) >=
-        CLUSTER_VERSION_BACKUP_ALERT) {
+        CLUSTER_VERSION_PIN_RENEWAL) {
         order.until_min.v = request->until_min;
     }
     struct codec_writer w;

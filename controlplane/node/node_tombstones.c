@@ -91,7 +91,7 @@ static bool matches_catalog(struct node_core *core) {
 
 bool node_tombstones_flush_begin(struct node_core *core) {
     // An earlier release would ignore the floor, and may recover from an older catalog.
-    if (!env_has_version(core->config.env, CLUSTER_VERSION_RANGE_RECOVERY)) { return false; }
+    if (!env_has_version(core->config.env, CLUSTER_VERSION_TOMBSTONE_GC)) { return false; }
     if (core->tombstones != NULL) { return !core->tombstones->is_flushed; }
     struct node_tombstones found = {.core = core};
     raftlog_each_removed(core->config.log, collect, &found);

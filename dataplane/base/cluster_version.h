@@ -107,9 +107,11 @@ enum cluster_version {
     CLUSTER_VERSION_RECORDS = CLUSTER_VERSION_12,         // record keyspaces; timestamp slots
     CLUSTER_VERSION_WATCH_DEMAND = CLUSTER_VERSION_12,    // watches resolve a timestamp on demand
 
-    CLUSTER_VERSION_PROVENANCE = CLUSTER_VERSION_12,  // versions record their writers
-    CLUSTER_VERSION_HISTORY = CLUSTER_VERSION_12,     // paged history; watches from the oldest
-    CLUSTER_VERSION_LIMITS = CLUSTER_VERSION_12,      // keyspace quotas and rate limits
-    CLUSTER_VERSION_REVOCATION = CLUSTER_VERSION_12,  // revoked certificates in the catalog
-    CLUSTER_VERSION_FRAGMENTS = CLUSTER_VERSION_12,   // large peer messages are sent in parts
+    CLUSTER_VERSION_PROVENANCE = CLUSTER_VERSION_12,    // versions record their writers
+    CLUSTER_VERSION_HISTORY = CLUSTER_VERSION_12,       // paged history; watches from the oldest
+    CLUSTER_VERSION_LIMITS = CLUSTER_VERSION_12,        // keyspace quotas and rate limits
+    CLUSTER_VERSION_REVOCATION = CLUSTER_VERSION_12,    // revoked certificates in the catalog
+    CLUSTER_VERSION_FRAGMENTS = CLUSTER_VERSION_12,     // large peer messages are sent in parts
+    CLUSTER_VERSION_PIN_RENEWAL = CLUSTER_VERSION_12,   // a renewal requires the previous pin
+    CLUSTER_VERSION_TOMBSTONE_GC = CLUSTER_VERSION_12,  // nodes forget shards that no longer exist
 };

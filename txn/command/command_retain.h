@@ -33,7 +33,7 @@ struct command_retain {
     uint64_t ttl_us;  // PIN: from its entry on
     char owner[COMMAND_PIN_OWNER_SIZE];
     bool effects;  // PIN: as in command_pin
-    // PIN: if not zero, the pin must exist and last this long. CLUSTER_VERSION_BACKUP_ALERT.
+    // PIN: if not zero, the pin must exist and last this long. CLUSTER_VERSION_PIN_RENEWAL.
     struct hlc_ts until_min;
 };
 bool command_is_retain(struct slice encoded);
