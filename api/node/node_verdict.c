@@ -116,7 +116,7 @@ static const char *keyspace_of(const struct catalog *catalog, struct shard_id id
     if (shard_id_equal(id, SHARD_CATALOG)) { return "the catalog"; }
     if (shard == NULL) { return "an erased keyspace"; }
     const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(catalog, shard_keyspace_of(bytes_slice(shard->start)));
+        catalog_keyspace_by_key(catalog, bytes_slice(shard->start));
     return keyspace != NULL ? keyspace->name : "an erased keyspace";
 }
 

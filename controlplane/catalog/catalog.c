@@ -198,6 +198,12 @@ const struct catalog_keyspace *catalog_keyspace_by_id(const struct catalog *self
     return &self->keyspaces[at];
 }
 
+const struct catalog_keyspace *catalog_keyspace_by_key(const struct catalog *self,
+                                                       struct slice key) {
+    if (key.size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
+    return catalog_keyspace_by_id(self, shard_keyspace_of(key));
+}
+
 const struct catalog_keyspace *catalog_keyspace_at(const struct catalog *self, uint32_t position) {
     ASSERT(position < self->keyspace_count);
     return &self->keyspaces[position];

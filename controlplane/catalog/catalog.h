@@ -185,6 +185,8 @@ uint32_t catalog_node_count(const struct catalog *self);
 const struct catalog_keyspace *catalog_keyspace_by_name(const struct catalog *self,
                                                         struct slice name);
 const struct catalog_keyspace *catalog_keyspace_by_id(const struct catalog *self, uint32_t id);
+const struct catalog_keyspace *catalog_keyspace_by_key(const struct catalog *self,
+                                                       struct slice key);
 const struct catalog_keyspace *catalog_keyspace_at(const struct catalog *self, uint32_t position);
 uint32_t catalog_keyspace_count(const struct catalog *self);
 // Shards as the catalogue has them, in the order of ids: leader is the first leader, not a hint.

@@ -129,7 +129,7 @@ enum status catalog__check_home_settings(const char *region, const struct catalo
 static const struct catalog_keyspace *home_of(const struct catalog *self,
                                               const struct shard_descriptor *shard) {
     if (shard == NULL || !shard_key_is_in_home(bytes_slice(shard->start))) { return NULL; }
-    return catalog_keyspace_by_id(self, shard_keyspace_of(bytes_slice(shard->start)));
+    return catalog_keyspace_by_key(self, bytes_slice(shard->start));
 }
 
 enum status catalog__check_home_target(const struct catalog *self,

@@ -139,8 +139,7 @@ void catalog__note_manual_learners(struct catalog *self, const struct catalog_pl
         const struct shard_target *target = &place->targets[i];
         const struct shard_replica *member = shard_descriptor_replica(shard, target->node);
         const struct catalog_node *node = catalog_node(self, target->node);
-        const struct catalog_keyspace *held =
-            catalog_keyspace_by_id(self, shard_keyspace_of(start));
+        const struct catalog_keyspace *held = catalog_keyspace_by_key(self, start);
         if (target->role != SHARD_LEARNER || (member != NULL && member->role == SHARD_LEARNER) ||
             node == NULL || held == NULL || MUTANT(MANUAL_LEARNER_DROPPED) ||
             catalog_region_place(held->policy.former_readers, slice_from_string(node->region)) ==

@@ -45,8 +45,7 @@ static const struct catalog_keyspace *keyspace_to_scan(const struct node_core *c
     if (replica == NULL || !replica_is_leader(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
         return NULL;
     }
-    const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(core->catalog, shard_keyspace_of(start));
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(core->catalog, start);
     return catalog_has_deleted_topics(keyspace) ? keyspace : NULL;
 }
 

@@ -30,14 +30,9 @@ struct node_frontier {
     struct node_frontier *next;
 };
 
-static const struct catalog_keyspace *keyspace_of(const struct node_core *self, struct slice key) {
-    return key.size >= SHARD_KEYSPACE_PREFIX_SIZE
-               ? catalog_keyspace_by_id(self->catalog, shard_keyspace_of(key))
-               : NULL;
-}
-
 uint64_t node_core__retention_us(void *ctx, struct slice key) {
-    const struct catalog_keyspace *keyspace = keyspace_of(ctx, key);
+    const struct node_core *self = ctx;
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, key);
     return keyspace != NULL ? keyspace->retention_ms * 1000 : 0;
 }
 
@@ -136,16 +131,17 @@ static bool needs_renewal(struct node_core *self, const struct replica *replica,
     const struct hlc_ts latest = apply_latest(self->apply, shard->id);
     uint64_t due_us = hlc_wall_us(latest) + period_us;
     if (retention_us == 0 || wall_us <= due_us || MUTANT(IDLE_READER_EXPIRES)) { return false; }
-    const uint64_t least_us = self->config.renewal_retention_us_min;
-    // Renewals free no space, and would use up the ballast. Older simulator plans keep theirs.
-    if (least_us != 0 && replica_space_refusal(replica) != NULL) { return false; }
+    // Renewals free no space, and would use up the ballast.
+    if (replica_space_refusal(replica) != NULL) { return false; }
     if (node_core__has_read_replicas(self, bytes_slice(shard->start))) { return true; }
     // A shard without any command counts from the creation of its keyspace.
-    const struct catalog_keyspace *keyspace = keyspace_of(self, bytes_slice(shard->start));
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_key(self->catalog, bytes_slice(shard->start));
     if (latest.v == 0 && keyspace != NULL) { due_us += hlc_wall_us(keyspace->named_at); }
     const uint64_t spread_us = hash64_u64(shard->id.v) % (period_us / 4 + 1);
     const bool has_neighbor = shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE ||
                               shard->end->size > SHARD_KEYSPACE_PREFIX_SIZE;
+    const uint64_t least_us = self->config.renewal_retention_us_min;
     return least_us != 0 && retention_us >= least_us && wall_us > due_us + spread_us &&
            has_neighbor && shard->replica_count > 1 &&
            !catalog_shard_is_deleted(self->catalog, shard);

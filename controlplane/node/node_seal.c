@@ -52,9 +52,8 @@ static void propose(struct node_core *self, struct replica *replica,
 static void check(struct node_core *self, struct replica *replica) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     const struct slice start = bytes_slice(shard->start);
-    if (!replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return; }
-    const struct catalog_keyspace *keyspace =
-        catalog_keyspace_by_id(self->catalog, shard_keyspace_of(start));
+    if (!replica_is_ready(replica)) { return; }
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, start);
     if (keyspace == NULL) { return; }
     const struct command_fence *fence = apply_fence(self->apply, shard->id);
     const bool deleted = catalog_keyspace_is_deleted(keyspace) && !MUTANT(DELETED_UNSEALED);

@@ -42,8 +42,7 @@ int64_t operations__setting_ns(const struct operations *self, enum catalog_key k
 
 const struct catalog_keyspace *operations__keyspace(const struct operations *self,
                                                     const struct shard_descriptor *shard) {
-    if (shard->start->size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
-    return catalog_keyspace_by_id(self->catalog, shard_keyspace_of(bytes_slice(shard->start)));
+    return catalog_keyspace_by_key(self->catalog, bytes_slice(shard->start));
 }
 
 // --- Nodes --------------------------------------------------------------------------------------
