@@ -575,7 +575,9 @@ bool node_core_flush_begin(struct node_core *self) {
     const bool grants = node_grants_flush_begin(self);
     const bool wanted = node_tombstones_flush_begin(self) || self->wants_flush;
     self->wants_flush = false;
-    return replica_table_flush_begin(self->table) || saved || grants || wanted;
+    const bool begins = replica_table_flush_begin(self->table) || saved || grants || wanted;
+    if (!begins) { apply_flush_done(self->apply, false); }
+    return begins;
 }
 
 void node_core_flush_done(struct node_core *self, bool flushed) {

@@ -465,7 +465,7 @@ static void test_repeated_merges_do_not_pile_up_outcomes(void **state) {
         AWAIT(catalog_absorbed(fleet_catalog(fleet, 1), right) != NULL)
         start_split(BOUNDARY, false);
         fleet_run(fleet, SECOND);
-        assert_in_range(stored_outcomes(3), COMMITS, 5 * COMMITS);
+        assert_in_range(stored_outcomes(3), COMMITS, 2 * COMMITS);
     }
 }
 

@@ -196,6 +196,7 @@ void apply_destroy(struct apply *self) {
     apply_warm_destroy(self->warm);
     apply__size_abandon(self);
     apply__filters_end(self);
+    apply__flatten_end(self);
     apply__shards_destroy(self);
     fair_pool_deinit(&self->lock_pool);
     mem_free(self->unswept);

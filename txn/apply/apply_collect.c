@@ -66,16 +66,20 @@ static bool needs(struct apply *self, const struct apply_shard *shard, const str
 // Such a record would keep its closed space, and with it all later records of the shard.
 static void report_unforgotten(struct apply *self, const struct apply_shard *shard,
                                const struct found *found) {
-    if (found->kind != APPLY_LOCAL_TXN || self->unforgotten.report == NULL ||
-        shard->lineage != NULL) {
-        return;
-    }
+    if (found->kind != APPLY_LOCAL_TXN || self->unforgotten.report == NULL) { return; }
     const struct apply__age age =
         apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
     struct apply_unforgotten record = {shard->id, .txn = found->txn};
-    if (apply__is_unforgotten(&age, found->value, &record)) {
+    if (!apply__is_unforgotten(&age, found->value, &record)) { return; }
+    // Under a lineage, another record may hide this one.
+    struct apply__lookup lookup = {found->kind, found->txn, 0};
+    struct buf value;
+    buf_init(&value, (size_t)2 * COMMAND_PAYLOAD_SIZE_MAX);
+    if (apply__space_get(self, shard, &lookup, &value) == STATUS_OK &&
+        apply__is_unforgotten(&age, buf_slice(&value), &record)) {
         self->unforgotten.report(self->unforgotten.ctx, &record);
     }
+    buf_deinit(&value);
 }
 
 static bool is_needed(struct apply *self, const struct found *found) {
@@ -174,7 +178,6 @@ static void collect_later(struct apply *self) {
 uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     ASSERT(count_max > 0);
     apply__write(self);
-    apply__flatten(self, count_max);
     mvcc_reader_renew(self->reader);
     if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
     skip_cache_tick(self->budget.skips);

@@ -214,7 +214,8 @@ static void publish(struct apply *self, struct apply_filters *table) {
 
 void apply_flush_begin(struct apply *self) {
     apply__write(self);
-    apply__flatten_finish(self);
+    apply__flatten_before_flush(self);
+    self->is_flushing = true;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
             it->garbage.flushing =
@@ -225,6 +226,7 @@ void apply_flush_begin(struct apply *self) {
 }
 
 void apply_flush_done(struct apply *self, bool flushed) {
+    self->is_flushing = false;
     if (!flushed) { return; }
     struct apply_filters *table = mem_alloc(sizeof(*table));
     table->base.create = create;

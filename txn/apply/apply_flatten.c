@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Under a lineage, deleting any one record can change which other one wins. So nothing is deleted
-// there. Instead the shard copies the results to its open space, as a snapshot would, and then
-// drops all its closed spaces at once. It waits until most have expired, unless merges pile up.
+// there. Instead the store copies the results of a merge to a new space, which then replaces that
+// merge in every lineage. It waits until most results have expired, unless merges pile up.
 #include "txn/apply/apply_flatten.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
@@ -12,90 +16,259 @@
 
 #include <string.h>
 
-enum { MERGES_MAX = 2, MERGES_OVERDUE = 5, KIND_COUNT = 2 };
+// The names of copies are above those that apply__space_name returns.
+#define COPY_NAME_MIN (UINT64_C(3) << 62)
+
+enum { MERGES_MAX = 2, SHARED_MERGES_MAX = 16, FLUSH_SIZE_MIN = 1 << 20, KIND_COUNT = 2 };
 static const uint8_t kinds[KIND_COUNT] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
 
-// A staged snapshot holds only what differs from the open space, which must therefore not change.
-static bool is_due(const struct apply *self, const struct apply_shard *shard) {
-    if (shard->lineage == NULL || shard->staged || shard->held.ceded ||
-        shard_is_remnant(shard->id)) {
-        return false;
+struct apply_copy {
+    struct apply_shard source;  // only its spaces and lineage are set
+    struct apply_space target;
+    struct apply__age age;  // what has expired by then is left out
+    bool is_early;          // the results have not expired yet
+    uint64_t freed_size;    // of the sources that only the affected shards list
+    uint64_t shared_size;   // of the others
+    uint32_t kinds_done;
+    struct txn_id next;
+};
+
+static void write_changes(struct apply *self) {
+    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+}
+
+static const struct apply_space *find_space(const struct apply_shard *shard, uint64_t name) {
+    for (uint32_t i = 0; i < shard->closed_count; i++) {
+        if (shard->closed[i].name == name) { return &shard->closed[i]; }
     }
-    return apply__lineage_merges(shard->lineage) > MERGES_MAX ||
-           apply__is_old(self->kept_us, shard->held.merged,
+    return NULL;
+}
+
+// Lists the spaces of out->lineage, the newest first. Each is in `from`, or is the copy's target.
+static void list_spaces(const struct apply_copy *copy, const struct apply_shard *from,
+                        struct apply_shard *out) {
+    uint32_t count = 0;
+    uint64_t *names = apply__lineage_spaces(out->lineage, &count);
+    out->closed = mem_alloc_array(count, sizeof(*out->closed));
+    out->closed_count = 0;
+    while (count > 0) {
+        const uint64_t name = names[--count];
+        const struct apply_space *space =
+            name == copy->target.name ? &copy->target : find_space(from, name);
+        ASSERT(space != NULL);
+        if (find_space(out, name) != NULL) { continue; }
+        out->closed[out->closed_count++] = (struct apply_space){name, space->largest, true};
+    }
+    mem_free(names);
+}
+
+// Returns the lineage that the shard has once the copy is done, or NULL if it is not affected.
+static struct bytes *lineage_after(const struct apply_copy *copy, const struct apply_shard *shard) {
+    if (shard->lineage == NULL || find_space(shard, copy->source.closed[0].name) == NULL) {
+        return NULL;
+    }
+    return apply__lineage_replace(shard->lineage, copy->source.lineage, copy->target.name);
+}
+
+// --- Starting ---
+
+// Names only rise, so a copy that a restart interrupted lies above all listed ones.
+static void recover(struct apply *self) {
+    uint64_t name = COPY_NAME_MIN;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
+            name = max_u64(name, self->ranged[i]->closed[k].name + 1);
+        }
+    }
+    self->flattening.next_name = name;
+    if (!MUTANT(FLATTEN_LEAVES_COPY)) { apply__spaces_clear(self, name, UINT64_MAX); }
+    write_changes(self);
+}
+
+static bool last_merge_is_old(const struct apply *self, const struct apply_shard *shard) {
+    return apply__is_old(self->kept_us, shard->held.merged,
                          apply__aging(self, shard, shard->timestamp));
 }
 
-static bool may_be_closed(const struct apply_shard *shard, struct txn_id txn) {
-    for (uint32_t i = 0; i < shard->closed_count; i++) {
-        if (memcmp(txn.v, shard->closed[i].largest.v, sizeof(txn.v)) <= 0) { return true; }
+static bool is_due(const struct apply *self, const struct apply_shard *shard, bool has_room) {
+    if (shard->lineage == NULL || shard->held.ceded || shard_is_remnant(shard->id)) {
+        return false;
     }
-    return false;
+    if (last_merge_is_old(self, shard)) { return apply__lineage_merges(shard->lineage) > 0; }
+    return has_room && !hlc_equal(shard->copy_tried, shard->held.merged) &&
+           apply__lineage_merges(shard->lineage) > MERGES_MAX;
 }
 
-// Returns whether the shard is done with one more kind.
-static bool copy_some(struct apply *self, struct apply_shard *shard, uint32_t *budget) {
-    struct apply_flattening *progress = &shard->flattening;
-    const uint8_t kind = kinds[progress->kinds_done];
-    const struct apply__age age =
-        apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
+// The shard that is furthest behind decides what has expired. If one has merged again, an expired
+// result may have won there, and must keep hiding the loser.
+static void include_shard(const struct apply *self, struct apply_copy *copy,
+                          struct apply_shard *shard, const struct bytes *after) {
+    if (apply__lineage_merges(after) > 0 && !MUTANT(FLATTEN_DROPS_WINNER)) {
+        copy->age.now = HLC_ZERO;
+        return;
+    }
+    copy->age.now = hlc_smaller(copy->age.now, apply__aging(self, shard, shard->timestamp));
+    shard->copy_tried = shard->held.merged;
+}
+
+// Sets the age and the sizes.
+static void plan_copy(struct apply *self, struct apply_copy *copy) {
+    const struct apply_shard *source = &copy->source;
+    bool *shared = mem_alloc_array(source->closed_count, sizeof(*shared));
+    copy->age = (struct apply__age){self->kept_us, .now = HLC_MAX};
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        struct bytes *after = lineage_after(copy, self->ranged[i]);
+        if (after != NULL) { include_shard(self, copy, self->ranged[i], after); }
+        for (uint32_t k = 0; after == NULL && k < source->closed_count; k++) {
+            shared[k] = shared[k] || find_space(self->ranged[i], source->closed[k].name) != NULL;
+        }
+        bytes_unref(after);
+    }
+    ASSERT(hlc_before(copy->age.now, HLC_MAX));
+    for (uint32_t k = 0; k < source->closed_count; k++) {
+        uint64_t *sum = shared[k] ? &copy->shared_size : &copy->freed_size;
+        *sum += apply__space_size(self, source->closed[k].name);
+    }
+    mem_free(shared);
+}
+
+// An early copy waits for more merges if it would mostly duplicate what other shards keep.
+static void start_next(struct apply *self, bool has_room) {
+    struct apply_flattening *state = &self->flattening;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        state->position = (state->position + 1) % self->ranged_count;
+        const struct apply_shard *shard = self->ranged[state->position];
+        if (!is_due(self, shard, has_room)) { continue; }
+        struct apply_copy *copy = state->copy = mem_alloc(sizeof(*copy));
+        copy->is_early = !last_merge_is_old(self, shard);
+        copy->source.space = copy->target.name = state->next_name++;
+        copy->source.lineage = apply__lineage_last_merge(shard->lineage);
+        list_spaces(copy, shard, &copy->source);
+        plan_copy(self, copy);
+        if (copy->is_early && copy->shared_size > copy->freed_size &&
+            apply__lineage_merges(shard->lineage) <= SHARED_MERGES_MAX) {
+            apply__flatten_end(self);
+        }
+        return;
+    }
+}
+
+// --- Finishing ---
+
+void apply__flatten_end(struct apply *self) {
+    struct apply_copy *copy = self->flattening.copy;
+    if (copy == NULL) { return; }
+    bytes_unref(copy->source.lineage);
+    mem_free(copy->source.closed);
+    mem_free(copy);
+    self->flattening.copy = NULL;
+}
+
+static void discard(struct apply *self) {
+    const uint64_t name = self->flattening.copy->target.name;
+    apply__spaces_clear(self, name, name + 1);
+    apply__flatten_end(self);
+}
+
+void apply__flatten_cancel(struct apply *self, uint64_t cleared) {
+    const struct apply_copy *copy = self->flattening.copy;
+    if (copy != NULL && find_space(&copy->source, cleared) != NULL) { discard(self); }
+}
+
+static void switch_to_copy(struct apply *self, const struct apply_copy *copy,
+                           struct apply_shard *shard) {
+    struct bytes *after = lineage_after(copy, shard);
+    if (after == NULL) { return; }
+    const struct apply_shard before = {.closed = shard->closed,
+                                       .closed_count = shard->closed_count};
+    bytes_unref(shard->lineage);
+    shard->lineage = after;
+    list_spaces(copy, &before, shard);
+    mem_free(before.closed);
+    apply__range_put(self, shard);
+}
+
+static bool finish(struct apply *self) {
+    struct apply_copy *copy = self->flattening.copy;
+    if (copy == NULL || copy->kinds_done < KIND_COUNT) { return false; }
+    MARK("apply.flattened");
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        switch_to_copy(self, copy, self->ranged[i]);
+    }
+    // Each space leaves the source first, so that clearing it does not cancel the copy.
+    while (copy->source.closed_count > 0) {
+        apply__space_release(self, copy->source.closed[--copy->source.closed_count].name);
+    }
+    apply__space_release(self, copy->target.name);
+    apply__flatten_end(self);
+    write_changes(self);
+    return true;
+}
+
+// A lineage outlives its merges, because it also keeps filters from dropping a commit that was
+// prepared at the merge and hides a later rejection.
+void apply__flatten_before_flush(struct apply *self) {
+    (void)finish(self);
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        struct apply_shard *shard = self->ranged[i];
+        if (shard->lineage == NULL || !last_merge_is_old(self, shard) ||
+            apply__lineage_merges(shard->lineage) > 0) {
+            continue;
+        }
+        bytes_unref(shard->lineage);
+        shard->lineage = NULL;
+        self->collect_due = self->collect_least = HLC_ZERO;
+        apply__range_put(self, shard);
+        apply__write_batch(self);
+    }
+}
+
+// --- Copying ---
+
+// Returns whether it is done with one more kind.
+static bool copy_some(struct apply *self, struct apply_copy *copy, uint32_t *budget) {
+    const uint8_t kind = kinds[copy->kinds_done];
     uint8_t first[APPLY_OUTCOME_KEY_SIZE];
-    struct engine_cursor *cursor = apply__space_cursor_with_gaps(self, shard, kind);
-    for (engine_cursor_seek(cursor, apply__space_key(kind, shard->space, progress->next, first));
+    struct engine_cursor *cursor = apply__space_cursor_with_gaps(self, &copy->source, kind);
+    for (engine_cursor_seek(cursor, apply__space_key(kind, copy->target.name, copy->next, first));
          engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
         const struct slice value = engine_cursor_value(cursor);
-        memcpy(progress->next.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(progress->next.v));
-        if (*budget == 0 || !may_be_closed(shard, progress->next)) { break; }
+        memcpy(copy->next.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(copy->next.v));
+        if (*budget == 0) { break; }
         --*budget;
-        if (value.size > 0 && !apply__is_forgotten(&age, kind, value)) {
-            engine_put(self->batch, ENGINE_LOCAL, key, value);
+        if (value.size == 0 || apply__is_forgotten(&copy->age, kind, value)) { continue; }
+        engine_put(self->batch, ENGINE_LOCAL, key, value);
+        if (memcmp(copy->next.v, copy->target.largest.v, sizeof(copy->next.v)) > 0) {
+            copy->target.largest = copy->next;
         }
     }
-    const bool done = engine_cursor_valid(cursor) ? !may_be_closed(shard, progress->next)
-                                                  : engine_cursor_status(cursor) == STATUS_OK;
+    const bool done = !engine_cursor_valid(cursor) && engine_cursor_status(cursor) == STATUS_OK;
     engine_cursor_destroy(cursor);
     return done;
 }
 
-static void advance(struct apply *self, struct apply_shard *shard, uint32_t *budget) {
-    while (shard->flattening.kinds_done < KIND_COUNT && is_due(self, shard) &&
-           copy_some(self, shard, budget)) {
-        shard->flattening =
-            (struct apply_flattening){.kinds_done = shard->flattening.kinds_done + 1};
-    }
-}
-
-void apply__flatten(struct apply *self, uint32_t count_max) {
-    for (uint32_t i = 0; i < self->ranged_count && count_max > 0; i++) {
-        advance(self, self->ranged[i], &count_max);
-    }
-    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
-}
-
-enum apply_flatten_need apply_flatten_overdue(struct apply *self, uint32_t count_max) {
-    enum apply_flatten_need need = APPLY_FLATTEN_NOTHING;
+enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bool has_room) {
     apply__write(self);
-    for (uint32_t i = 0; i < self->ranged_count && count_max > 0; i++) {
-        struct apply_shard *shard = self->ranged[i];
-        if (shard->lineage == NULL || apply__lineage_merges(shard->lineage) < MERGES_OVERDUE) {
-            continue;
-        }
-        advance(self, shard, &count_max);
-        if (shard->flattening.kinds_done == KIND_COUNT) { need = APPLY_FLATTEN_FLUSH; }
+    if (self->flattening.next_name == 0) { recover(self); }
+    if (self->flattening.copy == NULL) { start_next(self, has_room); }
+    struct apply_copy *copy = self->flattening.copy;
+    if (copy == NULL) { return APPLY_FLATTEN_IDLE; }
+    if (copy->is_early && !has_room) {
+        discard(self);
+        write_changes(self);
+        return APPLY_FLATTEN_FLUSH;
     }
-    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
-    return count_max == 0 ? APPLY_FLATTEN_MORE : need;
-}
-
-// Filters go by the lists as they are when a flush ends, so that flush has to cover this.
-void apply__flatten_finish(struct apply *self) {
-    for (uint32_t i = 0; i < self->ranged_count; i++) {
-        struct apply_shard *shard = self->ranged[i];
-        if (shard->flattening.kinds_done < KIND_COUNT) { continue; }
-        MARK("apply.flattened");
-        apply__spaces_leave(self, shard);
-        apply__range_put(self, shard);
-        apply__write_batch(self);
+    while (copy->kinds_done < KIND_COUNT && copy_some(self, copy, &count_max)) {
+        copy->kinds_done++;
+        copy->next = (struct txn_id){0};
     }
+    write_changes(self);
+    // Filters go by the lists as they are when a flush ends, so that flush has to cover them.
+    const bool may_finish = !self->is_flushing || MUTANT(FLATTEN_DURING_FLUSH);
+    const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
+    if (may_finish && finish(self)) {
+        return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
+    }
+    return count_max == 0 ? APPLY_FLATTEN_MORE : APPLY_FLATTEN_IDLE;
 }

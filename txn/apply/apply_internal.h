@@ -92,7 +92,9 @@ struct apply {
     struct shard_id *unswept;       // shards that wait for a sweep
     uint32_t unswept_count;
     bool flushed_since;  // they were listed
+    bool is_flushing;
     bool disk_is_full;
+    struct apply_flattening flattening;
     struct hlc_ts recent[APPLY_RECENT_SLOTS];
 };
 
@@ -113,10 +115,10 @@ struct apply_shard {
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
     struct bytes *lineage;  // how the closed spaces combine after a merge; NULL = the newest wins
-    struct apply_flattening flattening;
-    bool has_rivals;  // a record with rivals has been read
-    uint64_t life;    // see apply_life; 0 = not asked for yet
-    uint64_t size;    // as a job has found it, in `size_life`
+    struct hlc_ts copy_tried;  // held.merged, once an early copy has been considered
+    bool has_rivals;           // a record with rivals has been read
+    uint64_t life;             // see apply_life; 0 = not asked for yet
+    uint64_t size;             // as a job has found it, in `size_life`
     uint64_t size_life;
     bool size_wanted;  // by the next job
     uint64_t applied;
@@ -251,10 +253,13 @@ struct apply__lookup {
 // Reads the newest. STATUS_NOT_FOUND; a store that fails ends the process.
 NODISCARD enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
                                        struct apply__lookup *lookup, struct buf *out);
+uint64_t apply__space_size(const struct apply *self, uint64_t name);  // an estimate
 // Closes the open space, and lists it unless it is empty.
 void apply__space_close(struct apply *self, struct apply_shard *shard);
 // Removes what a space holds, in the batch.
 void apply__space_clear(struct apply *self, uint64_t name);
+// The same for the names in [first, end).
+void apply__spaces_clear(struct apply *self, uint64_t first, uint64_t end);
 // Empties the list of closed spaces, and clears those that no other shard lists.
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // Returns a cursor that shows the newest record of each id as if it lay in the open space; NULL

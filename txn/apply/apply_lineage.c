@@ -69,12 +69,7 @@ static bool is_same(const struct step *a, const struct step *b) {
            slice_equal(a->merge.bounds[1], b->merge.bounds[1]);
 }
 
-// These functions return the number of the step that gives their result.
-static uint64_t add_step(struct buf *out, const struct step *step) {
-    struct steps it = steps_of(buf_slice(out));
-    while (next_step(&it)) {
-        if (is_same(&it.step, step)) { return it.number; }
-    }
+static void append_step(struct buf *out, const struct step *step) {
     struct codec_writer w;
     codec_writer_init(&w, out);
     codec_put_u8(&w, step->is_union);
@@ -89,6 +84,15 @@ static uint64_t add_step(struct buf *out, const struct step *step) {
         codec_put_u64(&w, step->space);
     }
     if (w.status != STATUS_OK) { FATAL("out of memory for the range of a shard"); }
+}
+
+// These functions return the number of the step that gives their result.
+static uint64_t add_step(struct buf *out, const struct step *step) {
+    struct steps it = steps_of(buf_slice(out));
+    while (next_step(&it)) {
+        if (is_same(&it.step, step)) { return it.number; }
+    }
+    append_step(out, step);
     return it.number + 1;
 }
 
@@ -144,7 +148,83 @@ void apply__lineage_push(struct bytes **lineage, uint64_t space) {
     *lineage = finish(&out, &step);
 }
 
+struct bytes *apply__lineage_last_merge(const struct bytes *lineage) {
+    size_t size = 0;
+    for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
+        if (it.step.is_union) { size = lineage->size - codec_remaining(&it.r); }
+    }
+    ASSERT(size > 0);
+    return bytes_copy(slice_make(bytes_slice(lineage).data, size));
+}
+
+// Adds only the steps on which the last one depends.
+static void add_needed(struct buf *out, struct step *steps, uint64_t last) {
+    uint64_t *numbers = mem_alloc_array(last + 1, sizeof(*numbers));  // 0 = not needed
+    numbers[last] = 1;
+    for (uint64_t i = last; i > 0; i--) {
+        numbers[steps[i].inputs[0]] |= numbers[i];
+        numbers[steps[i].inputs[1]] |= numbers[i];
+    }
+    numbers[0] = 0;
+    for (uint64_t i = 1, count = 0; i <= last; i++) {
+        if (numbers[i] == 0) { continue; }
+        steps[i].inputs[0] = numbers[steps[i].inputs[0]];
+        steps[i].inputs[1] = numbers[steps[i].inputs[1]];
+        append_step(out, &steps[i]);
+        numbers[i] = ++count;
+    }
+    mem_free(numbers);
+}
+
+// Returns the step of the lineage that gives the result of `part`, or 0. Steps mostly keep their
+// order, so each search continues behind the previous match.
+static uint64_t find_part(const struct step *steps, uint64_t last, const struct bytes *part) {
+    uint64_t *numbers = mem_alloc_array(numbers_max(part), sizeof(*numbers));
+    uint64_t at = last;
+    for (struct steps it = steps_of(bytes_slice(part)); at != 0 && next_step(&it);) {
+        it.step.inputs[0] = numbers[it.step.inputs[0]];
+        it.step.inputs[1] = numbers[it.step.inputs[1]];
+        for (uint64_t i = 0; i < last && numbers[it.number] == 0; i++) {
+            at = at % last + 1;
+            if (is_same(&steps[at], &it.step)) { numbers[it.number] = at; }
+        }
+        at = numbers[it.number];
+    }
+    mem_free(numbers);
+    return at;
+}
+
+struct bytes *apply__lineage_replace(const struct bytes *lineage, const struct bytes *part,
+                                     uint64_t space) {
+    struct step *steps = mem_alloc_array(numbers_max(lineage), sizeof(*steps));
+    struct steps it = steps_of(bytes_slice(lineage));
+    while (next_step(&it)) {
+        steps[it.number] = it.step;
+    }
+    const uint64_t replaced = find_part(steps, it.number, part);
+    struct bytes *result = NULL;
+    if (replaced != 0) {
+        struct buf out;
+        buf_init(&out, LINEAGE_SIZE_MAX);
+        steps[replaced] = (struct step){.space = space};
+        add_needed(&out, steps, it.number);
+        result = bytes_copy(buf_slice(&out));
+        buf_deinit(&out);
+    }
+    mem_free(steps);
+    return result;
+}
+
 // --- Reading ---
+
+uint64_t *apply__lineage_spaces(const struct bytes *lineage, uint32_t *out_count) {
+    uint64_t *names = mem_alloc_array(numbers_max(lineage), sizeof(*names));
+    *out_count = 0;
+    for (struct steps it = steps_of(bytes_slice(lineage)); next_step(&it);) {
+        if (!it.step.is_union) { names[(*out_count)++] = it.step.space; }
+    }
+    return names;
+}
 
 uint32_t apply__lineage_merges(const struct bytes *lineage) {
     uint32_t merges = 0;

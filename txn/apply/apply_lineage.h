@@ -18,8 +18,15 @@ struct bytes *apply__lineage_join(const struct apply_shard *left, const struct a
                                   struct hlc_ts at);
 // Adds a space that hides all earlier ones.
 void apply__lineage_push(struct bytes **lineage, uint64_t space);
+// Returns the lineage as it was right after its last merge, which must exist.
+struct bytes *apply__lineage_last_merge(const struct bytes *lineage);
+// Returns the lineage with `space` in place of `part`, or NULL if it does not contain that.
+struct bytes *apply__lineage_replace(const struct bytes *lineage, const struct bytes *part,
+                                     uint64_t space);
 
 uint32_t apply__lineage_merges(const struct bytes *lineage);
+// Returns the names of its spaces, the oldest first, possibly with repeats. The caller frees them.
+uint64_t *apply__lineage_spaces(const struct bytes *lineage, uint32_t *out_count);
 
 // What one closed space holds of an id.
 struct apply_stored {
@@ -49,12 +56,13 @@ struct bytes *apply__union(const struct apply_union *merge, uint8_t kind, uint64
 
 // --- Getting rid of a lineage (apply_flatten.c) ---
 
-// How far a shard has copied its closed spaces to the open one.
 struct apply_flattening {
-    uint32_t kinds_done;
-    struct txn_id next;
+    struct apply_copy *copy;  // under way; may be NULL
+    uint64_t next_name;       // of a copy; 0 = not known yet
+    uint32_t position;        // of the shard that started the last one
 };
-// Goes on for up to `count_max` ids.
-void apply__flatten(struct apply *self, uint32_t count_max);
-// Drops the closed spaces of the shards that are done. Call it just before a flush begins.
-void apply__flatten_finish(struct apply *self);
+// Drops the spaces and lineages that are no longer needed.
+void apply__flatten_before_flush(struct apply *self);
+// Removes the unfinished copy in the batch, if it reads that space.
+void apply__flatten_cancel(struct apply *self, uint64_t cleared);
+void apply__flatten_end(struct apply *self);

@@ -212,7 +212,6 @@ static bool overlaps_no_other(const struct apply *self, const struct apply_shard
 void apply__range_set(struct apply *self, struct apply_shard *shard,
                       const struct shard_range *range) {
     shard->epoch = range->epoch;
-    shard->flattening = (struct apply_flattening){0};
     shard->space = apply__space_name(shard->id, range->epoch);
     apply__change_range(self, shard, range->start, range->end);
     apply__range_put(self, shard);

@@ -322,19 +322,6 @@ struct command_backup apply_backup_status(struct apply *self, struct shard_id id
     return worst;
 }
 
-static uint64_t space_size(const struct apply *self, uint64_t name) {
-    static const uint8_t kinds[] = {APPLY_LOCAL_OUTCOME, APPLY_LOCAL_TXN};
-    uint64_t size = 0;
-    for (size_t i = 0; i < sizeof(kinds); i++) {
-        uint8_t low[APPLY_SHARD_KEY_SIZE];
-        uint8_t high[APPLY_SHARD_KEY_SIZE];
-        size += engine_approximate_size(
-            self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], (struct shard_id){name}, low),
-            apply__shard_key(kinds[i], (struct shard_id){name + 1}, high));
-    }
-    return size;
-}
-
 static uint64_t span_size(const struct apply *self, const struct apply__spans *spans, uint32_t at) {
     const struct snapshot_span *span = &spans->items[at];
     return at < spans->count
@@ -349,11 +336,11 @@ void apply_space(struct apply *self, struct shard_id id, struct command_space *o
                                   .end = bytes_slice(shard->range_end),
                                   .versions_size = span_size(self, &spans, APPLY_SPAN_VERSIONS),
                                   .effects_size = span_size(self, &spans, APPLY_SPAN_EFFECTS),
-                                  .outcomes_size = space_size(self, shard->space),
+                                  .outcomes_size = apply__space_size(self, shard->space),
                                   .census = shard->garbage.census};
     out->effects_size += span_size(self, &spans, APPLY_SPAN_JOURNAL);
     for (uint32_t i = 0; i < shard->closed_count; i++) {
-        out->outcomes_size += space_size(self, shard->closed[i].name);
+        out->outcomes_size += apply__space_size(self, shard->closed[i].name);
     }
 }
 

@@ -80,6 +80,18 @@ enum status apply__space_get(struct apply *self, const struct apply_shard *shard
     return get_by_lineage(self, shard, lookup, out);
 }
 
+uint64_t apply__space_size(const struct apply *self, uint64_t name) {
+    uint64_t size = 0;
+    for (size_t i = 0; i < sizeof(kinds); i++) {
+        uint8_t low[APPLY_SHARD_KEY_SIZE];
+        uint8_t high[APPLY_SHARD_KEY_SIZE];
+        size += engine_approximate_size(
+            self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], (struct shard_id){name}, low),
+            apply__shard_key(kinds[i], (struct shard_id){name + 1}, high));
+    }
+    return size;
+}
+
 // --- Lists ---
 
 // Raises *io_largest to the largest id of that kind. Returns whether the space has one. Behind
@@ -148,14 +160,19 @@ void apply__space_close(struct apply *self, struct apply_shard *shard) {
     self->collect_due = HLC_ZERO;  // it may hold old records
 }
 
-void apply__space_clear(struct apply *self, uint64_t name) {
-    ASSERT_SLOW(!is_listed(self, name));
+void apply__spaces_clear(struct apply *self, uint64_t first, uint64_t end) {
     for (size_t i = 0; i < sizeof(kinds); i++) {
         uint8_t low[APPLY_SHARD_KEY_SIZE];
         uint8_t high[APPLY_SHARD_KEY_SIZE];
-        engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kinds[i], name, low),
-                     start_of(kinds[i], name + 1, high));
+        engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kinds[i], first, low),
+                     start_of(kinds[i], end, high));
     }
+}
+
+void apply__space_clear(struct apply *self, uint64_t name) {
+    ASSERT_SLOW(!is_listed(self, name));
+    apply__spaces_clear(self, name, name + 1);
+    apply__flatten_cancel(self, name);
 }
 
 void apply__space_release(struct apply *self, uint64_t name) {
@@ -170,7 +187,6 @@ void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {
     shard->closed = NULL;
     bytes_unref(shard->lineage);
     shard->lineage = NULL;
-    shard->flattening = (struct apply_flattening){0};
 }
 
 // --- All spaces as one ---

@@ -612,7 +612,7 @@ static bool ends_as_too_slow(struct router_slot *slot, const struct command_resp
     if (now_ns < slot->late_ns) { return false; }
     slot->late_ns = now_ns + hlc->lead_us_max * 1000;
     slot->late_arrivals++;
-    if (slot->late_arrivals < LATE_ARRIVALS_MAX) { return false; }
+    if (slot->late_arrivals < LATE_ARRIVALS_MAX || MUTANT(LATE_PREPARE_REPEATS)) { return false; }
     router__finish_text(slot, STATUS_UNAVAILABLE,
                         "the transaction takes longer than clock.max_lead_ms to reach one of its "
                         "shards; write less at once, or raise that setting");

@@ -34,7 +34,6 @@ lightcone_cc_library(
         "//txn/crdt",
     ],
 ) for name in [
-    "apply_absorb_test",
     "apply_expiry_test",
     "apply_home_test",
     "apply_journal_test",
@@ -49,6 +48,19 @@ lightcone_cc_library(
     "apply_txn_replay_test",
     "apply_txn_test",
     "apply_writers_test",
+]]
+
+[lightcone_cc_test(
+    name = name,
+    srcs = [
+        "absorb_fixture.c",
+        "absorb_fixture.h",
+        name + ".c",
+    ],
+    deps = [":apply_fixture"],
+) for name in [
+    "apply_absorb_test",
+    "apply_flatten_test",
 ]]
 
 lightcone_cc_test(

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Shard merges in the store. Every entry goes to two stores, which must agree on its result and on
-// the digest. The lazy one never deletes anything; the eager one collects, restarts and takes
-// snapshots.
+// Shard merges in the store.
 #include "txn/apply/apply_absorb.h"
 
-#include "dataplane/base/mark.h"
-#include "dataplane/base/prng.h"
 #include "dataplane/shard/shard_merge.h"
-#include "tests/unit/txn/apply/apply_fixture.h"
+#include "tests/unit/txn/apply/absorb_fixture.h"
 #include "txn/apply/apply_sweep.h"
 
 #include <setjmp.h>
@@ -18,246 +14,6 @@
 #include <string.h>
 
 #include <cmocka.h>
-
-#define KEY(text) SLICE_LITERAL("\0\0\0\1" text)
-#define END       SLICE_LITERAL("\0\0\0\2")
-#define HOUR_US   (UINT64_C(3600) * 1000 * 1000)
-#define FOLLOWER  SHARD_FOLLOW_PIN_OWNER "test"
-
-enum { FIRST = 16 };
-
-static struct fixture lazy;
-static struct fixture eager;
-static struct fixture *const stores[] = {&lazy, &eager};
-static struct buf message;
-static uint64_t last_shard;
-
-// --- Shards are named by one of their keys, which is a letter ---
-
-static struct slice key_of(char letter) {
-    static uint8_t keys[128][5];
-    keys[(int)letter][3] = 1;
-    keys[(int)letter][4] = (uint8_t)letter;
-    return slice_make(keys[(int)letter], 5);
-}
-
-static struct shard_id shard_of(char letter) {
-    for (struct shard_id id = {last_shard};; id.v--) {
-        const struct shard_range range = apply_range(lazy.apply, id);
-        if (range.epoch != 0 && slice_compare(range.start, key_of(letter)) <= 0 &&
-            slice_compare(key_of(letter), range.end) < 0) {
-            return id;
-        }
-    }
-}
-
-static void expect_equal_stores(struct shard_id id) {
-    uint64_t digests[2];
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(fixture_digest_shard(stores[i], id, &digests[i]), STATUS_OK);
-    }
-    assert_int_equal(digests[0], digests[1]);
-}
-
-// --- Entries ---
-
-static struct log_entry next_entry(struct shard_id id, struct slice payload) {
-    const struct hlc_ts closed = {lazy.clock.v++};
-    return (struct log_entry){.index = lazy.machine->applied(lazy.apply, id) + 1,
-                              .term = 1,
-                              .shard_epoch = apply_range(lazy.apply, id).epoch,
-                              .timestamp = lazy.clock,
-                              .closed = closed,
-                              .kind = LOG_ENTRY_COMMAND,
-                              .payload = payload};
-}
-
-static struct apply_result submit(char at, struct slice payload) {
-    const struct shard_id id = shard_of(at);
-    const struct log_entry entry = next_entry(id, payload);
-    struct apply_result results[2];
-    for (int i = 0; i < 2; i++) {
-        stores[i]->machine->apply(stores[i]->apply, id, &entry, &results[i]);
-        stores[i]->machine->end(stores[i]->apply);
-    }
-    assert_int_equal(results[0].status, results[1].status);
-    assert_true(slice_equal(results[0].payload, results[1].payload));
-    expect_equal_stores(id);
-    return results[0];
-}
-
-static enum status split(char at) {
-    const struct shard_id id = shard_of(at);
-    const struct log_entry entry = next_entry(id, SLICE_EMPTY);
-    const struct state_split order = {&entry,
-                                      &(struct shard_split){{++last_shard}, .key = key_of(at)}, 10,
-                                      .base = SLICE_LITERAL("base")};
-    struct apply_result result;
-    for (int i = 0; i < 2; i++) {
-        stores[i]->machine->split(stores[i]->apply, id, &order, &result);
-        stores[i]->machine->end(stores[i]->apply);
-    }
-    return result.status;
-}
-
-static enum status cede_below(char at, struct hlc_ts left_gc) {
-    uint8_t payload[SHARD_MERGE_ENTRY_SIZE_MAX];
-    return submit(at, shard_cede_encode(left_gc, payload)).status;
-}
-
-static enum status cede(char at) {
-    return cede_below(at, lazy.clock);
-}
-
-static void absorb(char boundary) {
-    const struct shard_id left = shard_of((char)(boundary - 1));
-    const struct shard_id right = shard_of(boundary);
-    const struct log_entry entry = next_entry(left, SLICE_EMPTY);
-    for (int i = 0; i < 2; i++) {
-        stores[i]->machine->absorb(stores[i]->apply, left, &entry, right);
-        stores[i]->machine->end(stores[i]->apply);
-        stores[i]->machine->remove(stores[i]->apply, right);
-    }
-    expect_equal_stores(left);
-}
-
-static void merge(char boundary) {
-    assert_int_equal(cede(boundary), STATUS_OK);
-    absorb(boundary);
-}
-
-static struct apply_result commit(uint64_t txn, const struct op *ops) {
-    return submit(ops->key[0], fixture_commit(&lazy, fixture_id(txn), ops));
-}
-
-// Prepares a put of the first anchor.
-static void prepare(uint64_t txn, uint64_t attempt, const char *letters) {
-    const struct slice anchors[] = {key_of(letters[0]), key_of(letters[1])};
-    const char key[] = {letters[0], 0};
-    struct codec_writer w = codec_rewrite(&message);
-    command_prepare_encode(
-        &w, &(struct command_prepare){
-                .txn = fixture_id(txn),
-                .attempt = {attempt, 7},
-                .begin = lazy.clock,
-                .request_hash = 1,
-                .sent_hash = 2,
-                .known_everywhere = true,
-                .participant_count = 2,
-                .participants = anchors,
-                .part = fixture_commit(&lazy, fixture_id(txn), OPS(PUT(key, "prepared")))});
-    assert_int_equal(submit(letters[0], buf_slice(&message)).status, STATUS_OK);
-}
-
-static enum command_txn_state resolve(char at, uint64_t txn, uint64_t attempt,
-                                      enum command_decision decision) {
-    struct codec_writer w = codec_rewrite(&message);
-    command_resolve_begin(&w, 1);
-    command_resolution_encode(
-        &w, &(struct command_resolution){.txn = fixture_id(txn),
-                                         .attempt = {attempt, 7},
-                                         .begin = lazy.clock,
-                                         .decision = decision,
-                                         .commit = decision == COMMAND_DECIDE_COMMIT ? lazy.clock
-                                                                                     : HLC_ZERO});
-    struct codec_reader r;
-    struct command_txn_answer answer;
-    codec_reader_init(&r, submit(at, buf_slice(&message)).payload);
-    assert_int_equal(command_txn_answer_decode(&r, &answer), STATUS_OK);
-    return answer.state;
-}
-
-static void commit_part(uint64_t txn, uint64_t attempt, const char *letters) {
-    prepare(txn, attempt, letters);
-    assert_int_equal(resolve(letters[0], txn, attempt, COMMAND_DECIDE_COMMIT),
-                     COMMAND_TXN_COMMITTED);
-}
-
-static void retain(char at, struct command_retain order) {
-    struct codec_writer w = codec_rewrite(&message);
-    command_retain_encode(&w, &order);
-    assert_int_equal(submit(at, buf_slice(&message)).status, STATUS_OK);
-}
-
-static void follow(char at, uint64_t pin) {
-    retain(at, (struct command_retain){COMMAND_RETAIN_PIN, lazy.clock, pin, HOUR_US, FOLLOWER,
-                                       .effects = true});
-}
-
-static void raise_gc(char at) {
-    retain(at, (struct command_retain){COMMAND_RETAIN_FRONTIER, .at = lazy.clock});
-}
-
-static void pass_hours(char at, uint64_t hours) {
-    lazy.clock = hlc_add_us(lazy.clock, hours * HOUR_US);
-    retain(at, (struct command_retain){.action = COMMAND_RETAIN_FRONTIER});
-}
-
-// --- The eager store ---
-
-static void open_store(struct fixture *self, struct engine *engine) {
-    fixture_open(self, engine);
-    apply_set_epoch(self->apply, (struct shard_id){FIRST}, 1);
-    apply_set_range(self->apply, (struct shard_id){FIRST}, KEY(""), END);
-}
-
-static void restart(void) {
-    fixture_close(&eager);
-    open_store(&eager, eager.engine);
-}
-
-static void collect(uint32_t count) {
-    (void)apply_collect(eager.apply, count);
-    fixture_flush(&eager);
-    (void)fixture_compact(&eager);
-}
-
-static void send_snapshot(char at) {
-    const struct shard_id id = shard_of(at);
-    eager.machine->ingest_begin(eager.apply, id);
-    struct state_export *export = lazy.machine->export_open(lazy.apply, id);
-    for (bool last = false; !last;) {
-        buf_reset(&message);
-        assert_int_equal(lazy.machine->export_next(lazy.apply, export, 300, &message, &last),
-                         STATUS_OK);
-        assert_int_equal(eager.machine->ingest(eager.apply, id, buf_slice(&message)), STATUS_OK);
-    }
-    lazy.machine->export_close(lazy.apply, export);
-    eager.machine->ingest_end(eager.apply, id, lazy.machine->applied(lazy.apply, id),
-                              SLICE_LITERAL("base"));
-    expect_equal_stores(id);
-}
-
-static enum command_txn_state state_of(char at, uint64_t txn) {
-    return apply_txn_state(eager.apply, shard_of(at), fixture_id(txn));
-}
-
-static enum status outcome_of(char at, uint64_t txn) {
-    struct command_outcome outcome;
-    const enum status st = apply_outcome(eager.apply, shard_of(at), fixture_id(txn), &outcome);
-    return st == STATUS_OK ? outcome.status : st;
-}
-
-// The shards are [, m), [m, z) and [z, ).
-static int setup(void **state) {
-    (void)state;
-    for (int i = 0; i < 2; i++) {
-        open_store(stores[i], sim_engine_create(&(struct sim_engine_options){0}));
-    }
-    buf_init(&message, 16 << 20);
-    last_shard = FIRST;
-    return split('z') != STATUS_OK || split('m') != STATUS_OK;
-}
-
-static int teardown(void **state) {
-    (void)state;
-    for (int i = 0; i < 2; i++) {
-        fixture_close(stores[i]);
-        engine_close(stores[i]->engine);
-    }
-    buf_deinit(&message);
-    return 0;
-}
 
 // --- CEDE ---
 
@@ -442,6 +198,7 @@ static void test_rivals_go_once_they_are_resolved(void **state) {
     pass_hours('y', 1);
     struct apply_unforgotten found = {0};
     apply_on_unforgotten(eager.apply, (struct apply_unforgotten_sink){note_unforgotten, &found});
+    collect(100);
     for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(eager.apply)) != NULL;) {
         while (!apply_sweep_is_over(sweep)) {
             (void)apply_sweep_step(sweep);
@@ -602,59 +359,6 @@ static void test_cede_waits_while_the_journal_is_large(void **state) {
     assert_int_equal(cede('m'), STATUS_OK);
 }
 
-// --- At random ---
-
-static void random_transaction(struct prng *prng, char at) {
-    const uint64_t txn = prng_between(prng, 1, 6);
-    const char key[] = {at, 0};
-    struct apply_txn_view view;
-    apply_txn_look(lazy.apply, shard_of(at), fixture_id(txn), &view);
-    if (view.state == COMMAND_TXN_COMMITTED) {
-        (void)resolve(at, txn, view.attempt.number, COMMAND_DECIDE_FORGET);
-    } else if (prng_chance(prng, 1, 3)) {
-        (void)commit(txn, OPS(prng_chance(prng, 1, 2) ? ABSENT(key) : EXISTS(key), PUT(key, "1")));
-    } else if (view.state != COMMAND_TXN_PREPARED) {
-        view.attempt.number = lazy.clock.v;
-        prepare(txn, view.attempt.number, (char[]){at, prng_chance(prng, 1, 2) ? 'y' : 'z'});
-    }
-    if (state_of(at, txn) == COMMAND_TXN_PREPARED && prng_chance(prng, 9, 10)) {
-        (void)resolve(at, txn, view.attempt.number,
-                      prng_chance(prng, 2, 3) ? COMMAND_DECIDE_COMMIT : COMMAND_DECIDE_ABORT);
-    }
-}
-
-static void random_step(struct prng *prng) {
-    const char at = "agmt"[prng_below(prng, 4)];
-    const uint64_t choice = prng_below(prng, 20);
-    if (choice < 8) {
-        random_transaction(prng, at);
-    } else if (choice < 12 && at != 'a') {
-        if (split(at) == STATUS_INVALID_ARGUMENT && cede(at) == STATUS_OK) { absorb(at); }
-    } else if (choice < 15) {
-        pass_hours(at, prng_below(prng, 9));
-    } else if (choice < 18) {
-        collect((uint32_t)prng_between(prng, 1, 20));
-    } else if (choice < 19) {
-        send_snapshot(at);
-    } else {
-        restart();
-    }
-}
-
-static void test_the_layout_of_spaces_changes_no_answer(void **state) {
-    (void)state;
-    mark_reset_all();
-    for (uint64_t seed = 1; seed <= 40; seed++) {
-        struct prng prng;
-        prng_init(&prng, seed);
-        for (int step = 0; step < 200; step++) {
-            random_step(&prng);
-        }
-        assert_int_equal(teardown(NULL) + setup(NULL), 0);
-    }
-    assert_true(mark_count("apply.flattened") > 40 && mark_count("apply.absorb_resolves") > 0);
-}
-
 // --- Inherited spaces ---
 
 // Two initial shards merge and split again, and the eager store removes the left half.
@@ -737,8 +441,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_shard_cannot_reopen_an_inherited_space, setup_heir,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_cede_waits_while_the_journal_is_large, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_the_layout_of_spaces_changes_no_answer, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
