@@ -13,3 +13,12 @@ lightcone_cc_test(
         "//tests/sim/disk:sim_log",
     ],
 )
+
+lightcone_cc_test(
+    name = "seglog_posix_test",
+    srcs = ["seglog_posix_test.c"],
+    deps = [
+        "//storage/seglog:seglog_posix",
+        "//tests/unit/storage/engine:scratch_dir",
+    ],
+)
