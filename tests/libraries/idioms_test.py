@@ -251,6 +251,29 @@ class TransportTest(JobCase):
                 print(len(wakes))"""
         self.assertLess(int(run(sys.executable, "-c", program, env={**os.environ, "LIGHTCONE_URL": self.url()})), 10)
 
+    # Regression: the same happened to threads, if the process was short of CPU time.
+    def test_threads_stay_asleep_while_their_calls_wait(self):
+        def hold(forward, context):
+            arrived.wait(120)
+            released.wait(120)
+            return forward()
+        relay, arrived, released, calls = self.relay(), threading.Barrier(5), threading.Event(), []
+        relay.rules["Commit"] = itertools.repeat(hold, 4)
+        pool = concurrent.futures.ThreadPoolExecutor(4, initializer=sys.setprofile, initargs=[lambda frame, *_: calls.append(frame.f_code)])
+        self.enterContext(mock.patch.multiple("lightcone.call", _PATIENCE=120, _PATIENCE_MAX=240))
+        with lightcone.connect(self.url(relay.address), timeout=600) as db, pool:
+            def is_quiet():
+                calls.clear()
+                released.wait(0.5)
+                return not calls
+            writes = [pool.submit(db.put, key, bytes(9000)) for key in "abcd"]
+            try:
+                arrived.wait(120)
+                wait(is_quiet, 20, "sleeping threads")
+            finally:
+                released.set()
+            self.assertEqual([it.exception() for it in writes], [None] * 4)
+
     # Regression: it was resent until the timeout, and then reported as an unreachable node.
     def test_a_proxys_413_is_final(self):
         relay = self.relay()

@@ -189,9 +189,13 @@ class _Channel:
             return self._methods[path](request, timeout=timeout, metadata=metadata)
         future = fork.protect(self._methods[path].future(request, timeout=timeout, metadata=metadata))
         try:
+            # Waiting in `result` wakes the thread ten times a second. Hundreds of them starve the one thread that receives responses.
+            pending = threading.Lock()
+            pending.acquire()
+            future.add_done_callback(lambda _: pending.release())
             while (left := patience()) > 0:
-                with contextlib.suppress(grpc.FutureTimeoutError):
-                    return future.result(left)
+                if pending.acquire(timeout=left):
+                    return future.result()
             raise ReadTimeout
         except grpc.FutureCancelledError:
             raise ConnectionAbortedError from None
