@@ -97,9 +97,14 @@ class Connections(Identity):
 
     def test_a_burst_queues_on_a_narrow_link(self):
         count, size = 800, 10000
-        db = self.connect(tunnel := self.tunnel(self.relay().address, bytes_per_second=count * size / 8))
+        # The node advertises the tunnel, so that no client bypasses it. A relay could be slower than the link.
+        tunnel, (peer,) = self.tunnel(bytes_per_second=count * size / 8), free_ports(1)
+        self.stored = Keyspace(start_cluster(self.enterContext, 1, self.program, advertise=[(f"127.0.0.1:{peer}", tunnel.address)]))
+        tunnel.lead_to(self.stored.node.rpc)
+        db = self.connect(tunnel)
         db("burst", prefix=b"k", count=count, value=b"v" * size)
         self.assertEqual(len(self.stored.rows()), count)
+        self.assertGreater(tunnel.sent, count * size)
         self.assertLess(tunnel.sent, 1.25 * count * size)
 
 
