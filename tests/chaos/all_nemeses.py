@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The nemeses that take turns on one cluster. It has four nodes, so that three replicas can move."""
 import contextlib
-import math
 import shutil
 import subprocess
 import time
@@ -106,10 +105,6 @@ class BootBehind(BootAhead):
     name, days = "boot-behind", -2
 
 
-class SyncHang(nemeses.SyncHang):
-    GOAL = math.inf  # The handover is timed by `run --nemesis sync-hang`, in one region.
-
-
 class FullDisks(nemeses.Nemesis):
     """Two nodes have a tmpfs each. One or both shrink until the free space is below the reserve, or no byte is left."""
     name = "full-disk"
@@ -151,4 +146,4 @@ class FullDisks(nemeses.Nemesis):
 
 
 ALL = {kind.name: kind for kind in (txn_nemeses.Nothing, nemeses.KillOne, txn_nemeses.KillMost, nemeses.KillAll, nemeses.Pause, txn_nemeses.Cut,
-                                    Halves, txn_nemeses.Clocks, BootAhead, BootBehind, FullDisks, nemeses.SyncError, SyncHang)}
+                                    Halves, txn_nemeses.Clocks, BootAhead, BootBehind, FullDisks, nemeses.SyncError, nemeses.SyncHang)}

@@ -192,19 +192,18 @@ class SyncError(Shimmed):
 class SyncHang(Shimmed):
     """A sync does not end: leaderships go elsewhere, then the process stops."""
     name = "sync-hang"
-    GOAL = 3.0
 
     def round(self, cluster, loads):
         targets = self.targets(cluster)
         node = self.chance.choice([item for item in targets if leads(cluster, item, cluster.nodes[0])] or targets)
         witness = next(item for item in cluster.nodes if item is not node)
+        failures = node.log_text().count("to=failed")
         order_syncs(node, "hang 600000")
         begun = time.monotonic()
-        wait(lambda: leads(cluster, node, witness) == 0, 10, "a node with a hanging disk that leads nothing")
-        took = time.monotonic() - begun
-        self.notes.append(f"led nothing after {took:.2f} s")
+        wait(lambda: leads(cluster, node, witness) == 0, 30, "a node with a hanging disk that leads nothing")
+        self.notes.append(f"led nothing after {time.monotonic() - begun:.2f} s")
+        assert node.log_text().count("to=failed") == failures, "a node kept a leadership until its disk counted as failed"
         progress(loads, 10)
-        assert took <= self.GOAL, f"leaderships were elsewhere after {took:.2f} s"
         self.ends(node, 20, "the end of a node whose disk hangs")
         order_syncs(node, "")
         node.start()

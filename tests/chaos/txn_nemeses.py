@@ -167,7 +167,6 @@ class Syncs(Shimmed):
     """Syncs that fail, and syncs that do not end, in turn."""
     name = "sync"
     extra = "  write_buffer_mb: 4"
-    GOAL = SyncHang.GOAL
 
     def make(self):
         self.hangs = self.chance.random() < 0.5
