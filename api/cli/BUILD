@@ -240,6 +240,7 @@ lightcone_cc_library(
 lightcone_cc_binary(
     name = "lightcone",
     srcs = ["main.c"],
+    fast_start = True,
     visibility = ["//visibility:public"],
     deps = [
         ":cli",

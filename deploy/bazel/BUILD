@@ -21,3 +21,8 @@ config_setting(
     name = "no_lto",
     define_values = {"lto": "no"},
 )
+
+config_setting(
+    name = "static_grpc",
+    define_values = {"grpc": "static"},
+)

@@ -43,6 +43,17 @@ _WHOLE_PROGRAM_COPTS = _unless_special(["-flto", "-ffat-lto-objects"])
 _WHOLE_PROGRAM_LINKOPTS = _unless_special(["-flto=auto", "-O2"])
 _PLAIN_LINKOPTS = _unless_special(["-fno-lto"])
 
+def _if_static_grpc(items):
+    return select({
+        "//deploy/bazel:static_grpc": items,
+        "//conditions:default": [],
+    })
+
+_GRPC_ARCHIVES = "//deploy/bazel/sys:grpc.lds"
+
+# -rdynamic lets api/rpc/core_init.c find a function of Abseil by name.
+_GRPC_LINKOPTS = ["$(location %s)" % _GRPC_ARCHIVES, "-rdynamic", "-Wl,--as-needed", "-lstdc++", "-lcares", "-lz"]
+
 # What a code generator wrote is not held to our warnings.
 _COPTS_GENERATED = _LANGUAGE + ["-w"]
 
@@ -93,18 +104,27 @@ def lightcone_cc_binary(
         deps = [],
         copts = [],
         whole_program = False,
+        fast_start = False,
         visibility = None,
         **kwargs):
     """A program, with jemalloc linked in (except under a sanitizer).
 
     `whole_program`: optimised across files when it is linked. It makes the simulator a fifth
     faster; for the programs whose speed somebody feels.
+
+    `fast_start`: the test build links gRPC statically. Loading its 45 shared libraries takes a third
+    of a short run, and the tests start such a program thousands of times. The daemon cannot use
+    this, because api/rpc/uploads.c interposes functions of the shared library.
     """
+    linkopts = _WHOLE_PROGRAM_LINKOPTS if whole_program else _PLAIN_LINKOPTS
+    if fast_start:
+        linkopts = linkopts + _if_static_grpc(_GRPC_LINKOPTS)
+        deps = deps + _if_static_grpc([_GRPC_ARCHIVES])
     native.cc_binary(
         name = name,
         srcs = srcs,
         copts = _copts(copts),
-        linkopts = _WHOLE_PROGRAM_LINKOPTS if whole_program else _PLAIN_LINKOPTS,
+        linkopts = linkopts,
         linkstatic = True,
         visibility = _visibility(visibility),
         deps = deps + ["//deploy/bazel/sys:jemalloc"],

@@ -37,6 +37,14 @@ package(default_visibility = ["//visibility:public"])
     "zstd": ["-lzstd"],
 }.items()]
 
+# A linker script with the archives of gRPC and its dependencies, for `fast_start` in defs.bzl.
+genrule(
+    name = "grpc_archives",
+    outs = ["grpc.lds"],
+    cmd = "echo 'GROUP(' $$(dirname $$(cc -print-file-name=libgrpc.a))/lib{grpc,gpr,upb,address_sorting,re2,absl_*}.a ')' > $@",
+    tags = ["no-cache"],
+)
+
 # std::condition_variable::wait. Its newer version only adds thread cancellation, and RHEL 9 lacks it.
 WAIT = "_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE"
 
