@@ -12,6 +12,7 @@ import sys
 import tempfile
 import threading
 
+import fixture_cache
 from cluster import ROOT
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -29,23 +30,35 @@ def run(*words, cwd):
     return done.stdout.strip()
 
 
-def install_python(folder):
+def build_python(folder: pathlib.Path) -> None:
     shutil.copytree(CLIENTS / "python", folder / "source")
     run(sys.executable, "-m", "venv", "--system-site-packages", "--without-pip", "env", cwd=folder)
     run("env/bin/python", "-m", "pip", "--isolated", "--disable-pip-version-check", "--no-cache-dir", "install", "--no-index", "./source", cwd=folder)
+
+
+def install_python(folder):
+    fixture_cache.fill(folder, build_python, [CLIENTS / "python"])
     return [folder / "env/bin/python", shutil.copy(HERE / "driver.py", folder)]
 
 
-def install_javascript(folder):
+def build_javascript(folder: pathlib.Path) -> None:
     options = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline", "--omit=dev"]
     for name in ("package.json", "package-lock.json"):
         shutil.copy(ROOT / "tests/libraries" / name, folder)
     run("npm", "install", *options, run("npm", "pack", "--silent", CLIENTS / "javascript", cwd=folder), cwd=folder)
+
+
+def install_javascript(folder):
+    fixture_cache.fill(folder, build_javascript, [CLIENTS / "javascript", *ROOT.glob("tests/libraries/package*.json")])
     return [os.environ.get("LIGHTCONE_NODE", "node"), shutil.copy(HERE / "driver.mjs", folder)]
 
 
-def install_go(folder):
+def build_go(folder: pathlib.Path) -> None:
     run(HERE / "build_go", folder / "driver", cwd=folder)
+
+
+def install_go(folder):
+    fixture_cache.fill(folder, build_go, [CLIENTS / "go", HERE / "driver.go", HERE / "build_go", HERE / "with_go"])
     return [folder / "driver"]
 
 

@@ -34,7 +34,10 @@ filegroup(
 script_test(
     name = "run_test",
     src = "run_test.py",
-    data = ["ports.py"],
+    data = [
+        "fixture_cache.py",
+        "ports.py",
+    ],
 )
 
 script_test(

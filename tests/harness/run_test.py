@@ -7,7 +7,9 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
+import fixture_cache
 import ports
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -98,6 +100,28 @@ class ResultsTest(unittest.TestCase):
         subprocess.run(["gcc", "-fsanitize=undefined", "-x", "c", "-", "-o", program],
                        input=b"int main(int n) { return n + 2147483647; }", check=True)
         self.assertIn("signed integer overflow", self.launch("sh", "-c", f"{program} 2>/dev/null; true", code=1))
+
+
+class FixtureCacheTest(unittest.TestCase):
+    def test_only_a_successful_build_of_the_same_inputs_is_reused(self) -> None:
+        def build(folder: pathlib.Path) -> None:
+            builds.append(source.read_text())
+            (folder / "result").write_text(str(int(source.read_text())))
+
+        def result_of(text: str) -> str:
+            source.write_text(text)
+            fixture_cache.fill(folder := pathlib.Path(tempfile.mkdtemp(dir=root)), build, [source.parent])
+            return (folder / "result").read_text()
+        builds: list[str] = []
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        source = pathlib.Path(tempfile.mkdtemp(dir=root), "source")
+        self.enterContext(mock.patch.dict(os.environ, LIGHTCONE_CHECKOUT=str(root)))
+        self.assertEqual(result_of("0"), "0")
+        (root / ".cache/fixtures").mkdir(parents=True)
+        self.assertEqual([result_of(text) for text in "1121"], list("1121"))
+        for _ in range(2):
+            self.assertRaises(ValueError, result_of, "x")
+        self.assertEqual(builds, list("012xx"))
 
 
 class PortsTest(unittest.TestCase):

@@ -2,17 +2,27 @@
 """Python stubs of the schema, generated into a temporary directory at import."""
 import atexit
 import pathlib
+import py_compile
 import shutil
 import sys
 import tempfile
 
-from grpc_tools import protoc
+import fixture_cache
 
 _ROOT = pathlib.Path(__file__).resolve().parents[2]
 _OUT = tempfile.mkdtemp(prefix="lightcone-stubs-")
 atexit.register(shutil.rmtree, _OUT, True)
-if protoc.main(["protoc", f"-I{_ROOT}/api/proto", f"--python_out={_OUT}", f"--grpc_python_out={_OUT}", "lightcone.proto"]) != 0:
-    raise RuntimeError("protoc failed")
+
+
+def _generate(folder: pathlib.Path) -> None:
+    from grpc_tools import protoc  # slow to import
+    if protoc.main(["protoc", f"-I{_ROOT}/api/proto", f"--python_out={folder}", f"--grpc_python_out={folder}", "lightcone.proto"]) != 0:
+        raise RuntimeError("protoc failed")
+    for file in folder.glob("*.py"):
+        py_compile.compile(str(file), doraise=True)
+
+
+fixture_cache.fill(pathlib.Path(_OUT), _generate, [_ROOT / "api/proto/lightcone.proto"])
 sys.path.insert(0, _OUT)
 
 import lightcone_pb2 as pb  # noqa: E402

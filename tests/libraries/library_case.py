@@ -12,6 +12,7 @@ import tempfile
 import unittest
 from typing import Any
 
+import fixture_cache
 import lightcone
 from cluster import ROOT, Cluster, cli
 from stubs import pb, rpc
@@ -40,15 +41,21 @@ def shared_cluster() -> Cluster:
     return _lasting.enter_context(Cluster()).found()
 
 
-@functools.cache
-def node_project() -> pathlib.Path:
-    """Returns a folder outside the checkout with the programs for Node, and the package as `npm pack` makes it."""
-    folder = pathlib.Path(_lasting.enter_context(tempfile.TemporaryDirectory()))
-    for file in (*HERE.glob("package*.json"), *HERE.glob("*.mjs"), *HERE.glob("*.mts"), EXAMPLES / "shop.mjs"):
+def install_packages(folder: pathlib.Path) -> None:
+    for file in HERE.glob("package*.json"):
         shutil.copy(file, folder)
     run("npm", "ci", *NPM_OPTIONS, cwd=folder)
     archive = run("npm", "pack", "--silent", CLIENTS / "javascript", cwd=folder).strip()
     run("npm", "install", *NPM_OPTIONS, folder / archive, cwd=folder)
+
+
+@functools.cache
+def node_project() -> pathlib.Path:
+    """Returns a folder outside the checkout with the programs for Node, and the package as `npm pack` makes it."""
+    folder = pathlib.Path(_lasting.enter_context(tempfile.TemporaryDirectory()))
+    fixture_cache.fill(folder, install_packages, [CLIENTS / "javascript", *HERE.glob("package*.json")])
+    for file in (*HERE.glob("*.mjs"), *HERE.glob("*.mts"), EXAMPLES / "shop.mjs"):
+        shutil.copy(file, folder)
     return folder
 
 

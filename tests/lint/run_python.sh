@@ -3,4 +3,4 @@
 # Runs one Python program of test cases.
 set -euo pipefail
 export PYTHONDONTWRITEBYTECODE=1
-exec python3 "$1"
+exec /usr/bin/python3 "$1"
