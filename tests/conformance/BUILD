@@ -56,7 +56,7 @@ cluster_test(
 cluster_test(
     name = "batching_test",
     data = FIXTURES,
-    slow = ["BatchedGoTest"] + ["%sTest" % client for client in CLIENTS[1:]],
+    slow = ["BatchedAsyncioTest", "BatchedGoTest"] + ["%sTest" % client for client in CLIENTS[1:]],
 )
 
 [

@@ -210,6 +210,7 @@ SLOW = {
     "replace_test": [
         "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
         "InterruptionTest.test_abort_in_every_phase",
+        "InterruptionTest.test_resume_in_every_phase",
         "NodeFaultTest",
         "QuorumLossTest",
         "ResumeAllTest",

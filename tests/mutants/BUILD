@@ -224,7 +224,7 @@ waiting_test(
     src = "check.py",
     args = ["--part=cluster"],
     data = RUNNER + TABLE,
-    shard_count = 6,
+    shard_count = 12,
     tags = ["full"],
 )
 
@@ -243,8 +243,23 @@ script_test(
     args = [
         "--directed",
         "--part=quick",
+        "--only=mutated",
     ],
     data = RUNNER + TABLE,
+    shard_count = 6,
+)
+
+script_test(
+    name = "baselines_test",
+    src = "check.py",
+    args = [
+        "--directed",
+        "--part=quick",
+        "--only=baseline",
+    ],
+    data = RUNNER + TABLE,
+    shard_count = 2,
+    tags = ["full"],
 )
 
 script_test(

@@ -17,11 +17,17 @@ def kill_by_seed(mutant: table.Mutant) -> str:
     return next(filter(None, (runs.kill(seed, mutant.name) for seed in mutant.seeds)), "")
 
 
-def kill_by_cases(mutant: table.Mutant) -> str:
-    kills = [runs.kill(case, mutant.name) for case in mutant.cases]
+def kill_by_cases(mutant: table.Mutant, with_baseline: bool) -> str:
+    kills = [runs.kill(case, mutant.name, with_baseline) for case in mutant.cases]
     if not all(kills):
         raise Survived(f"survives {mutant.cases[kills.index('')]}")
     return kills[0]
+
+
+def check_baselines(mutant: table.Mutant) -> str:
+    for case in mutant.cases:
+        runs.check_baseline(case)
+    return "has cases that pass without it"
 
 
 def needs_cluster(mutant: table.Mutant) -> bool:
@@ -50,6 +56,7 @@ def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--directed", action="store_true", help="ignore the seeds, and run every directed case")
     parser.add_argument("--part", choices=PARTS, default="all", help="cluster: those that only a real cluster kills; quick: the others")
+    parser.add_argument("--only", choices=("mutated", "baseline"), help="run the directed cases only with their mutants, or only without")
     parser.add_argument("mutant", nargs="*", help="default: all")
     options = parser.parse_args(arguments)
     mutants = shard(list(filter(PARTS[options.part], table.load(options.mutant))))
@@ -60,7 +67,8 @@ def main(arguments: list[str]) -> int:
             if mutant.seeds and not options.directed and not (how := kill_by_seed(mutant)):
                 stale += 1
                 print(f"stale seed: {mutant.name} survives {mutant.seeds[0]}; tests/mutants/search.py finds another")
-            print(f"[       OK ] {mutant.name} killed by {how or kill_by_cases(mutant)}", flush=True)
+            verdict = check_baselines(mutant) if options.only == "baseline" else f"killed by {how or kill_by_cases(mutant, not options.only)}"
+            print(f"[       OK ] {mutant.name} {verdict}", flush=True)
             passed += 1
         except (runs.NoVerdict, Survived) as error:
             print(f"[  FAILED  ] {mutant.name} {error}", flush=True)

@@ -83,6 +83,7 @@ class RunnerTest(unittest.TestCase):
         self.expect(1, "also fails without the mutant")
         program(UNIT, "echo '[ RUN      ] a'; echo '[  FAILED  ] a'; exit 1")
         self.expect(1, "also fails without the mutant", "--directed")
+        self.expect(1, "also fails without the mutant", "--directed", "--only=baseline")
 
     def test_a_timeout_is_no_kill(self):
         simulator("exec sleep 1000")
@@ -111,6 +112,7 @@ class RunnerTest(unittest.TestCase):
     def test_every_directed_case_must_kill(self):
         row(f"v5:7 {KILLER} {UNRELATED}")
         self.expect(1, f"survives {UNRELATED}", "--directed")
+        self.expect(1, f"survives {UNRELATED}", "--directed", "--only=mutated")
 
     def test_the_table_must_equal_the_header(self):
         for rows, message in (("", "exactly one row"), (f"{MUTANT} - a\n" * 2, "exactly one row"), (f"{MUTANT} - a\nOTHER - a", "not in .*OTHER"),

@@ -87,9 +87,14 @@ def baseline(run: Seed | Case) -> str:
     return run.failure("")
 
 
-def kill(run: Seed | Case, mutant: str) -> str:
+def check_baseline(run: Seed | Case) -> None:
+    if reason := baseline(run):
+        raise NoVerdict(f"{run} also fails without the mutant: {reason}")
+
+
+def kill(run: Seed | Case, mutant: str, with_baseline: bool = True) -> str:
     """Returns how the run kills the mutant, or "" if the mutant survives it."""
     reason = run.failure(mutant)
-    if reason and baseline(run):
-        raise NoVerdict(f"{run} also fails without the mutant: {baseline(run)}")
+    if reason and with_baseline:
+        check_baseline(run)
     return reason and f"{run}: {reason[:150]}"
