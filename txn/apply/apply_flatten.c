@@ -133,6 +133,13 @@ static void plan_copy(struct apply *self, struct apply_copy *copy) {
 }
 
 // An early copy waits for more merges if it would mostly duplicate what other shards keep.
+static bool is_worthwhile(const struct apply *self, const struct apply_copy *copy,
+                          const struct apply_shard *shard, bool has_room) {
+    if (!has_room) { return apply__is_old(self->kept_us, shard->held.merged, copy->age.now); }
+    return !copy->is_early || copy->shared_size <= copy->freed_size ||
+           apply__lineage_merges(shard->lineage) > SHARED_MERGES_MAX;
+}
+
 static void start_next(struct apply *self, bool has_room) {
     struct apply_flattening *state = &self->flattening;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
@@ -145,10 +152,7 @@ static void start_next(struct apply *self, bool has_room) {
         copy->source.lineage = apply__lineage_last_merge(shard->lineage);
         list_spaces(copy, shard, &copy->source);
         plan_copy(self, copy);
-        if (copy->is_early && copy->shared_size > copy->freed_size &&
-            apply__lineage_merges(shard->lineage) <= SHARED_MERGES_MAX) {
-            apply__flatten_end(self);
-        }
+        if (!is_worthwhile(self, copy, shard, has_room)) { apply__flatten_end(self); }
         return;
     }
 }

@@ -83,6 +83,8 @@ static void test_a_full_disk_waits_for_the_outcomes_to_expire(void **state) {
     (void)apply_flatten(eager.apply, 5, true);
     assert_int_equal(stored_outcomes(), COMMITS);
     pass_hours('a', 25);
+    (void)apply_flatten(eager.apply, 5, false);  // the other half still needs them
+    assert_int_equal(stored_outcomes(), COMMITS);
     pass_hours('m', 0);
     (void)apply_flatten(eager.apply, 100, false);
     assert_int_equal(stored_outcomes(), 0);
