@@ -1120,3 +1120,4 @@ X(FLATTEN_DROPS_WINNER, 64, "a copy leaves out an expired outcome that has won a
 X(FLATTEN_DURING_FLUSH, 64, "filters rely on a copy of outcomes that a crash can undo")
 X(LATE_PREPARE_REPEATS, 64, "a prepare that always arrives too late is resent until its deadline")
 X(GC_IGNORES_RECOVERY, 64, "GC passes the time that an unsafe recovery has reported")
+X(NO_ELECTION_BACKOFF, 64, "elections keep timing out before slow disks have stored the votes")

@@ -118,6 +118,7 @@ struct raft_core {
     uint64_t heard_sequence;  // and the largest sequence of those of this term,
     uint64_t heard_commit;    // and the largest commit
     uint64_t election_deadline_ns;
+    uint64_t leaderless_terms;  // entered since it last knew a leader
     uint64_t deadline_ns;
     struct raft_duel duel;
     struct raft_promise promise;

@@ -117,7 +117,7 @@ static void raft_on_vote_request(struct raft_core *core, const struct raft_messa
         core->vote = m->from;
         raft__persist_hard_state(core);
         // Room for the candidate to win before this replica tries itself (Raft 5.2).
-        core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
+        core->election_deadline_ns = raft__add(core->now_ns, raft__vote_timeout(core));
     }
     if (!granted && free && m->term == core->term) { MARK("raft.vote.log_is_behind"); }
     const bool early = MUTANT(VOTE_BEFORE_DURABLE) || (again && MUTANT(VOTE_AGAIN_EARLY));

@@ -28,6 +28,19 @@ uint64_t raft__timeout(const struct raft_core *core) {
     return window_ns + core->random % window_ns;
 }
 
+// A vote also waits for the syncs of two disks, which the distance does not include.
+uint64_t raft__vote_timeout(const struct raft_core *core) {
+    enum { FAST_TERMS = 2, DOUBLINGS_MAX = 10 };
+    const uint64_t limit_ns = UINT64_C(10000000000);
+    if (core->leaderless_terms <= FAST_TERMS || MUTANT(NO_ELECTION_BACKOFF)) {
+        return raft__timeout(core);
+    }
+    const uint64_t base_ns = raft__window_ns(core);
+    const uint64_t doublings = min_u64(core->leaderless_terms - FAST_TERMS, DOUBLINGS_MAX);
+    const uint64_t window_ns = max_u64(base_ns, min_u64(base_ns << doublings, limit_ns));
+    return window_ns + core->random % window_ns;
+}
+
 uint64_t raft__patience_ns(const struct raft_core *core) {
     return 4 * core->config.election_ns_min + raft_farthest_ns(core);
 }

@@ -22,9 +22,10 @@ struct raft_duel {
 // How long a leader waits for the target of a transfer to take over.
 uint64_t raft_transfer_ns(const struct raft_core *core);
 
-uint64_t raft__window_ns(const struct raft_core *core);    // least silence before an election
-uint64_t raft__timeout(const struct raft_core *core);      // a random one, below two windows
-uint64_t raft__patience_ns(const struct raft_core *core);  // of a leader without a quorum
+uint64_t raft__window_ns(const struct raft_core *core);     // least silence before an election
+uint64_t raft__timeout(const struct raft_core *core);       // a random one, below two windows
+uint64_t raft__vote_timeout(const struct raft_core *core);  // the same, with a backoff
+uint64_t raft__patience_ns(const struct raft_core *core);   // of a leader without a quorum
 // Soon after that instant, and not all replicas at the same moment.
 uint64_t raft__soon_ns(const struct raft_core *core, uint64_t from_ns);
 // How far the nearest voters are that make a majority with this one.

@@ -28,7 +28,9 @@ void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id
         raft__peers_drop_departed(core);
     }
     if (term > core->term || leader.v != 0) { core->duel.withdrawals = 0; }
-    if (term > core->term) {
+    const bool is_new_term = term > core->term;
+    core->leaderless_terms = leader.v != 0 ? 0 : core->leaderless_terms + is_new_term;
+    if (is_new_term) {
         core->term = term;
         core->vote = (struct node_id){0};
         core->term_leader = (struct node_id){0};
@@ -46,7 +48,8 @@ void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id
     }
     core->self_vote = RAFT_VOTE_NONE;
     core->transfer = (struct raft_transfer){0};
-    core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
+    core->election_deadline_ns =
+        raft__add(core->now_ns, is_new_term ? raft__vote_timeout(core) : raft__timeout(core));
 }
 
 void raft__become_leader(struct raft_core *core) {
@@ -56,6 +59,7 @@ void raft__become_leader(struct raft_core *core) {
     core->role = RAFT_LEADER;
     core->leader = core->config.self;
     core->term_leader = core->config.self;
+    core->leaderless_terms = 0;
     core->term_start = core->log.last + 1;
     core->worried_since_ns = core->now_ns;
     core->fort_round_min = 0;
@@ -132,6 +136,8 @@ void raft__start_election(struct raft_core *core, uint64_t transfer_sequence) {
     ASSERT(core->term < RAFT_NUMBER_MAX);
     raft_campaign_reset(core, RAFT_CANDIDATE);
     core->term++;
+    core->leaderless_terms++;
+    core->election_deadline_ns = raft__add(core->now_ns, raft__vote_timeout(core));
     core->vote = core->config.self;
     core->term_leader = (struct node_id){0};
     core->verified = 0;

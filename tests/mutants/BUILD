@@ -87,6 +87,7 @@ TABLE = [
     "//tests/sim:shard_merge_test",
     "//tests/sim:strict_test",
     "//tests/sim:swap_test",
+    "//tests/sim:slow_disks_test",
     "//tests/sim:tombstones_test",
     "//tests/sim:topic_deletion_test",
     "//tests/unit/api/cli:backup_directory_test",

@@ -643,6 +643,13 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "slow_disks_test",
+    srcs = ["slow_disks_test.c"],
+    visibility = ["//tests/mutants:__pkg__"],
+    deps = [":fleet"],
+)
+
+lightcone_cc_test(
     name = "tombstones_test",
     size = "medium",
     srcs = [

@@ -62,8 +62,10 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
 
 static void write_log(void *ctx, struct raftlog_group *group) {
     struct fleet_node *self = ctx;
-    self->held = self->holds_sync ? group : NULL;
-    if (self->holds_sync) { return; }
+    const struct fleet *fleet = self->fleet;
+    if (self->held == NULL) { self->synced_ns = fleet->now_ns + (uint64_t)fleet->sync_ms * MS; }
+    self->held = self->holds_sync || fleet->now_ns < self->synced_ns ? group : NULL;
+    if (self->held != NULL) { return; }
     raftlog_group_write(group);
     raftlog_group_done(self->log, group);
     self->touched = true;
