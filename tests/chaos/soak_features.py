@@ -30,7 +30,7 @@ def persist(load: Workload, call: Callable[[], Any]) -> Any:
 
 
 class Pacing(Feature):
-    """Keeps the run at about half a core. On a busy machine it slows the clients further, since they would otherwise only time out."""
+    """Keeps the run at about one core. On a busy machine it slows the clients further, since they would otherwise only time out."""
     clients, pause = 1, 0
     FASTEST, SLOWEST = 2.5, 10
 
