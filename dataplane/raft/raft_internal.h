@@ -118,6 +118,7 @@ struct raft_core {
     uint64_t heard_sequence;  // and the largest sequence of those of this term,
     uint64_t heard_commit;    // and the largest commit
     uint64_t election_deadline_ns;
+    uint64_t candidate_until_ns;
     uint64_t leaderless_terms;  // entered since it last knew a leader
     uint64_t deadline_ns;
     struct raft_duel duel;
@@ -286,6 +287,7 @@ bool raft__may_campaign(const struct raft_core *core);
 void raft__start_prevote(struct raft_core *core);
 // transfer_sequence: of the TIMEOUT_NOW that asks for it, 0 = ordinary election.
 void raft__start_election(struct raft_core *core, uint64_t transfer_sequence);
+void raft__repeat_vote_requests(struct raft_core *core);
 void raft__count_votes(struct raft_core *core);
 void raft__update_deadline(struct raft_core *core);
 

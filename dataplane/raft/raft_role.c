@@ -137,7 +137,7 @@ void raft__start_election(struct raft_core *core, uint64_t transfer_sequence) {
     raft_campaign_reset(core, RAFT_CANDIDATE);
     core->term++;
     core->leaderless_terms++;
-    core->election_deadline_ns = raft__add(core->now_ns, raft__vote_timeout(core));
+    core->candidate_until_ns = raft__add(core->now_ns, raft__vote_timeout(core));
     core->vote = core->config.self;
     core->term_leader = (struct node_id){0};
     core->verified = 0;
@@ -149,6 +149,16 @@ void raft__start_election(struct raft_core *core, uint64_t transfer_sequence) {
                                    .transfer = transfer_sequence != 0,
                                    .transfer_sequence = transfer_sequence};
     raft_ask_voters(core, &request, core->hard_sequence);
+}
+
+// A voter may have lost the request, or restarted, during a long backoff.
+void raft__repeat_vote_requests(struct raft_core *core) {
+    ASSERT(core->role == RAFT_CANDIDATE);
+    core->election_deadline_ns =
+        min_u64(core->candidate_until_ns, raft__add(core->now_ns, raft__timeout(core)));
+    // As with the first request, its own vote must be durable.
+    if (core->self_vote != RAFT_VOTE_YES || MUTANT(VOTE_NOT_REPEATED)) { return; }
+    raft_ask_voters(core, &(struct raft_message){.type = RAFT_VOTE_REQUEST, .term = core->term}, 0);
 }
 
 void raft__count_votes(struct raft_core *core) {

@@ -163,6 +163,11 @@ enum status raft__on_tick(struct raft_core *core) {
         return STATUS_OK;
     }
     if (!raft__may_lead(core) || core->now_ns < core->election_deadline_ns) { return STATUS_OK; }
+    if (core->role == RAFT_CANDIDATE && core->now_ns < core->candidate_until_ns &&
+        raft__may_campaign(core)) {
+        raft__repeat_vote_requests(core);
+        return STATUS_OK;
+    }
     if (raft__may_campaign(core) && !raft_holds_back(core)) {
         // Every other window at most is left to others: they may hear more voters than this one.
         core->duel.yields = core->role != RAFT_FOLLOWER && !core->duel.yields;

@@ -11,6 +11,13 @@
 
 enum { NODES = 3, SHARD = CATALOG_FIRST_DATA_SHARD };
 
+static struct fleet *create(void) {
+    struct fleet *fleet = fleet_create(NODES);
+    assert_int_equal(fleet_keyspace(fleet, "t", 1), STATUS_OK);
+    fleet_run(fleet, 3000);
+    return fleet;
+}
+
 static uint32_t ready_leader(struct fleet *fleet) {
     for (uint32_t id = 1; id <= NODES; id++) {
         if (fleet->nodes[id].core != NULL && replica_is_ready(fleet_replica(fleet, id, SHARD))) {
@@ -24,9 +31,7 @@ static uint32_t ready_leader(struct fleet *fleet) {
 static void test_slow_disks_elect_a_leader(void **state) {
     (void)state;
     for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
-        struct fleet *fleet = fleet_create(NODES);
-        assert_int_equal(fleet_keyspace(fleet, "t", 1), STATUS_OK);
-        fleet_run(fleet, 3000);
+        struct fleet *fleet = create();
         fleet->sync_ms = sync_ms;
         fleet_stop(fleet, ready_leader(fleet));
         for (uint32_t ms = 0; ready_leader(fleet) == 0; ms += FLEET_STEP_MS) {
@@ -37,7 +42,34 @@ static void test_slow_disks_elect_a_leader(void **state) {
     }
 }
 
+// Only one survivor can win. The other grants pre-votes, but cannot store a vote until it restarts.
+static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
+    (void)state;
+    for (uint32_t hang_ms = 6000; hang_ms < 10000; hang_ms += 1000) {
+        struct fleet *fleet = create();
+        const uint32_t leader = ready_leader(fleet);
+        const uint32_t voter = leader % NODES + 1;
+        fleet->nodes[voter].holds_sync = true;
+        fleet->nodes[voter].deaf_to_shard = SHARD;
+        assert_int_equal(fleet_put(fleet, leader, SLICE_LITERAL("\0\0\0\1a"), 1), STATUS_OK);
+        fleet_stop(fleet, leader);
+        fleet_run(fleet, 100);
+        fleet->nodes[voter].deaf_to_shard = 0;
+        fleet_run(fleet, hang_ms);
+        assert_int_equal(ready_leader(fleet), 0);
+        fleet_stop(fleet, voter);
+        fleet->nodes[voter].holds_sync = false;
+        fleet_start(fleet, voter);
+        fleet_run(fleet, 3000);
+        assert_int_not_equal(ready_leader(fleet), 0);
+        fleet_destroy(fleet);
+    }
+}
+
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_slow_disks_elect_a_leader)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_slow_disks_elect_a_leader),
+        cmocka_unit_test(test_the_backoff_does_not_delay_a_voter_that_returns),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
