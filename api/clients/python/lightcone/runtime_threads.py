@@ -193,8 +193,9 @@ class _Channel:
             pending = threading.Lock()
             pending.acquire()
             future.add_done_callback(lambda _: pending.release())
+            is_main = threading.current_thread() is threading.main_thread()  # Not every interrupt ends a wait.
             while (left := patience()) > 0:
-                if pending.acquire(timeout=left):
+                if pending.acquire(timeout=min(left, 0.1) if is_main else left):
                     return future.result()
             raise ReadTimeout
         except grpc.FutureCancelledError:
