@@ -22,6 +22,7 @@
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/tls/tls_keeper.h"
+#include "storage/seglog/seglog_posix.h"
 #include "txn/heat/heat_load.h"
 
 #include <stdio.h>
@@ -108,6 +109,7 @@ static void log_start(void *ctx, struct raftlog_group *group) {
     self->log_job.node = self;
     self->log_job.group = group;
     self->log_job.retry_ns = UINT64_MAX;
+    self->log_job.syncs_seen = seglog_posix_syncs(self->segments.dir);
     self->log_job.job = (struct worker_job){.run = log_job_run, .done = log_job_done};
     enum status st = worker_submit(self->log_writer, &self->log_job.job, self->loop);
     ASSERT(st == STATUS_OK);  // one group at a time
@@ -126,6 +128,13 @@ static void log_durable(void *ctx, const struct log_completion *items, uint32_t 
 static void watch_disk(struct node *self) {
     struct node_disk_status disk;
     node_core_disk(self->core, &disk);
+    // A write that starts a segment needs several syncs. On a slow disk, each is timed on its own.
+    const uint64_t syncs = seglog_posix_syncs(self->segments.dir);
+    if (disk.state != NODE_DISK_OK && disk.pending_ns > 0 && syncs != self->log_job.syncs_seen) {
+        node_core_on_sync_finished(self->core);
+        node_core_on_sync_started(self->core);
+    }
+    self->log_job.syncs_seen = syncs;
     if (disk.state == self->disk) { return; }
     LOG_WARN("node.disk.changed", LOG_STR("from", node_disk_state_text(self->disk)),
              LOG_STR("to", node_disk_state_text(disk.state)),

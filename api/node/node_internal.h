@@ -58,6 +58,7 @@ struct node_log_job {
     enum status status;
     bool blocked;  // the last attempt found no space
     uint64_t retry_ns;
+    uint64_t syncs_seen;
 };
 
 struct node_disks {

@@ -22,6 +22,7 @@ struct posix_dir {
     struct seglog_dir base;
     char *path;
     struct ballast *ballast;  // may be NULL
+    _Atomic uint64_t syncs;
 };
 
 static const char *path_of(const struct seglog_dir *dir) {
@@ -109,6 +110,7 @@ static void dir_sync(struct seglog_dir *dir, int file) {
     if (fdatasync(file) != 0) {
         FATAL("a synced write to %s failed: %s", path_of(dir), strerror(errno));
     }
+    ((struct posix_dir *)dir)->syncs++;
 }
 
 static void dir_evict(struct seglog_dir *dir, int file) {
@@ -136,6 +138,7 @@ static void dir_sync_names(struct seglog_dir *dir) {
         FATAL("cannot sync the store in %s: %s", path_of(dir), strerror(errno));
     }
     (void)close(file);
+    ((struct posix_dir *)dir)->syncs++;
 }
 
 static enum status dir_list(struct seglog_dir *dir,
@@ -180,6 +183,10 @@ struct seglog_dir *seglog_posix_create(const char *path) {
 
 void seglog_posix_set_ballast(struct seglog_dir *dir, struct ballast *ballast) {
     ((struct posix_dir *)dir)->ballast = ballast;
+}
+
+uint64_t seglog_posix_syncs(const struct seglog_dir *dir) {
+    return ((const struct posix_dir *)dir)->syncs;
 }
 
 void seglog_posix_destroy(struct seglog_dir *dir) {
