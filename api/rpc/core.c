@@ -18,6 +18,7 @@ enum {
     RPC_PING_STRIKES_MAX = 5,
     RPC_HANDSHAKE_TIMEOUT_MS = 10000,
     RPC_CONNECTION_AGE_MS = 3600000,
+    RPC_CONNECTION_IDLE_MS = 150000,  // gRPC closes a connection after one to two such periods
 };
 
 static size_t rpc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {
@@ -48,6 +49,8 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
                     RPC_PING_INTERVAL_MS_MIN);
     n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_MAX_PING_STRIKES, RPC_PING_STRIKES_MAX);
     n = rpc_arg_int(args, n, GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, RPC_HANDSHAKE_TIMEOUT_MS);
+    // Some versions of gRPC leak client connections, which still answer pings.
+    n = rpc_arg_int(args, n, GRPC_ARG_MAX_CONNECTION_IDLE_MS, RPC_CONNECTION_IDLE_MS);
     // Two servers on one port would share its connections in silence.
     n = rpc_arg_int(args, n, GRPC_ARG_ALLOW_REUSEPORT, 0);
     // A connection outlives its certificate, and the CA that signed it, by this much at most.

@@ -29,7 +29,9 @@ filegroup(
     exclude = [
         "active_active_test.py",
         "all_workload_test.py",
+        "idle_connections_test.py",
         "power_cut_test.py",
+        "slow_syncs_test.py",
     ],
 )]
 
@@ -47,6 +49,20 @@ cluster_test(
 cluster_test(
     name = "power_cut_test",
     data = [":fixtures"],
+)
+
+cluster_test(
+    name = "slow_syncs_test",
+    data = [":fixtures"],
+    tags = ["full"],
+)
+
+cluster_test(
+    name = "idle_connections_test",
+    tags = [
+        "full",
+        "qualify",
+    ],
 )
 
 cluster_test(
