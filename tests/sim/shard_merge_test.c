@@ -6,6 +6,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
+#include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/merge_fixture.h"
 #include "txn/fence/fence.h"
 
@@ -439,16 +440,8 @@ static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state
 }
 
 static uint32_t stored_outcomes(uint32_t node) {
-    const struct slice prefix = SLICE_LITERAL("\x11");
-    struct engine_cursor *it = engine_cursor_create(fleet->nodes[node].data_engine, ENGINE_LOCAL);
-    uint32_t count = 0;
-    for (engine_cursor_seek(it, prefix);
-         engine_cursor_valid(it) && slice_has_prefix(engine_cursor_key(it), prefix);
-         engine_cursor_next(it)) {
-        count++;
-    }
-    engine_cursor_destroy(it);
-    return count;
+    return (uint32_t)sim_engine_count_range(fleet->nodes[node].data_engine, ENGINE_LOCAL,
+                                            SLICE_LITERAL("\x11"), SLICE_LITERAL("\x12"));
 }
 
 // Regression: each split or merge interrupted the flattening, and left another partial copy.

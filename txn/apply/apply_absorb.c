@@ -167,9 +167,7 @@ static bool move_prepared(void *ctx, const struct lock_holder *holder) {
 // --- ABSORB ---
 
 static void list_space(struct apply_shard *shard, const struct apply_space *space) {
-    for (uint32_t i = 0; i < shard->closed_count; i++) {
-        if (shard->closed[i].name == space->name) { return; }
-    }
+    if (apply__space_find(shard, space->name) != NULL) { return; }
     shard->closed = mem_realloc(shard->closed, (shard->closed_count + 1) * sizeof(*space));
     shard->closed[shard->closed_count++] = *space;
 }

@@ -214,6 +214,6 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
         if (st == STATUS_OK) { shorten_lists(self); }
         collect_later(self);
     }
-    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+    apply__write_batch(self);
     return removed;
 }

@@ -33,17 +33,6 @@ struct apply_copy {
     struct txn_id next;
 };
 
-static void write_changes(struct apply *self) {
-    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
-}
-
-static const struct apply_space *find_space(const struct apply_shard *shard, uint64_t name) {
-    for (uint32_t i = 0; i < shard->closed_count; i++) {
-        if (shard->closed[i].name == name) { return &shard->closed[i]; }
-    }
-    return NULL;
-}
-
 // Lists the spaces of out->lineage, the newest first. Each is in `from`, or is the copy's target.
 static void list_spaces(const struct apply_copy *copy, const struct apply_shard *from,
                         struct apply_shard *out) {
@@ -54,9 +43,9 @@ static void list_spaces(const struct apply_copy *copy, const struct apply_shard 
     while (count > 0) {
         const uint64_t name = names[--count];
         const struct apply_space *space =
-            name == copy->target.name ? &copy->target : find_space(from, name);
+            name == copy->target.name ? &copy->target : apply__space_find(from, name);
         ASSERT(space != NULL);
-        if (find_space(out, name) != NULL) { continue; }
+        if (apply__space_find(out, name) != NULL) { continue; }
         out->closed[out->closed_count++] = (struct apply_space){name, space->largest, true};
     }
     mem_free(names);
@@ -64,7 +53,7 @@ static void list_spaces(const struct apply_copy *copy, const struct apply_shard 
 
 // Returns the lineage that the shard has once the copy is done, or NULL if it is not affected.
 static struct bytes *lineage_after(const struct apply_copy *copy, const struct apply_shard *shard) {
-    if (shard->lineage == NULL || find_space(shard, copy->source.closed[0].name) == NULL) {
+    if (shard->lineage == NULL || apply__space_find(shard, copy->source.closed[0].name) == NULL) {
         return NULL;
     }
     return apply__lineage_replace(shard->lineage, copy->source.lineage, copy->target.name);
@@ -82,7 +71,7 @@ static void recover(struct apply *self) {
     }
     self->flattening.next_name = name;
     if (!MUTANT(FLATTEN_LEAVES_COPY)) { apply__spaces_clear(self, name, UINT64_MAX); }
-    write_changes(self);
+    apply__write_batch(self);
 }
 
 static bool last_merge_is_old(const struct apply *self, const struct apply_shard *shard) {
@@ -120,7 +109,8 @@ static void plan_copy(struct apply *self, struct apply_copy *copy) {
         struct bytes *after = lineage_after(copy, self->ranged[i]);
         if (after != NULL) { include_shard(self, copy, self->ranged[i], after); }
         for (uint32_t k = 0; after == NULL && k < source->closed_count; k++) {
-            shared[k] = shared[k] || find_space(self->ranged[i], source->closed[k].name) != NULL;
+            shared[k] =
+                shared[k] || apply__space_find(self->ranged[i], source->closed[k].name) != NULL;
         }
         bytes_unref(after);
     }
@@ -176,7 +166,7 @@ static void discard(struct apply *self) {
 
 void apply__flatten_cancel(struct apply *self, uint64_t cleared) {
     const struct apply_copy *copy = self->flattening.copy;
-    if (copy != NULL && find_space(&copy->source, cleared) != NULL) { discard(self); }
+    if (copy != NULL && apply__space_find(&copy->source, cleared) != NULL) { discard(self); }
 }
 
 static void switch_to_copy(struct apply *self, const struct apply_copy *copy,
@@ -205,7 +195,7 @@ static bool finish(struct apply *self) {
     }
     apply__space_release(self, copy->target.name);
     apply__flatten_end(self);
-    write_changes(self);
+    apply__write_batch(self);
     return true;
 }
 
@@ -260,14 +250,14 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
     if (copy == NULL) { return APPLY_FLATTEN_IDLE; }
     if (copy->is_early && !has_room) {
         discard(self);
-        write_changes(self);
+        apply__write_batch(self);
         return APPLY_FLATTEN_FLUSH;
     }
     while (copy->kinds_done < KIND_COUNT && copy_some(self, copy, &count_max)) {
         copy->kinds_done++;
         copy->next = (struct txn_id){0};
     }
-    write_changes(self);
+    apply__write_batch(self);
     // Filters go by the lists as they are when a flush ends, so that flush has to cover them.
     const bool may_finish = !self->is_flushing || MUTANT(FLATTEN_DURING_FLUSH);
     const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;

@@ -176,7 +176,7 @@ bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now);
 void apply__put_applied(struct apply *self, const struct apply_shard *shard);
 // The same for the seal.
 void apply__put_seal(struct apply *self, const struct apply_shard *shard);
-// Writes the batch as it is; FATAL when the store refuses.
+// Writes the batch as it is, unless it is empty; FATAL when the store refuses.
 void apply__write_batch(struct apply *self);
 
 // --- Everything kept of one shard (apply_snapshot.c) ---
@@ -254,6 +254,8 @@ struct apply__lookup {
 NODISCARD enum status apply__space_get(struct apply *self, const struct apply_shard *shard,
                                        struct apply__lookup *lookup, struct buf *out);
 uint64_t apply__space_size(const struct apply *self, uint64_t name);  // an estimate
+// Returns NULL unless the shard lists that closed space.
+const struct apply_space *apply__space_find(const struct apply_shard *shard, uint64_t name);
 // Closes the open space, and lists it unless it is empty.
 void apply__space_close(struct apply *self, struct apply_shard *shard);
 // Removes what a space holds, in the batch.

@@ -119,7 +119,7 @@ void apply_erase(struct apply *self, struct slice start, struct slice end) {
     apply__erase(self, start, end);
     reclaim(self, ENGINE_VERSION, start, end);
     reclaim(self, ENGINE_EFFECT, start, end);
-    if (engine_batch_count(self->batch) > 0) { apply__write_batch(self); }
+    apply__write_batch(self);
 }
 
 bool apply_has_state(struct apply *self, struct shard_id id) {

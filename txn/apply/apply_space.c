@@ -85,9 +85,8 @@ uint64_t apply__space_size(const struct apply *self, uint64_t name) {
     for (size_t i = 0; i < sizeof(kinds); i++) {
         uint8_t low[APPLY_SHARD_KEY_SIZE];
         uint8_t high[APPLY_SHARD_KEY_SIZE];
-        size += engine_approximate_size(
-            self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], (struct shard_id){name}, low),
-            apply__shard_key(kinds[i], (struct shard_id){name + 1}, high));
+        size += engine_approximate_size(self->engine, ENGINE_LOCAL, start_of(kinds[i], name, low),
+                                        start_of(kinds[i], name + 1, high));
     }
     return size;
 }
@@ -126,12 +125,17 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
     return found;
 }
 
+const struct apply_space *apply__space_find(const struct apply_shard *shard, uint64_t name) {
+    for (uint32_t i = 0; i < shard->closed_count; i++) {
+        if (shard->closed[i].name == name) { return &shard->closed[i]; }
+    }
+    return NULL;
+}
+
 static bool is_listed_except(const struct apply *self, uint64_t name, struct shard_id except) {
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         if (shard_id_equal(self->ranged[i]->id, except)) { continue; }
-        for (uint32_t k = 0; k < self->ranged[i]->closed_count; k++) {
-            if (self->ranged[i]->closed[k].name == name) { return true; }
-        }
+        if (apply__space_find(self->ranged[i], name) != NULL) { return true; }
     }
     return false;
 }

@@ -211,6 +211,7 @@ void apply__put_seal(struct apply *self, const struct apply_shard *shard) {
 }
 
 void apply__write_batch(struct apply *self) {
+    if (engine_batch_count(self->batch) == 0) { return; }
     const enum status st = engine_write(self->engine, self->batch, false);
     const bool skips = st == STATUS_NO_SPACE && MUTANT(FULL_DISK_SKIPS);
     if (st != STATUS_OK && !skips) {

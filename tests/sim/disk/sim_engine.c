@@ -739,6 +739,11 @@ uint64_t sim_engine_count(const struct engine *engine) {
     return sim_tree_sum(const_engine_of(engine)->root).count;
 }
 
+uint64_t sim_engine_count_range(const struct engine *engine, enum engine_family family,
+                                struct slice start, struct slice end) {
+    return sum_of_range(const_engine_of(engine), family, start, end).count;
+}
+
 uint64_t sim_engine_size(const struct engine *engine) {
     return sim_tree_sum(const_engine_of(engine)->root).size;
 }

@@ -85,6 +85,8 @@ uint64_t sim_engine_digest_range(const struct engine *engine, enum engine_family
                                  struct slice start, struct slice end);
 // Keys, and bytes of keys and values.
 uint64_t sim_engine_count(const struct engine *engine);
+uint64_t sim_engine_count_range(const struct engine *engine, enum engine_family family,
+                                struct slice start, struct slice end);
 uint64_t sim_engine_size(const struct engine *engine);
 // O(n) sweep over the structure, for tests.
 void sim_engine_check(const struct engine *engine);

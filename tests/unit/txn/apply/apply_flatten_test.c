@@ -17,14 +17,8 @@
 enum { COMMITS = 20 };
 
 static uint32_t stored_outcomes(void) {
-    struct engine_cursor *it = engine_cursor_create(eager.engine, ENGINE_LOCAL);
-    uint32_t count = 0;
-    for (engine_cursor_seek(it, SLICE_LITERAL("\x11"));
-         engine_cursor_valid(it) && engine_cursor_key(it).data[0] == 0x11; engine_cursor_next(it)) {
-        count++;
-    }
-    engine_cursor_destroy(it);
-    return count;
+    return (uint32_t)sim_engine_count_range(eager.engine, ENGINE_LOCAL, SLICE_LITERAL("\x11"),
+                                            SLICE_LITERAL("\x12"));
 }
 
 static void merge_and_split(void) {
