@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <sys/types.h>
 
-enum { DECAY_MS = 2000, PURGED_SIZE_MIN = 8 << 20 };
+enum { PURGED_SIZE_MIN = 8 << 20 };
 
 const char *malloc_conf __attribute__((used, visibility("default"))) =
     "oversize_threshold:65536,dirty_decay_ms:2000,background_thread:true,max_background_threads:1";
@@ -24,10 +24,12 @@ void allocator_init(void) {
     if (control == NULL) { return; }
     void *block = mem_alloc(PURGED_SIZE_MIN);
     unsigned arena = 0;
-    if (control("arenas.lookup", &arena, &(size_t){sizeof(arena)}, &block, sizeof(block)) == 0) {
+    ssize_t decay_ms = 0;
+    if (control("opt.dirty_decay_ms", &decay_ms, &(size_t){sizeof(decay_ms)}, NULL, 0) == 0 &&
+        control("arenas.lookup", &arena, &(size_t){sizeof(arena)}, &block, sizeof(block)) == 0) {
         char name[64];
         (void)snprintf(name, sizeof(name), "arena.%u.dirty_decay_ms", arena);
-        (void)control(name, NULL, NULL, &(ssize_t){DECAY_MS}, sizeof(ssize_t));
+        (void)control(name, NULL, NULL, &decay_ms, sizeof(decay_ms));
         (void)snprintf(name, sizeof(name), "arena.%u.oversize_threshold", arena);
         (void)control(name, NULL, NULL, &(size_t){PURGED_SIZE_MIN}, sizeof(size_t));
     }
