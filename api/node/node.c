@@ -126,15 +126,11 @@ static void log_durable(void *ctx, const struct log_completion *items, uint32_t 
 // The log writer hangs in the kernel or has long syncs; this runs on the loop and sees both. What
 // was acknowledged is in the log, so stopping loses nothing, and the peers go on without this node.
 static void watch_disk(struct node *self) {
+    const uint64_t syncs = seglog_posix_syncs(self->segments.dir);
+    if (syncs != self->log_job.syncs_seen) { node_core_on_sync_progress(self->core); }
+    self->log_job.syncs_seen = syncs;
     struct node_disk_status disk;
     node_core_disk(self->core, &disk);
-    // A write that starts a segment needs several syncs. On a slow disk, each is timed on its own.
-    const uint64_t syncs = seglog_posix_syncs(self->segments.dir);
-    if (disk.state != NODE_DISK_OK && disk.pending_ns > 0 && syncs != self->log_job.syncs_seen) {
-        node_core_on_sync_finished(self->core);
-        node_core_on_sync_started(self->core);
-    }
-    self->log_job.syncs_seen = syncs;
     if (disk.state == self->disk) { return; }
     LOG_WARN("node.disk.changed", LOG_STR("from", node_disk_state_text(self->disk)),
              LOG_STR("to", node_disk_state_text(disk.state)),

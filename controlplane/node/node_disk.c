@@ -18,8 +18,13 @@ void node_core_on_sync_started(struct node_core *self) {
     node_watchdog_started(&self->watchdog, env_now(self->config.env));
 }
 
+void node_core_on_sync_progress(struct node_core *self) {
+    node_watchdog_progressed(&self->watchdog, env_now(self->config.env));
+}
+
 void node_core_on_sync_finished(struct node_core *self) {
     node_watchdog_finished(&self->watchdog, env_now(self->config.env));
+    self->support.sync_ns = self->watchdog.steady_ns;
     metrics_observe(METRIC_log_sync_duration_seconds, NULL, self->watchdog.last_ns);
 }
 

@@ -18,6 +18,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 
 #define WATCHDOG_SLOW_NS    UINT64_C(500000000)
@@ -73,10 +74,23 @@ static void look(struct node_watchdog *self, uint64_t now_ns) {
     }
 }
 
+static bool is_recent(const struct node_watchdog *self, enum node_disk_state state) {
+    uint64_t seen_ns = self->seen_ns[state];
+    return seen_ns != 0 && self->looked_ns - seen_ns < self->config.recover_ns;
+}
+
 void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns) {
     ASSERT(!self->pending);
     look(self, now_ns);
     self->pending = true;
+    self->age_ns = 0;
+    self->earlier_ns = 0;
+}
+
+void node_watchdog_progressed(struct node_watchdog *self, uint64_t now_ns) {
+    look(self, now_ns);
+    if (!is_recent(self, NODE_DISK_SLOW)) { return; }
+    self->earlier_ns += self->age_ns;
     self->age_ns = 0;
 }
 
@@ -85,14 +99,11 @@ void node_watchdog_finished(struct node_watchdog *self, uint64_t now_ns) {
     look(self, now_ns);
     self->pending = false;
     // A sync that began and ended within one reading of the clock has taken some time, too.
-    self->last_ns = self->age_ns != 0 ? self->age_ns : 1;
+    const uint64_t took_ns = max_u64(self->earlier_ns + self->age_ns, 1);
+    self->steady_ns = min_u64(min_u64(self->last_ns, took_ns), self->config.sick_ns);
+    self->last_ns = took_ns;
     if (self->last_ns > self->worst_ns) { self->worst_ns = self->last_ns; }
     self->age_ns = 0;
-}
-
-static bool is_recent(const struct node_watchdog *self, enum node_disk_state state) {
-    uint64_t seen_ns = self->seen_ns[state];
-    return seen_ns != 0 && self->looked_ns - seen_ns < self->config.recover_ns;
 }
 
 enum node_disk_state node_watchdog_check(struct node_watchdog *self, uint64_t now_ns) {

@@ -32,10 +32,12 @@ struct node_watchdog_config {
 
 struct node_watchdog {
     struct node_watchdog_config config;
-    uint64_t looked_ns;  // private: when the age below was brought up to date
-    uint64_t age_ns;     // private: of the pending sync
+    uint64_t looked_ns;   // private: when the age below was brought up to date
+    uint64_t age_ns;      // private: of the pending sync
+    uint64_t earlier_ns;  // private: of the finished syncs of the same write
     bool pending;
     uint64_t last_ns;     // read-only: how long the latest finished sync took; 0 = none yet
+    uint64_t steady_ns;   // read-only: the shorter of the last two, and sick_ns at most
     uint64_t worst_ns;    // read-only: longest ever
     uint64_t slow_syncs;  // read-only: how many have lasted slow_ns
     uint64_t seen_ns[NODE_DISK_STATE_COUNT];  // private: when it was last as bad; 0 = never
@@ -45,6 +47,9 @@ struct node_watchdog {
 void node_watchdog_init(struct node_watchdog *self, const struct node_watchdog_config *config);
 // A sync was handed to the disk; at most one at a time.
 void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns);
+// A write that starts a segment needs several syncs, and one of them has ended. Once the disk is
+// slow, each is judged on its own.
+void node_watchdog_progressed(struct node_watchdog *self, uint64_t now_ns);
 // It has ended, well. A sync that fails is no matter of time: the process stops (raftlog.h).
 void node_watchdog_finished(struct node_watchdog *self, uint64_t now_ns);
 // The state now; called at each deadline and as often as one likes.

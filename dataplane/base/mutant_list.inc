@@ -1121,4 +1121,5 @@ X(FLATTEN_DURING_FLUSH, 64, "filters rely on a copy of outcomes that a crash can
 X(LATE_PREPARE_REPEATS, 64, "a prepare that always arrives too late is resent until its deadline")
 X(GC_IGNORES_RECOVERY, 64, "GC passes the time that an unsafe recovery has reported")
 X(NO_ELECTION_BACKOFF, 64, "elections keep timing out before slow disks have stored the votes")
+X(SYNC_TIME_IGNORED, 64, "elections and transfers do not allow for the measured sync time")
 X(VOTE_NOT_REPEATED, 64, "a candidate waits out its backoff after a voter has lost the request")

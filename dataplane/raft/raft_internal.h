@@ -77,6 +77,7 @@ struct raft_reads {
 };
 
 struct raft_transfer {
+    uint64_t started_ns;
     struct node_id target;  // 0 = none
     uint64_t deadline_ns;
     bool told;  // TIMEOUT_NOW is out
@@ -119,6 +120,7 @@ struct raft_core {
     uint64_t heard_commit;    // and the largest commit
     uint64_t election_deadline_ns;
     uint64_t candidate_until_ns;
+    uint64_t term_entered_ns;
     uint64_t leaderless_terms;  // entered since it last knew a leader
     uint64_t deadline_ns;
     struct raft_duel duel;

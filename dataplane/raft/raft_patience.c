@@ -28,7 +28,15 @@ uint64_t raft__timeout(const struct raft_core *core) {
     return window_ns + core->random % window_ns;
 }
 
-// A vote also waits for the syncs of two disks, which the distance does not include.
+// An election or a transfer needs two writes in a row, and each may queue behind another one.
+// This node's disk stands in for the others, since disks are often slow together.
+bool raft__awaits_syncs(const struct raft_core *core, uint64_t since_ns) {
+    enum { SYNCS = 4 };
+    return core->now_ns < raft__add(since_ns, SYNCS * core->config.support->sync_ns) &&
+           !MUTANT(SYNC_TIME_IGNORED);
+}
+
+// The backoff covers voters whose disks are slower than this node's.
 uint64_t raft__vote_timeout(const struct raft_core *core) {
     enum { FAST_TERMS = 2, DOUBLINGS_MAX = 10 };
     const uint64_t limit_ns = UINT64_C(10000000000);

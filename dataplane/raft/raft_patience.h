@@ -26,6 +26,8 @@ uint64_t raft__window_ns(const struct raft_core *core);     // least silence bef
 uint64_t raft__timeout(const struct raft_core *core);       // a random one, below two windows
 uint64_t raft__vote_timeout(const struct raft_core *core);  // the same, with a backoff
 uint64_t raft__patience_ns(const struct raft_core *core);   // of a leader without a quorum
+// Returns whether slow disks can explain why an election or a transfer has not finished yet.
+bool raft__awaits_syncs(const struct raft_core *core, uint64_t since_ns);
 // Soon after that instant, and not all replicas at the same moment.
 uint64_t raft__soon_ns(const struct raft_core *core, uint64_t from_ns);
 // How far the nearest voters are that make a majority with this one.

@@ -32,6 +32,7 @@ void raft__become_follower(struct raft_core *core, uint64_t term, struct node_id
     core->leaderless_terms = leader.v != 0 ? 0 : core->leaderless_terms + is_new_term;
     if (is_new_term) {
         core->term = term;
+        core->term_entered_ns = core->now_ns;
         core->vote = (struct node_id){0};
         core->term_leader = (struct node_id){0};
         core->verified = 0;
@@ -136,6 +137,7 @@ void raft__start_election(struct raft_core *core, uint64_t transfer_sequence) {
     ASSERT(core->term < RAFT_NUMBER_MAX);
     raft_campaign_reset(core, RAFT_CANDIDATE);
     core->term++;
+    core->term_entered_ns = core->now_ns;
     core->leaderless_terms++;
     core->candidate_until_ns = raft__add(core->now_ns, raft__vote_timeout(core));
     core->vote = core->config.self;

@@ -168,6 +168,11 @@ enum status raft__on_tick(struct raft_core *core) {
         raft__repeat_vote_requests(core);
         return STATUS_OK;
     }
+    if (core->leaderless_terms > 0 && raft__may_campaign(core) &&
+        raft__awaits_syncs(core, core->term_entered_ns)) {
+        core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
+        return STATUS_OK;
+    }
     if (raft__may_campaign(core) && !raft_holds_back(core)) {
         // Every other window at most is left to others: they may hear more voters than this one.
         core->duel.yields = core->role != RAFT_FOLLOWER && !core->duel.yields;

@@ -23,6 +23,7 @@ enum status raft__on_transfer(struct raft_core *core, struct node_id target) {
         return STATUS_FAILED_PRECONDITION;
     }
     core->transfer.target = target;
+    core->transfer.started_ns = core->now_ns;
     core->transfer.deadline_ns = raft__add(core->now_ns, raft_transfer_ns(core));
     raft__replicate(core, peer, RAFT_SENDS_REPLY_MAX);
     raft__transfer_advance(core);
@@ -76,6 +77,13 @@ void raft__leave_office(struct raft_core *core) {
 
 void raft__transfer_expire(struct raft_core *core) {
     if (core->transfer.target.v == 0 || core->now_ns < core->transfer.deadline_ns) { return; }
+    if (raft__awaits_syncs(core, core->transfer.started_ns) &&
+        raft_is_ready(core, core->transfer.target, RAFT_APPEND_ENTRIES_MAX)) {
+        core->transfer.deadline_ns = raft__add(core->now_ns, raft_transfer_ns(core));
+        // It sends no heartbeats meanwhile, so the silence says nothing about its quorum.
+        if (core->transfer.told) { core->worried_since_ns = UINT64_MAX; }
+        return;
+    }
     MARK("raft.transfer.given_up");
     core->transfer = (struct raft_transfer){0};
 }

@@ -102,6 +102,7 @@ struct support {
     // Set by the owner: a node that had better not lead obeys no transfer to it and campaigns only
     // for a shard that has had no leader for long. It goes on asking for support.
     bool reluctant;
+    uint64_t sync_ns;  // set by the owner: how long this node's log syncs currently take
     // Set by the owner: what the clock it goes by is ahead of the machine's; taken off in
     // exchanges, which are about the machine's clock.
     int64_t wall_shift_us;

@@ -63,10 +63,15 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
 static void write_log(void *ctx, struct raftlog_group *group) {
     struct fleet_node *self = ctx;
     const struct fleet *fleet = self->fleet;
-    if (self->held == NULL) { self->synced_ns = fleet->now_ns + (uint64_t)fleet->sync_ms * MS; }
+    if (self->held == NULL) {
+        const bool is_timed = self->sync_ms > 0 && self->core != NULL;
+        self->synced_ns = is_timed ? fleet->now_ns + (uint64_t)self->sync_ms * MS : 0;
+        if (is_timed) { node_core_on_sync_started(self->core); }
+    }
     self->held = self->holds_sync || fleet->now_ns < self->synced_ns ? group : NULL;
     if (self->held != NULL) { return; }
     raftlog_group_write(group);
+    if (self->synced_ns != 0) { node_core_on_sync_finished(self->core); }
     raftlog_group_done(self->log, group);
     self->touched = true;
 }

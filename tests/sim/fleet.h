@@ -23,7 +23,8 @@ struct fleet_node {
     bool flushes;            // its data store is flushed each second
     bool touched;
     bool holds_sync;     // its next log write lasts until this is cleared
-    uint64_t synced_ns;  // when the current log write may end
+    uint32_t sync_ms;    // the duration of each log write, which the watchdog then sees
+    uint64_t synced_ns;  // when the current one may end; 0 = it is not timed
     struct raftlog_group *held;
     int64_t wall_offset_us;          // from true time
     struct hlc_ts mark;              // its durable clock mark
@@ -50,7 +51,6 @@ struct fleet {
     uint64_t (*cpu_ns)(void);                // may be NULL
     uint64_t txn_count;
     // Adjusts the nodes that start later; may be NULL.
-    uint32_t sync_ms;  // the duration of each log write
     void (*configure)(struct node_core_config *config);
     uint64_t trim_lag_max;  // for nodes that start later; 0 = the default
     size_t table_size;      // of the write buffer, for nodes that start later; 0 = none

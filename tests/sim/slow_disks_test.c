@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A shard fails over while every Raft log sync is slow.
+// A shard changes its leader while Raft log syncs are slow.
 #include "tests/sim/fleet.h"
 
 #include <setjmp.h>
@@ -27,19 +27,93 @@ static uint32_t ready_leader(struct fleet *fleet) {
     return 0;
 }
 
-// Regression: the election timeout was shorter than two syncs, and never grew.
+static void put(struct fleet *fleet, uint32_t through) {
+    assert_int_equal(fleet_put(fleet, through, SLICE_LITERAL("\0\0\0\1a"), 1), STATUS_OK);
+}
+
+// Every node has timed some slow syncs.
+static struct fleet *create_slow(uint32_t sync_ms) {
+    struct fleet *fleet = create();
+    for (uint32_t id = 1; id <= NODES; id++) {
+        fleet->nodes[id].sync_ms = sync_ms;
+    }
+    for (uint32_t i = 0; i < 3; i++) {
+        put(fleet, 1);
+        fleet_run(fleet, 2 * sync_ms);
+    }
+    return fleet;
+}
+
+// The voter misses the leader's last entry.
+static void stop_leader_ahead_of(struct fleet *fleet, uint32_t voter) {
+    const uint32_t leader = ready_leader(fleet);
+    fleet->nodes[voter].deaf_to_shard = SHARD;
+    put(fleet, leader);
+    fleet_stop(fleet, leader);
+    fleet_run(fleet, 100);
+    fleet->nodes[voter].deaf_to_shard = 0;
+}
+
+static void await_successor(struct fleet *fleet, uint32_t leader, uint32_t limit_ms) {
+    for (uint32_t ms = 0; ready_leader(fleet) == 0 || ready_leader(fleet) == leader;
+         ms += FLEET_STEP_MS) {
+        assert_in_range(ms, 0, limit_ms);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+}
+
+// Regression: the election timeout was shorter than two syncs.
 static void test_slow_disks_elect_a_leader(void **state) {
     (void)state;
     for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
-        struct fleet *fleet = create();
-        fleet->sync_ms = sync_ms;
-        fleet_stop(fleet, ready_leader(fleet));
-        for (uint32_t ms = 0; ready_leader(fleet) == 0; ms += FLEET_STEP_MS) {
-            assert_in_range(ms, 0, 3000 + 30 * sync_ms);
-            fleet_run(fleet, FLEET_STEP_MS);
-        }
+        struct fleet *fleet = create_slow(sync_ms);
+        const uint32_t leader = ready_leader(fleet);
+        fleet_stop(fleet, leader);
+        await_successor(fleet, leader, 2000 + 6 * sync_ms);
         fleet_destroy(fleet);
     }
+}
+
+// The only possible winner has a fast disk, so its own sync time tells it nothing.
+static void test_a_slow_voter_elects_a_leader(void **state) {
+    (void)state;
+    for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
+        struct fleet *fleet = create();
+        const uint32_t leader = ready_leader(fleet);
+        const uint32_t voter = leader % NODES + 1;
+        fleet->nodes[voter].sync_ms = sync_ms;
+        stop_leader_ahead_of(fleet, voter);
+        await_successor(fleet, leader, 3000 + 30 * sync_ms);
+        fleet_destroy(fleet);
+    }
+}
+
+// Regression: the leader gave up before the target had stored its own vote.
+static void test_slow_disks_complete_a_transfer(void **state) {
+    (void)state;
+    for (uint32_t sync_ms = 160; sync_ms < 3000; sync_ms *= 2) {
+        struct fleet *fleet = create_slow(sync_ms);
+        const uint32_t leader = ready_leader(fleet);
+        const struct node_id target = {leader % NODES + 1};
+        assert_int_equal(replica_transfer(fleet_replica(fleet, leader, SHARD), target), STATUS_OK);
+        fleet->nodes[leader].touched = true;
+        await_successor(fleet, leader, 6 * sync_ms);
+        assert_int_equal(ready_leader(fleet), target.v);
+        fleet_destroy(fleet);
+    }
+}
+
+static void test_a_transfer_does_not_wait_for_a_dead_target(void **state) {
+    (void)state;
+    struct fleet *fleet = create_slow(2000);
+    const uint32_t leader = ready_leader(fleet);
+    const struct node_id target = {leader % NODES + 1};
+    assert_int_equal(replica_transfer(fleet_replica(fleet, leader, SHARD), target), STATUS_OK);
+    fleet->nodes[leader].touched = true;
+    fleet_stop(fleet, target.v);
+    fleet_run(fleet, 2000);
+    put(fleet, leader);
+    fleet_destroy(fleet);
 }
 
 // Only one survivor can win. The other grants pre-votes, but cannot store a vote until it restarts.
@@ -50,11 +124,7 @@ static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
         const uint32_t leader = ready_leader(fleet);
         const uint32_t voter = leader % NODES + 1;
         fleet->nodes[voter].holds_sync = true;
-        fleet->nodes[voter].deaf_to_shard = SHARD;
-        assert_int_equal(fleet_put(fleet, leader, SLICE_LITERAL("\0\0\0\1a"), 1), STATUS_OK);
-        fleet_stop(fleet, leader);
-        fleet_run(fleet, 100);
-        fleet->nodes[voter].deaf_to_shard = 0;
+        stop_leader_ahead_of(fleet, voter);
         fleet_run(fleet, hang_ms);
         assert_int_equal(ready_leader(fleet), 0);
         fleet_stop(fleet, voter);
@@ -69,6 +139,9 @@ static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_slow_disks_elect_a_leader),
+        cmocka_unit_test(test_a_slow_voter_elects_a_leader),
+        cmocka_unit_test(test_slow_disks_complete_a_transfer),
+        cmocka_unit_test(test_a_transfer_does_not_wait_for_a_dead_target),
         cmocka_unit_test(test_the_backoff_does_not_delay_a_voter_that_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

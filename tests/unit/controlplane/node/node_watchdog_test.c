@@ -145,6 +145,30 @@ static void test_node_watchdog_sync_within_one_instant_counts_as_one(void **stat
     assert_int_equal(disk->watchdog.last_ns, 1);
 }
 
+static void test_node_watchdog_judges_the_syncs_of_one_write_separately(void **state) {
+    struct disk *disk = *state;
+    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    assert_int_equal(pass(disk, 300), NODE_DISK_OK);
+    node_watchdog_progressed(&disk->watchdog, disk->now_ns);
+    assert_int_equal(pass(disk, 300), NODE_DISK_SLOW);
+    for (uint32_t i = 0; i < 6; i++) {
+        node_watchdog_progressed(&disk->watchdog, disk->now_ns);
+        assert_int_equal(pass(disk, 2000), NODE_DISK_SLOW);
+    }
+    node_watchdog_finished(&disk->watchdog, disk->now_ns);
+    assert_int_equal(disk->watchdog.last_ns, 12600 * MS);
+}
+
+static void test_node_watchdog_steady_time_ignores_a_single_stall(void **state) {
+    struct disk *disk = *state;
+    static const uint64_t syncs_ms[] = {2, 900, 700, 8000, 9000, 3};
+    static const uint64_t steady_ms[] = {0, 2, 700, 700, 3000, 3};
+    for (size_t i = 0; i < sizeof(syncs_ms) / sizeof(syncs_ms[0]); i++) {
+        (void)sync_of(disk, syncs_ms[i]);
+        assert_int_equal(disk->watchdog.steady_ns, steady_ms[i] * MS);
+    }
+}
+
 static void test_node_watchdog_states_have_names(void **state) {
     (void)state;
     assert_string_equal(node_disk_state_text(NODE_DISK_OK), "ok");
@@ -163,6 +187,8 @@ int main(void) {
         cmocka_unit_test_setup(test_node_watchdog_stopped_process_is_not_the_disks_fault, setup),
         cmocka_unit_test_setup(test_node_watchdog_own_thresholds_count, setup),
         cmocka_unit_test_setup(test_node_watchdog_sync_within_one_instant_counts_as_one, setup),
+        cmocka_unit_test_setup(test_node_watchdog_judges_the_syncs_of_one_write_separately, setup),
+        cmocka_unit_test_setup(test_node_watchdog_steady_time_ignores_a_single_stall, setup),
         cmocka_unit_test(test_node_watchdog_states_have_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
