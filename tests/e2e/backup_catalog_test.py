@@ -647,6 +647,18 @@ class GrantsTest(CatalogCase):
 class Version11Test(CatalogCase):
     CONFIG = "dev_max_cluster_version: 11"
 
+    # Regression: any change may be a rename here, so a restore that named no keyspace was refused too.
+    def test_the_only_saved_keyspace_needs_no_name(self):
+        self.create("shop")
+        Follower(self, "shop").saves("shop").stop()
+        unobserved = self.write("shop", "before")
+        self.cli("keyspace", "alter", "shop", "--retention", "5h")
+        self.create("other")
+        Follower(self, "shop").saves("shop", self.write("shop", "after")).stop()
+        self.assertIn("cannot tell which keyspace", self.refusal("shop", unobserved))
+        self.assertIn("may have been renamed", self.cli("backup", "restore", self.saved, "--until", unobserved, "--into", "past").stderr)
+        self.assertEqual(self.cli("kv", "get", "past", "k").stdout.strip(), "before")
+
     def test_a_rename_without_a_time_is_refused(self):
         self.create("shop", "v2")
         Follower(self, "--all").saves("shop").saves("v2").stop()

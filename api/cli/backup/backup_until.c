@@ -234,6 +234,13 @@ static enum status refuse_reused(const struct backup_manifest *backup, const cha
                    backup->keyspace, later);
 }
 
+static bool is_only_saved(const struct backup_shelf *shelf, uint32_t id) {
+    for (size_t i = 0; i < shelf->count; i++) {
+        if (!are_siblings(shelf->items[i].keyspace_id, id)) { return false; }
+    }
+    return true;
+}
+
 // Leaves *backup NULL, and `err` alone, if this cluster never had the name.
 static enum status choose_in(const struct backup_until *self, const struct view *view,
                              const char *name, const struct backup_manifest **backup,
@@ -241,8 +248,10 @@ static enum status choose_in(const struct backup_until *self, const struct view 
     const bool is_fixed = args_has(&self->cli->args, "backup");
     const struct backup_name *holder = find_holder(self, view, name);
     uint32_t id = *backup != NULL ? (*backup)->keyspace_id : 0;
+    const bool is_named = args_has(&self->cli->args, "keyspace");
     const bool in_doubt =
-        holder != NULL ? holder->ambiguous : args_has(&self->cli->args, "keyspace");
+        holder == NULL ? is_named
+                       : holder->ambiguous && (is_named || !is_only_saved(self->shelf, holder->id));
     if (!is_fixed && in_doubt && list_ambiguous(self, view)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "cannot tell which keyspace was named %.63s at that time, because `backup "
