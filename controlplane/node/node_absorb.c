@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_merge.h"
@@ -21,6 +22,7 @@ enum {
     REPORT_RETRY_MS = 200,
     CALL_MS = 3000,
     LEFT_LAG_MS = 1000,  // of a closed timestamp that still counts as recent, plus one drain time
+    LEFT_LAG_SYNCS = 3,  // the same on slow disks
     PAYLOAD_SIZE_MAX = 2 * SHARD_KEY_SIZE_MAX,
 };
 
@@ -118,7 +120,8 @@ enum status node_core__may_cede(void *ctx, const struct replica *replica,
     *out = (struct participant_cede){node_core__pause_ns(self),
                                      apply_gc(self->apply, replica_shard(left))};
     const struct hlc_ts gc = apply_gc(self->apply, id);
-    const uint64_t lag_us = (LEFT_LAG_MS * MS + out->pause_ns) / 1000;
+    const uint64_t lag_us =
+        (max_u64(LEFT_LAG_MS * MS, LEFT_LAG_SYNCS * self->support.sync_ns) + out->pause_ns) / 1000;
     if (!hlc_before(out->left_gc, gc) &&
         (hlc_before(now, hlc_add_us(f.closed, lag_us)) || MUTANT(CEDE_TO_LEADERLESS))) {
         return STATUS_OK;

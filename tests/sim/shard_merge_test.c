@@ -462,9 +462,20 @@ static void test_repeated_merges_do_not_pile_up_outcomes(void **state) {
     }
 }
 
+// Regression: each closed timestamp of the left shard was too old by the time it was durable.
+static void test_shards_merge_on_slow_disks(void **state) {
+    (void)state;
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].sync_ms = 2500;
+    }
+    fleet_run(fleet, 3 * SECOND);
+    merge();
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_shards_merge_on_slow_disks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_repeated_merges_do_not_pile_up_outcomes, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_data_store_is_rebuilt_during_a_merge_and_a_split,
