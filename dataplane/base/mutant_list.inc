@@ -1122,4 +1122,5 @@ X(LATE_PREPARE_REPEATS, 64, "a prepare that always arrives too late is resent un
 X(GC_IGNORES_RECOVERY, 64, "GC passes the time that an unsafe recovery has reported")
 X(NO_ELECTION_BACKOFF, 64, "elections keep timing out before slow disks have stored the votes")
 X(SYNC_TIME_IGNORED, 64, "elections and transfers do not allow for the measured sync time")
+X(TRANSFER_NO_COOLDOWN, 64, "ignored transfers keep a shard on slow disks paused")
 X(VOTE_NOT_REPEATED, 64, "a candidate waits out its backoff after a voter has lost the request")

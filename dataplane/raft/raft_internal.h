@@ -135,6 +135,7 @@ struct raft_core {
     uint64_t fort_round_min;    // leader: no answer to an earlier round fortifies (TIMEOUT_NOW)
     struct raft_reads reads;
     struct raft_transfer transfer;
+    uint64_t transfer_cooldown_ns;  // transfers that start earlier are not extended
     struct raft_reasons reasons;
 
     // Of the step that runs.

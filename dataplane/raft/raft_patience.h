@@ -19,7 +19,7 @@ struct raft_duel {
     uint32_t withdrawals;  // campaigns given up for a rival since the last new term or leader
 };
 
-// How long a leader waits for the target of a transfer to take over.
+// How long a leader waits for the target of a transfer to take over, unless disks are slow.
 uint64_t raft_transfer_ns(const struct raft_core *core);
 
 uint64_t raft__window_ns(const struct raft_core *core);     // least silence before an election

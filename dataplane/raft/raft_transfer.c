@@ -75,9 +75,15 @@ void raft__leave_office(struct raft_core *core) {
     raft__step_aside(core, RAFT_REASON_REMOVED);
 }
 
+// Slow disks extend a transfer. A target may also just ignore it, so after a failure a cooldown
+// keeps retries from pausing writes most of the time.
 void raft__transfer_expire(struct raft_core *core) {
+    enum { COOLDOWN_PAUSES = 4 };
     if (core->transfer.target.v == 0 || core->now_ns < core->transfer.deadline_ns) { return; }
-    if (raft__awaits_syncs(core, core->transfer.started_ns) &&
+    const uint64_t started_ns = core->transfer.started_ns;
+    const bool may_extend =
+        started_ns >= core->transfer_cooldown_ns || MUTANT(TRANSFER_NO_COOLDOWN);
+    if (may_extend && raft__awaits_syncs(core, started_ns) &&
         raft_is_ready(core, core->transfer.target, RAFT_APPEND_ENTRIES_MAX)) {
         core->transfer.deadline_ns = raft__add(core->now_ns, raft_transfer_ns(core));
         // It sends no heartbeats meanwhile, so the silence says nothing about its quorum.
@@ -85,6 +91,10 @@ void raft__transfer_expire(struct raft_core *core) {
         return;
     }
     MARK("raft.transfer.given_up");
+    if (may_extend) {
+        core->transfer_cooldown_ns =
+            raft__add(core->now_ns, COOLDOWN_PAUSES * (core->now_ns - started_ns));
+    }
     core->transfer = (struct raft_transfer){0};
 }
 

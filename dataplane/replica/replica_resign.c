@@ -147,7 +147,7 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
             step_down(replica);
         }
     }
-    // As long as raft itself waits for the target of a transfer.
+    // Not extended for slow syncs: a leader with the only slow disk should leave quickly.
     self->resign_due_ns = env_now(self->config.env) + longest;
     replica__share_releases(self);
     return stays;

@@ -116,6 +116,28 @@ static void test_a_transfer_does_not_wait_for_a_dead_target(void **state) {
     fleet_destroy(fleet);
 }
 
+// A node with a bad clock offers its shards again every few seconds, and may be ignored.
+static void test_ignored_transfers_leave_time_for_writes(void **state) {
+    (void)state;
+    enum { RUN_MS = 100000, OFFER_MS = 5000 };
+    struct fleet *fleet = create_slow(2000);
+    const uint32_t leader = ready_leader(fleet);
+    const struct node_id target = {leader % NODES + 1};
+    struct replica *replica = fleet_replica(fleet, leader, SHARD);
+    fleet->nodes[target.v].deaf_to_shard = SHARD;
+    uint32_t paused_ms = 0;
+    for (uint32_t ms = 0; ms < RUN_MS; ms += FLEET_STEP_MS) {
+        if (ms % OFFER_MS == 0) {
+            fleet->nodes[leader].touched |= replica_transfer(replica, target) == STATUS_OK;
+        }
+        fleet_run(fleet, FLEET_STEP_MS);
+        paused_ms += replica_is_transferring(replica) ? FLEET_STEP_MS : 0;
+    }
+    assert_int_equal(ready_leader(fleet), leader);
+    assert_in_range(paused_ms, OFFER_MS, RUN_MS / 3);
+    fleet_destroy(fleet);
+}
+
 // Only one survivor can win. The other grants pre-votes, but cannot store a vote until it restarts.
 static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
     (void)state;
@@ -142,6 +164,7 @@ int main(void) {
         cmocka_unit_test(test_a_slow_voter_elects_a_leader),
         cmocka_unit_test(test_slow_disks_complete_a_transfer),
         cmocka_unit_test(test_a_transfer_does_not_wait_for_a_dead_target),
+        cmocka_unit_test(test_ignored_transfers_leave_time_for_writes),
         cmocka_unit_test(test_the_backoff_does_not_delay_a_voter_that_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
