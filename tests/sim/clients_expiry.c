@@ -325,12 +325,13 @@ static void told_commit(struct sim_expiry_client *self, const struct router_resu
 }
 
 // A read of one shard ends in the very turn in which its gateway, as that shard's leader, answers
-// it. The lease that backs the answer has to hold then, however long a worker took.
+// it. The lease that backs the answer has to hold then, however long a worker took. In a
+// strict keyspace, the answer may still wait for its publication.
 static void check_lease(struct sim_expiry_client *self, const struct command_certificate *proof) {
     struct sim_world *world = world_of(self);
     const struct sim_node *node = self->actor.call.node;
     if (proof->method != COMMAND_METHOD_LEASE || world->plan.turn_ns_max != 0 ||
-        (!self->scans && self->call->row_count > 1)) {
+        world->plan.strict || (!self->scans && self->call->row_count > 1)) {
         return;
     }
     if (sim_checks_was_replaced(&world->checks, node, proof->shard, proof->term)) {
