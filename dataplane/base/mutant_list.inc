@@ -1014,6 +1014,7 @@ X(REFUSAL_UNPUBLISHED, 65, "a failed condition is reported before it is publishe
 X(REPEAT_UNPUBLISHED, 65, "a status check reveals an unpublished commit")
 X(DELIVERY_UNPUBLISHED, 65, "an outbox message is delivered before its commit is published")
 X(CONFLICT_UNPUBLISHED, 65, "the floor of a retry stays below the version that aborted it")
+X(PUBLICATION_NOT_RETRIED, 65, "a publication fails although the gateway's clock soon catches up")
 X(UNPUBLISHED_IS_FAILURE, 65, "a commit that cannot be published is reported as not applied")
 X(MARK_FORGOTTEN, 65, "a new leader starts the mark at its wall clock")
 X(MARK_ABOVE_CEILING, 65, "a tick does not wait for the ceiling")

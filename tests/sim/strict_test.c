@@ -435,6 +435,20 @@ static void test_far_timestamp_fails_alone(void **state) {
     assert_int_equal(mark_of(&tick), 0);
 }
 
+// Regression: after a leader transfer, a commit had an unknown outcome on a healthy cluster.
+static void test_a_publication_waits_for_the_clock(void **state) {
+    (void)state;
+    struct gateway_tick tick = new_tick();
+    const struct hlc_ts ahead = hlc_add_us(clock_of(3), 60000000);
+    gateway_publish(gateway(3), &tick, ahead);
+    fleet_run(fleet, 200);
+    assert_in_range(floor_at(3), 1, ahead.v - 1);
+    for (uint32_t node = 1; node <= 3; node++) {
+        hlc_adopt(node_core_hlc(core(node)), ahead);
+    }
+    assert_true(mark_of(&tick) >= ahead.v);
+}
+
 // --- The mark ---
 
 static void test_mark_stays_below_the_ceiling(void **state) {
@@ -569,6 +583,7 @@ int main(void) {
         CASE(test_mark_survives_resharding_and_restarts),
         CASE(test_floor_stays_readable),
         CASE(test_checker_finds_reversed_timestamps),
+        CASE(test_a_publication_waits_for_the_clock),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -30,9 +30,10 @@ struct gateway_tick {
     struct gateway_tick *prev;
     struct gateway_tick *next;
     struct timer timer;
-    uint64_t sequence;  // of the first request that counts
+    uint64_t sequence;         // of the first request that counts
+    struct hlc_ts ahead;       // to publish, but too far ahead of this node's clock; 0 = none
+    uint64_t parked_until_ns;  // 0 = not parked
     bool is_floor;
-    bool is_too_far_ahead;
 };
 
 // Takes a floor. It is at most half the retention period old, and not before the end of a restore.

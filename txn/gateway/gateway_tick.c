@@ -17,6 +17,9 @@
 
 // A request outlives short waits, so that the router still finds a new or distant leader.
 #define REQUEST_NS UINT64_C(5000000000)
+// A new leader's clock can be far ahead. This node follows it once a majority has confirmed it.
+#define CLOCK_WAIT_NS UINT64_C(1000000000)
+#define CLOCK_POLL_NS UINT64_C(10000000)
 // Even with a long retention period, because that may have been shorter until now.
 #define MARK_AGE_US_MAX UINT64_C(60000000)
 
@@ -37,6 +40,7 @@ struct gateway_ticker {
     struct gateway_keyspace *keyspace;
     struct timer timer;
     struct gateway_tick *waiters;  // in order of arrival
+    struct gateway_tick *parked;   // until this node's clock accepts their timestamps
     struct request *requests;
     uint32_t request_count;
     bool read_index;
@@ -78,7 +82,9 @@ struct story_place gateway__tick_place(const struct gateway_tick *tick) {
 
 void gateway_tick_cancel(struct gateway_tick *tick) {
     if (tick->ticker == NULL) { return; }
-    DL_DELETE(tick->ticker->waiters, tick);
+    struct gateway_tick **list =
+        tick->parked_until_ns != 0 ? &tick->ticker->parked : &tick->ticker->waiters;
+    DL_DELETE(*list, tick);
     timer_stop(&tick->ticker->gateway->strict.timers, &tick->timer);
     tick->ticker = NULL;
 }
@@ -105,13 +111,30 @@ static void fail_wait(struct gateway_tick *tick, enum status status, const char 
 static void on_wait_timer(void *ctx) {
     struct gateway_tick *tick = ctx;
     const struct gateway_ticker *ticker = tick->ticker;
-    if (tick->is_too_far_ahead) {
-        end_wait(tick, STATUS_CLOCK_AHEAD,
-                 "the timestamp to publish is too far ahead of this node's clock; see `node skew`");
-    } else {
+    struct gateway *gateway = ticker->gateway;
+    const uint64_t now_ns = gateway__now(gateway);
+    if (tick->ahead.v == 0) {
         fail_wait(tick, STATUS_DEADLINE_EXCEEDED,
                   ticker->failure_count > 0 ? ticker->cause : "no leader responded in time");
+    } else if (now_ns >= tick->parked_until_ns || MUTANT(PUBLICATION_NOT_RETRIED)) {
+        end_wait(tick, STATUS_CLOCK_AHEAD,
+                 "the timestamp to publish is too far ahead of this node's clock; see `node skew`");
+    } else if (gateway__publish_later(gateway, tick->keyspace, tick->ahead)) {
+        gateway_tick_cancel(tick);
+        gateway_publish(gateway, tick, tick->ahead);
+    } else {
+        timer_by(&gateway->strict.timers, &tick->timer,
+                 min_u64(now_ns + CLOCK_POLL_NS, tick->parked_until_ns));
     }
+}
+
+static void park(struct gateway_tick *tick) {
+    struct gateway_ticker *ticker = tick->ticker;
+    DL_DELETE(ticker->waiters, tick);
+    DL_APPEND(ticker->parked, tick);
+    tick->parked_until_ns =
+        max_u64(min_u64(gateway__now(ticker->gateway) + CLOCK_WAIT_NS, tick->deadline_ns), 1);
+    timer_by(&ticker->gateway->strict.timers, &tick->timer, TIMER_AT_ONCE);
 }
 
 // --- Requests ---
@@ -206,8 +229,8 @@ static bool needs_request(const struct gateway_ticker *ticker) {
 static void on_ticker_timer(void *ctx) {
     struct gateway_ticker *ticker = ctx;
     while (ticker->waiters != NULL && ticker->waiters->sequence <= ticker->answered) {
-        if (ticker->waiters->is_too_far_ahead) {
-            on_wait_timer(ticker->waiters);
+        if (ticker->waiters->ahead.v != 0) {
+            park(ticker->waiters);
         } else {
             end_wait(ticker->waiters, STATUS_OK, "");
         }
@@ -231,7 +254,7 @@ static struct gateway_keyspace *find(const struct gateway *self, uint32_t id) {
 }
 
 static bool is_idle(const struct gateway_ticker *ticker) {
-    return ticker->waiters == NULL && ticker->requests == NULL;
+    return ticker->waiters == NULL && ticker->parked == NULL && ticker->requests == NULL;
 }
 
 static void destroy(struct gateway *self, struct gateway_keyspace *keyspace) {
@@ -281,7 +304,8 @@ static void begin_wait(struct gateway *self, struct gateway_tick *tick, bool is_
     const bool joins = MUTANT(JOINS_TICK_IN_FLIGHT) && is_floor && ticker->requests != NULL;
     tick->ticker = ticker;
     tick->is_floor = is_floor;
-    tick->is_too_far_ahead = false;
+    tick->ahead = HLC_ZERO;
+    tick->parked_until_ns = 0;
     tick->sequence = joins ? ticker->sent : ticker->sent + 1;
     tick->timer = (struct timer){.fire = on_wait_timer, .ctx = tick};
     ticker->privileged |= tick->privileged;
@@ -305,7 +329,7 @@ bool gateway__publish_later(struct gateway *self, uint32_t id, struct hlc_ts tim
 
 void gateway_publish(struct gateway *self, struct gateway_tick *tick, struct hlc_ts timestamp) {
     begin_wait(self, tick, false);
-    tick->is_too_far_ahead = !gateway__publish_later(self, tick->keyspace, timestamp);
+    if (!gateway__publish_later(self, tick->keyspace, timestamp)) { tick->ahead = timestamp; }
 }
 
 struct hlc_ts gateway_mark(const struct gateway *self, uint32_t keyspace) {
@@ -323,8 +347,9 @@ void gateway__ticks_close(struct gateway *self) {
         struct gateway_keyspace *keyspace = self->strict.keyspaces;
         struct gateway_ticker *ticker =
             is_idle(&keyspace->by_lease) ? &keyspace->by_quorum : &keyspace->by_lease;
-        if (ticker->waiters != NULL) {
-            end_wait(ticker->waiters, STATUS_CANCELLED, "the node is stopping");
+        struct gateway_tick *tick = ticker->waiters != NULL ? ticker->waiters : ticker->parked;
+        if (tick != NULL) {
+            end_wait(tick, STATUS_CANCELLED, "the node is stopping");
         } else if (ticker->requests != NULL) {
             router_cancel(self->config.router, &ticker->requests->call);
         } else {
