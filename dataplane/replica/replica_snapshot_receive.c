@@ -231,6 +231,7 @@ static void begin(struct replica_incoming *in, const struct replica_incoming *of
     if (in->staged) {
         in->kept = self->applied;
     } else {
+        if (!self->hollow) { MARK("replica.snapshot.erases_state"); }
         const enum status st = give_state_up(in);
         ASSERT(st == STATUS_OK);  // raft has just wanted it
         begin_in_place(self, target_of(self, range));

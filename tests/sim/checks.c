@@ -405,6 +405,21 @@ void sim_checks_back(struct sim_checks *self, struct sim_node *node) {
     if (any) { replica_table_each(node_core_table(node->core), look_back, self); }
 }
 
+static void note_erased(void *ctx, struct replica *replica) {
+    struct sim_checks *self = ctx;
+    struct replica_frontiers f;
+    replica_frontiers(replica, &f);
+    if (!f.snapshot_in) { return; }
+    sim_checks_record(self, replica_shard(replica))->back[self->node->position] = false;
+}
+
+// A snapshot offer can open the replica that it erases, so sim_checks_back never saw it complete.
+// Replicas that earlier offers opened have been checked already.
+void sim_checks_erased(struct sim_checks *self, struct sim_node *node) {
+    self->node = node;
+    replica_table_each(node_core_table(node->core), note_erased, self);
+}
+
 static void look(void *ctx, struct replica *replica) {
     struct sim_checks *self = ctx;
     struct sim_shard_record *record = sim_checks_record(self, replica_shard(replica));

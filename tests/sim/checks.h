@@ -101,6 +101,8 @@ void sim_checks_lost(struct sim_checks *self, struct sim_node *node, uint64_t ke
 void sim_checks_boot(struct sim_checks *self, struct sim_node *node);
 // Before the node is given a message: which replicas its boot has opened, and in which state.
 void sim_checks_back(struct sim_checks *self, struct sim_node *node);
+// The message just delivered began an unstaged snapshot on a replica that was complete until then.
+void sim_checks_erased(struct sim_checks *self, struct sim_node *node);
 void sim_checks_turn(struct sim_checks *self, struct sim_node *node);
 // A slow node can apply, flush and trim an entry between two turns.
 void sim_checks_before_trim(struct sim_checks *self, struct sim_node *node);

@@ -6,6 +6,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/sim/recording.h"
 #include "tests/sim/world.h"
@@ -147,6 +148,10 @@ static void check_sender(struct sim_net *self, const struct sim_node *from, stru
     forget(&m);
 }
 
+static uint64_t erasures(const struct message *self) {
+    return self->type == PEER_SNAPSHOT ? mark_count("replica.snapshot.erases_state") : 0;
+}
+
 static void fire(struct sim_world *world, struct sim_event *event) {
     struct message *self = (struct message *)event;
     struct sim_node *to = event->node;
@@ -171,11 +176,18 @@ static void fire(struct sim_world *world, struct sim_event *event) {
         world->net.lost++;
     } else {
         sim_checks_back(&world->checks, to);
+        const uint64_t erased = erasures(self);
         enum status st = node_core_on_message(to->core, self->from_id, self->type, self->body,
                                               bytes_slice(self->body));
         if (st != STATUS_OK) {
             sim_fail(world, "node %u refuses a %s message of node %u: %s", to->id.v,
                      type_names[self->type], self->from_id.v, status_name(st));
+        }
+        if (erasures(self) != erased) {
+            if (world->trace.echo) {
+                (void)printf("            state erased, lacks_space %d\n", to->lacks_space);
+            }
+            sim_checks_erased(&world->checks, to);
         }
         sim_node_touch(to);
     }

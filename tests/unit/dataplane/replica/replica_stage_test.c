@@ -84,6 +84,18 @@ static void test_stage_is_not_begun_without_room(void **state) {
     assert_true(world_run_until(world, 10000, world_is_equal));
 }
 
+// The simulator takes this mark as proof that a replica was complete when the offer arrived.
+static void test_only_a_complete_state_counts_as_erased(void **state) {
+    struct world *world = *state;
+    replica_table_set_spare(world_node(world, 3)->table, 0);
+    assert_true(world_run_until(world, 5000, is_midway));
+    assert_int_equal(mark_count("replica.snapshot.erases_state"), 1);
+    restart_third(world);
+    assert_int_equal(world_frontiers(world, 3).health, RAFT_HOLLOW);
+    assert_true(world_run_until(world, 30000, world_is_equal));
+    assert_int_equal(mark_count("replica.snapshot.erases_state"), 1);
+}
+
 static void test_stage_is_not_begun_below_version_3(void **state) {
     struct world *world = *state;
     static const uint32_t version = CLUSTER_VERSION_2;
@@ -150,6 +162,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_stage_that_is_sealed_needs_no_peer, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_is_not_begun_without_room, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_a_complete_state_counts_as_erased, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_stage_is_not_begun_below_version_3, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_gives_way_to_a_disk_that_fills, setup, teardown),
         cmocka_unit_test_setup_teardown(test_stage_ends_when_entries_change_the_state, setup,
