@@ -150,6 +150,31 @@ static enum status check_members(const struct node_plan *self, struct err *err) 
     return STATUS_OK;
 }
 
+// Older answers would show no quorum, although the shard may have new voters by now. The catalog
+// itself rejects the plan if a recovery finishes after this check.
+enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
+                                   struct err *err) {
+    if (shard->map_version <= asked_version || shard->recovery == NULL ||
+        shard_recovery_is_pending(shard, &(struct shard_recovery){0}) || MUTANT(RECOVER_TWICE)) {
+        return STATUS_OK;
+    }
+    return REFUSE("shard %" PRIu64 " changed while the recovery was being planned; try again",
+                  shard->id.v);
+}
+
+// Includes intact ranges, since only the left half of a split keeps the record of a recovery.
+static enum status check_ranges_fresh(const struct node_plan *self, struct err *err) {
+    const struct slice start = bytes_slice(self->tiling.ranges[0].start);
+    const struct slice end = bytes_slice(self->tiling.ranges[self->tiling.count - 1].end);
+    for (const struct shard_descriptor *at = catalog_shard_holding(self->catalog, start);
+         at != NULL && slice_compare(bytes_slice(at->start), end) < 0;
+         at = catalog_right_neighbor(self->catalog, at)) {
+        const enum status st = node_plan__check_fresh(at, self->asked_version, err);
+        if (st != STATUS_OK) { return st; }
+    }
+    return STATUS_OK;
+}
+
 static enum status check_need(const struct node_plan *self, struct err *err) {
     const struct node_copy *unused = NULL;
     bool lost = false;
@@ -176,6 +201,7 @@ static enum status decide_shard(struct node_plan *self, struct err *err) {
     node_tiling_narrow(&self->tiling, shard);
     enum status st = check_members(self, err);
     if (st == STATUS_OK) { st = check_need(self, err); }
+    if (st == STATUS_OK) { st = check_ranges_fresh(self, err); }
     if (st == STATUS_OK) { st = check_settled(self, err); }
     if (st != STATUS_OK) { return st; }
     self->epoch = next_epoch(self);

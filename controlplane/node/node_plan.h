@@ -43,6 +43,7 @@ struct node_plan {
     struct node_plan *next;
     struct timer timer;
     uint64_t id;
+    uint64_t asked_version;  // of the catalog, before any node answered
     uint32_t rounds;
     uint32_t keyspace;
     bool resumes;  // the node's stored order

@@ -195,6 +195,7 @@ void node_plan__ask(struct node_plan *self) {
     struct catalog *catalog = describe(core, self->keyspace, &self->gone, &own, &self->inventory);
     own.rebuilds = own.rebuilds && !node_core_is_rebuilding(core);  // it may replace its own order
     add_answer(self, &own, catalog);
+    self->asked_version = catalog_version(core->catalog);
     self->id = env_random(core->config.env);
     self->timer = (struct timer){.fire = on_round, .ctx = self};
     LL_PREPEND(core->plans, self);

@@ -311,6 +311,7 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
     enum status st = check_answers(self, shard, err);
     if (st == STATUS_OK) { st = check_merge(self, best, err); }
     if (st == STATUS_OK) { st = check_survivor(self, shard, best, err); }
+    if (st == STATUS_OK) { st = node_plan__check_fresh(shard, self->asked_version, err); }
     if (st != STATUS_OK || best == NULL) { return st; }
     // A recovery can lose writes, so it needs a complete replica of a shard that is stuck.
     ASSERT(best->health == RAFT_WHOLE);
@@ -385,6 +386,7 @@ void node_core_plan_recovery(struct node_core *self, struct node_recover_call *c
     }
     call->core = self;
     call->id = env_random(self->config.env);
+    call->asked_version = catalog_version(self->catalog);
     call->rounds = 0;
     call->count = 1;
     call->timer = (struct timer){.fire = on_round, .ctx = call};

@@ -49,6 +49,7 @@ struct node_recover_call {
     struct node_recover_call *next;
     struct timer timer;
     uint64_t id;
+    uint64_t asked_version;  // of the catalog, before any node answered
     uint32_t rounds;
 };
 void node_core_plan_recovery(struct node_core *self, struct node_recover_call *call);

@@ -21,6 +21,9 @@ void node_core__plans_end(struct node_core *self);
 
 // node_plan.c
 enum status node_plan__decide(struct node_plan *self, struct err *err);
+// Refuses if a recovery of the shard may have finished since that version of the catalog.
+enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
+                                   struct err *err);
 
 // node_takeover.c
 // Calls node_core__place_again after at most this delay.

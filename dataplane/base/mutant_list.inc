@@ -1125,3 +1125,4 @@ X(NO_ELECTION_BACKOFF, 64, "elections keep timing out before slow disks have sto
 X(SYNC_TIME_IGNORED, 64, "elections and transfers do not allow for the measured sync time")
 X(TRANSFER_NO_COOLDOWN, 64, "ignored transfers keep a shard on slow disks paused")
 X(VOTE_NOT_REPEATED, 64, "a candidate waits out its backoff after a voter has lost the request")
+X(RECOVER_TWICE, 52, "a plan uses answers from before a recovery that has finished since")

@@ -3,10 +3,13 @@
 #include "tests/sim/survivors.h"
 
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_recover.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "storage/mvcc/mvcc.h"
+
+#include <stdio.h>
 
 // --- Shards ---
 
@@ -422,6 +425,42 @@ static void test_an_order_that_waits_for_a_failed_survivor_is_replaced(void **st
     expect_values((uint64_t[]){1, 1, 1, 1});
 }
 
+static struct err older_result;
+
+static void on_older_plan(struct node_recover_call *call, enum status status, const char *text) {
+    (void)call;
+    older_result.status = status;
+    (void)snprintf(older_result.message, sizeof(older_result.message), "%s", text);
+}
+
+// Regression: a recovery finished while a second plan waited for a slow node. That plan recovered
+// the shard again, and the survivor's new voters elected a second leader. Both planners did so.
+static void test_a_plan_that_another_recovery_overtakes_is_refused(void **state) {
+    (void)state;
+    static struct fleet_plan second;
+    static struct node_recover_call older;
+    begin();
+    lose(GONE({4}, {5}));
+    OK(fleet_plan(fleet, 2, (struct shard_id){LEFT}, GONE({4}, {5}), &plan));
+    fleet->nodes[7].deaf_to = 3;
+    fleet_plan_start(fleet, 3, (struct shard_id){LEFT}, GONE({4}, {5}), &second);
+    older = (struct node_recover_call){{{LEFT}, .gone = *GONE({4}, {5})}, .done = on_older_plan};
+    node_core_plan_recovery(fleet->nodes[3].core, &older);
+    fleet_run(fleet, 4 * FLEET_STEP_MS);
+    OK(fleet_confirm(fleet, &plan));
+    AWAIT(holder(3, 0)->config_epoch >= SHARD_RECOVERY_LEAP)
+    assert_false(second.ended);
+    fleet->nodes[7].deaf_to = 0;
+    fleet_run(fleet, 3 * SECOND);
+    fleet_plan_deinit(&second);
+    assert_int_equal(second.result.status, STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(second.result.message, "being planned"));
+    assert_int_equal(older_result.status, STATUS_FAILED_PRECONDITION);
+    assert_non_null(strstr(older_result.message, "being planned"));
+    recover(3, RIGHT, GONE({4}, {5}));
+    expect_values((uint64_t[]){1, 1, 1, 1});
+}
+
 // Regression: a survivor that crashed before a flush served old rows, and none of a new keyspace.
 static void test_a_restarted_survivor_applies_its_log(void **state) {
     (void)state;
@@ -478,6 +517,7 @@ int main(void) {
         TEST(test_an_older_copy_is_kept_until_the_survivor_reports),
         TEST(test_only_one_survivor_rebuilds),
         TEST(test_an_order_that_waits_for_a_failed_survivor_is_replaced),
+        TEST(test_a_plan_that_another_recovery_overtakes_is_refused),
         TEST(test_a_restarted_survivor_applies_its_log),
         TEST(test_the_region_of_the_catalog_is_named),
     };
