@@ -35,6 +35,54 @@ static void test_a_write_survives_before_the_upgrade_is_stored(void **state) {
     await_sum(A, 17);
 }
 
+static void start_at_version_1(struct node_core_config *config) {
+    config->founded_version = config->cluster_version = CLUSTER_VERSION_1;
+}
+
+// Regression: the outcome's hash covered the list of homes, so the retry looked like another commit.
+static void test_a_sale_is_retried_before_the_upgrade_is_stored(void **state) {
+    (void)state;
+    create(3, 1, (struct homes_limits){0});
+    fleet->configure = start_at_version_1;
+    restart(B);
+    const uint64_t txn_count = fleet->txn_count;
+    for (uint32_t attempt = 0; attempt < 2; attempt++) {
+        if (attempt > 0) { remove_first_home(); }
+        fleet_run(fleet, SETTLE_MS);
+        fleet->txn_count = txn_count;  // repeats the IDs
+        for (uint32_t shards = 1; shards <= 2; shards++) {
+            struct change change = {.home = B, .count = shards, .amount = 6, .is_stock = true};
+            start(&change, node_of(B));
+            assert_int_equal(finish(&change), STATUS_OK);
+        }
+        assert_int_equal(sum_of(B), 18);
+    }
+}
+
+static uint32_t pages_from[SHARD_HOMES_MAX];
+
+static bool count_pages(enum peer_message_type type, struct slice body) {
+    struct homes_message message;
+    if (type == PEER_HOMES && homes_message_decode(body, &message) == STATUS_OK) {
+        pages_from[shard_home_number(message.source)] += message.kind == HOMES_PAGE;
+    }
+    return false;
+}
+
+// Regression: each page of a scan became an empty page in every stream from the scanning home. On
+// slow links, those streams lost their history, which caused more scans.
+static void test_a_stream_skips_floors_that_its_receiver_has_reached(void **state) {
+    (void)state;
+    enum { KEYS = 600 };
+    create(2, 1, tiny);
+    fleet_run(fleet, 2 * EXPIRE_MS);
+    fleet->drops = count_pages;
+    add(A, 0, KEYS, 1);
+    await_sum(B, KEYS);
+    assert_int_equal(stats_of(B).scans, 1);
+    assert_in_range(pages_from[B], 1, pages_from[A] / 2);
+}
+
 static void test_each_home_joins_a_change_once(void **state) {
     (void)state;
     create(3, 1, tiny);
@@ -533,6 +581,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_homes_meet_through_a_third, destroy),
         cmocka_unit_test_teardown(test_a_write_survives_before_the_upgrade_is_stored, destroy),
+        cmocka_unit_test_teardown(test_a_sale_is_retried_before_the_upgrade_is_stored, destroy),
+        cmocka_unit_test_teardown(test_a_stream_skips_floors_that_its_receiver_has_reached,
+                                  destroy),
         cmocka_unit_test_teardown(test_each_home_joins_a_change_once, destroy),
         cmocka_unit_test_teardown(test_a_page_has_the_state_at_its_end, destroy),
         cmocka_unit_test_teardown(test_a_large_transaction_arrives_whole, destroy),

@@ -11,6 +11,7 @@ enum {
     // For this part of it the watch rests, and then fetches its changes in one batch.
     REST_NS = 37000000,
 };
+#define LONG_SESSION_NS (4 * HOMES_TIMEOUT_NS)
 
 static void wake(void *ctx) {
     struct homes_sender *self = ctx;
@@ -46,16 +47,28 @@ static void send_page(struct homes_sender *self, struct hlc_ts at) {
                        &self->stream.page);
 }
 
-// The page also ends before a floor rises: the receiver may need exactly that much of this home's
-// history to reach the floor of another.
+// A page ends before a floor rises: the receiver may need exactly that much of this home's history
+// to reach the floor of another. But every page of a scan raises a floor, so a long session skips
+// those that the receiver has reached. Otherwise its backlog could outlast its pin.
+static bool stops_at_floor(const struct homes_sender *self) {
+    const struct crdt_progress *next = &self->stream.group_progress;
+    if (!crdt_progress_floor_rose(next, &self->progress)) { return false; }
+    for (uint32_t i = 0; i < next->count; i++) {
+        struct crdt_vector missing = next->spans[i].floor;
+        crdt_vector_drop_known(&missing, &self->request.vector);
+        if (crdt_vector_homes(&missing) != 0) { return true; }
+    }
+    return homes__now(self->homes) < self->started_ns + LONG_SESSION_NS ||
+           MUTANT(HOME_PAGE_PER_FLOOR);
+}
+
 static void close_group(struct homes_sender *self) {
     struct homes_stream *stream = &self->stream;
     const bool has_progress = stream->group_progress.count > 0;
     const bool overflows =
         stream->page.count + stream->group.count > self->homes->config.limits.page_keys ||
         stream->page.size + stream->group.size > HOMES_PAGE_SIZE;
-    if ((overflows && stream->page.count > 0) ||
-        (has_progress && crdt_progress_floor_rose(&stream->group_progress, &self->progress))) {
+    if ((overflows && stream->page.count > 0) || (has_progress && stops_at_floor(self))) {
         send_page(self, (struct hlc_ts){stream->group_ts.v - 1});
     }
     for (const struct homes_change *it = stream->group.changes; it != NULL; it = it->hh.next) {
