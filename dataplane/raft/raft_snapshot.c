@@ -191,8 +191,12 @@ enum status raft__on_resumed(struct raft_core *core) {
     return STATUS_OK;
 }
 
+// For replicas that never campaign on their own: hollow voters, and learners. A learner's own vote
+// and log count toward no quorum.
 enum status raft__on_relay(struct raft_core *core) {
-    if (core->health != RAFT_HOLLOW || core->role != RAFT_FOLLOWER) { return STATUS_OK; }
+    if (core->health == RAFT_DAMAGED || core->role != RAFT_FOLLOWER || raft__may_lead(core)) {
+        return STATUS_OK;
+    }
     core->relays = true;
     if (raft__may_campaign(core)) {
         core->duel.yields = false;

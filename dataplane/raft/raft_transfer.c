@@ -64,6 +64,9 @@ void raft__leave_office(struct raft_core *core) {
         raft__step_aside(core, RAFT_REASON_STATE_LOST);
     }
     if (core->role != RAFT_LEADER || core->voter || core->outgoing) { return; }
+    if (core->relays && core->commit < core->term_start && !MUTANT(LEARNER_LEAVES_EARLY)) {
+        return;
+    }
     // Those whose entries wait for this node's disk shall hear of them first.
     if (raft__config_index(core) > core->announced) { return; }
     MARK("raft.leader.left_office");

@@ -61,7 +61,16 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
     replica__collect_release(self, got);
 }
 
+static bool never_campaigns(const struct replica *self) {
+    if (raft_health_of(self->raft) == RAFT_HOLLOW) { return true; }
+    const struct raft_member *member =
+        raft_membership_find(raft_members(self->raft), self->table->config.self);
+    return (member == NULL || (member->role != RAFT_VOTER && !member->outgoing)) &&
+           !MUTANT(LEARNER_NEVER_LEADS);
+}
+
 // A hollow voter with the longest log would refuse every candidate until the old leader returns.
+// So would a learner, if the candidate's log promotes it in an entry that a later leader replaced.
 static void relay_if_blocking(struct replica *self, const struct raft_message *message) {
     enum { REFUSALS_MAX = 4 };
     // A late message makes it follow a dead leader again, and it has no election timer to end that.
@@ -113,9 +122,7 @@ static enum status on_raft(struct replica_table *table, struct node_id from, str
                      LOG_U64("acknowledged", match),
                      LOG_STR("why", "its disk lost synced data, or was restored from an old copy"));
         }
-        if (st == STATUS_OK && raft_health_of(replica->raft) == RAFT_HOLLOW) {
-            relay_if_blocking(replica, &message);
-        }
+        if (st == STATUS_OK && never_campaigns(replica)) { relay_if_blocking(replica, &message); }
         if (st != STATUS_CORRUPT) { st = STATUS_OK; }
     }
     for (uint32_t i = 0; i < decoded; i++) {

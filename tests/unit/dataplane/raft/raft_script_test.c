@@ -91,6 +91,11 @@ static void do_campaign(struct script *s) {
     event(s, node_of(s, 1), &e);
 }
 
+static void do_relay(struct script *s) {
+    struct raft_event e = {.type = RAFT_EVENT_RELAY};
+    event(s, node_of(s, 1), &e);
+}
+
 static void do_stepdown(struct script *s) {
     struct raft_event e = {.type = RAFT_EVENT_STEP_DOWN};
     event(s, node_of(s, 1), &e);
@@ -419,27 +424,49 @@ static const struct {
     const char *name;
     void (*run)(struct script *s);
 } commands[] = {
-    {"world", do_world},       {"campaign", do_campaign},
-    {"stepdown", do_stepdown}, {"transfer", do_transfer},
-    {"lost", do_lost},         {"propose", do_propose},
-    {"read", do_read},         {"tick", do_tick},
-    {"advance", do_advance},   {"sync", do_sync},
-    {"settle", do_settle},     {"deliver", do_deliver},
-    {"drop", do_drop},         {"duplicate", do_duplicate},
-    {"support", do_support},   {"leads", do_leads},
-    {"frontier", do_frontier}, {"cut", do_cut},
-    {"heal", do_heal},         {"crash", do_crash},
-    {"restart", do_restart},   {"log", do_log},
-    {"status", do_status},     {"timers", do_timers},
-    {"packets", do_packets},   {"quiet", do_quiet},
-    {"loud", do_loud},         {"first-entry-by-hand", do_firsthand},
-    {"live", do_live},         {"change", do_change},
-    {"leave", do_leave},       {"remove", do_remove},
-    {"trim", do_trim},         {"install", do_install},
-    {"hollow", do_hollow},     {"damage", do_damage},
-    {"pause", do_pause},       {"resume", do_resume},
-    {"matches", do_matches},   {"members", do_members},
-    {"mute", do_mute},         {"distance", do_distance},
+    {"world", do_world},
+    {"campaign", do_campaign},
+    {"relay", do_relay},
+    {"stepdown", do_stepdown},
+    {"transfer", do_transfer},
+    {"lost", do_lost},
+    {"propose", do_propose},
+    {"read", do_read},
+    {"tick", do_tick},
+    {"advance", do_advance},
+    {"sync", do_sync},
+    {"settle", do_settle},
+    {"deliver", do_deliver},
+    {"drop", do_drop},
+    {"duplicate", do_duplicate},
+    {"support", do_support},
+    {"leads", do_leads},
+    {"frontier", do_frontier},
+    {"cut", do_cut},
+    {"heal", do_heal},
+    {"crash", do_crash},
+    {"restart", do_restart},
+    {"log", do_log},
+    {"status", do_status},
+    {"timers", do_timers},
+    {"packets", do_packets},
+    {"quiet", do_quiet},
+    {"loud", do_loud},
+    {"first-entry-by-hand", do_firsthand},
+    {"live", do_live},
+    {"change", do_change},
+    {"leave", do_leave},
+    {"remove", do_remove},
+    {"trim", do_trim},
+    {"install", do_install},
+    {"hollow", do_hollow},
+    {"damage", do_damage},
+    {"pause", do_pause},
+    {"resume", do_resume},
+    {"matches", do_matches},
+    {"members", do_members},
+    {"mute", do_mute},
+    {"distance", do_distance},
     {"forget", do_forget},
 };
 
