@@ -220,6 +220,8 @@ struct node_link_status node_core_link_status(const struct node_core *self, stru
     const struct link *link = find(state, peer);
     if (link == NULL) { return (struct node_link_status){0}; }
     struct node_link_status status = {.via = link->via};
+    // One message from a failed node makes it a candidate for a second, and it reports nothing.
+    if (reports_broken(link, link->via) && !MUTANT(DEAD_END_IS_ROUTE)) { status.via.v = 0; }
     if (link->broken_since_ns != 0) {
         status.broken_ns = state->checked_ns - link->broken_since_ns;
         status.silent_ns = link->heard ? 0 : state->checked_ns - link->heard_ns;

@@ -430,6 +430,25 @@ static void test_a_move_to_a_node_that_cannot_receive_rolls_back(void **state) {
     assert_false(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
 }
 
+// Regression: each time node 5 was heard, it counted as a route to node 4 (seed 1508963).
+static void test_a_flapping_node_does_not_hide_one_that_cannot_receive(void **state) {
+    (void)state;
+    set(CATALOG_KEY_NODES_DEAD_AFTER_MS, 5000);
+    join();
+    join();
+    fleet->nodes[4].broken_links = UINT32_MAX;
+    fleet->nodes[5].broken_links = 1U << 4;  // it never runs long enough to notice
+    place(LEFT, "134");
+    for (uint32_t i = 0; i < 15 && shard(LEFT)->target_count > 0; i++) {
+        fleet_stop(fleet, 5);
+        fleet_run(fleet, 2 * SECOND);
+        fleet_start(fleet, 5);
+        fleet_run(fleet, SECOND / 4);
+    }
+    assert_int_equal(shard(LEFT)->target_count, 0);
+    assert_false(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
+}
+
 // Regression: the leader counted one new voter, and took it for itself (v11-homes seed 73410533).
 static void test_a_failing_leader_resigns_while_its_shard_shrinks(void **state) {
     (void)state;
@@ -642,6 +661,7 @@ int main(void) {
         TEST(test_a_shard_does_not_shrink_onto_a_failed_node),
         TEST(test_a_move_that_was_blocked_needs_fresh_heartbeats),
         TEST(test_a_move_to_a_node_that_cannot_receive_rolls_back),
+        TEST(test_a_flapping_node_does_not_hide_one_that_cannot_receive),
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
         TEST(test_a_learner_added_after_a_cancel_is_removed),
