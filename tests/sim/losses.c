@@ -70,10 +70,29 @@ static bool is_stranded(const struct sim_world *world, const struct shard_descri
     return false;
 }
 
+// A joint configuration also needs its outgoing voters, unless a member has already left it.
+static bool is_stuck_joint(const struct sim_world *world, const struct shard_descriptor *shard) {
+    if (!shard_descriptor_is_joint(shard)) { return false; }
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct sim_node *node = sim_world_node(world, shard->replicas[i].node);
+        if (shard->replicas[i].outgoing) { margin += node != NULL ? 1 : -1; }
+        if (node == NULL) { continue; }
+        if (!node->up) { return false; }
+        const struct replica *replica = replica_table_find(node_core_table(node->core), shard->id);
+        if (replica != NULL && (replica_is_leader(replica) ||
+                                replica_members(replica)->config_epoch > shard->config_epoch)) {
+            return false;
+        }
+    }
+    return margin <= 0;
+}
+
 bool sim_losses_needs_recovery(const struct sim_world *world,
                                const struct shard_descriptor *shard) {
     return !sim_losses_has_majority(world, shard, 0) ||
-           (world->losses.disasters > 0 && is_stranded(world, shard));
+           (world->losses.disasters > 0 &&
+            (is_stranded(world, shard) || is_stuck_joint(world, shard)));
 }
 
 // Tells whether a member that stays has all of the leader's committed entries on its disk.
