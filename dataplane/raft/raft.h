@@ -143,8 +143,8 @@ enum raft_event_type {
     RAFT_EVENT_LINK_FREE,  // the turn that RAFT_ACTION_AWAIT_LINK asked for has come, for target
     RAFT_EVENT_RESUMED,    // undoes HOLLOWED: the state machine kept its contents, and can go on
     RAFT_EVENT_COMMITTED,  // another group's log proves that an entry of this one is committed
-    // A hollow voter campaigns, to pass on entries that the others lack. It steps down as soon as
-    // they are committed.
+    // A hollow voter or a learner campaigns, to pass on entries that the others lack. It steps down
+    // as soon as they are committed.
     RAFT_EVENT_RELAY,
     RAFT_EVENT_TYPE_COUNT
 };

@@ -95,8 +95,9 @@ void raft__transfer_expire(struct raft_core *core) {
     }
     MARK("raft.transfer.given_up");
     if (may_extend) {
-        core->transfer_cooldown_ns =
-            raft__add(core->now_ns, COOLDOWN_PAUSES * (core->now_ns - started_ns));
+        // Not until now, because the process may have been stopped for hours.
+        const uint64_t paused_ns = core->transfer.deadline_ns - started_ns;
+        core->transfer_cooldown_ns = raft__add(core->now_ns, COOLDOWN_PAUSES * paused_ns);
     }
     core->transfer = (struct raft_transfer){0};
 }
