@@ -183,12 +183,7 @@ static void fire(struct sim_world *world, struct sim_event *event) {
             sim_fail(world, "node %u refuses a %s message of node %u: %s", to->id.v,
                      type_names[self->type], self->from_id.v, status_name(st));
         }
-        if (erasures(self) != erased) {
-            if (world->trace.echo) {
-                (void)printf("            state erased, lacks_space %d\n", to->lacks_space);
-            }
-            sim_checks_erased(&world->checks, to);
-        }
+        if (erasures(self) != erased) { sim_checks_erased(&world->checks, to); }
         sim_node_touch(to);
     }
     bytes_unref(self->body);
