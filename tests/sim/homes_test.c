@@ -39,7 +39,7 @@ static void start_at_version_1(struct node_core_config *config) {
     config->founded_version = config->cluster_version = CLUSTER_VERSION_1;
 }
 
-// Regression: the outcome's hash covered the list of homes, so the retry looked like another commit.
+// Regression: the outcome's hash covered the list of homes, so a retry looked like another commit.
 static void test_a_sale_is_retried_before_the_upgrade_is_stored(void **state) {
     (void)state;
     create(3, 1, (struct homes_limits){0});
