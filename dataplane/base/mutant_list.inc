@@ -1132,3 +1132,4 @@ X(LEARNER_LEAVES_EARLY, 64, "an elected learner steps down before the voters hav
 X(HOME_PREPARE_UNNAMED, 0, "a gateway that has not stored the upgrade hashes a sale's list of homes")
 X(HOME_COMMIT_UNNAMED, 0, "a leader that has not stored the upgrade hashes a sale's list of homes")
 X(HOME_PAGE_PER_FLOOR, 0, "a stream sends a page for each floor that its receiver has already reached")
+X(RELAY_AWAITS_SNAPSHOT, 64, "a hollow leader stays although its quorum needs a snapshot")

@@ -58,10 +58,32 @@ static const struct raft_progress *raft_best_successor(const struct raft_core *c
     return NULL;
 }
 
+static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
+    const struct raft_progress *successor = raft_best_successor(core);
+    if (successor != NULL && !core->transfer.told) {
+        struct raft_message message = raft__message(core, RAFT_TIMEOUT_NOW, successor);
+        raft__send(core, &message, 0);
+    }
+    raft__step_aside(core, reason);
+}
+
+// A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
+static bool raft_relay_is_stuck(const struct raft_core *core) {
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        if (raft__counts(&core->peers[i]) && core->peers[i].state == RAFT_SNAPSHOT) {
+            return raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT);
+        }
+    }
+    return false;
+}
+
 void raft__leave_office(struct raft_core *core) {
-    if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE &&
-        core->commit >= core->term_start) {
-        raft__step_aside(core, RAFT_REASON_STATE_LOST);
+    if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE) {
+        if (core->commit >= core->term_start) {
+            raft__step_aside(core, RAFT_REASON_STATE_LOST);
+        } else if (raft_relay_is_stuck(core)) {
+            raft_hand_over(core, RAFT_REASON_STATE_LOST);
+        }
     }
     if (core->role != RAFT_LEADER || core->voter || core->outgoing) { return; }
     if (core->relays && core->commit < core->term_start && !MUTANT(LEARNER_LEAVES_EARLY)) {
@@ -70,12 +92,7 @@ void raft__leave_office(struct raft_core *core) {
     // Those whose entries wait for this node's disk shall hear of them first.
     if (raft__config_index(core) > core->announced) { return; }
     MARK("raft.leader.left_office");
-    const struct raft_progress *successor = raft_best_successor(core);
-    if (successor != NULL && !core->transfer.told) {
-        struct raft_message message = raft__message(core, RAFT_TIMEOUT_NOW, successor);
-        raft__send(core, &message, 0);
-    }
-    raft__step_aside(core, RAFT_REASON_REMOVED);
+    raft_hand_over(core, RAFT_REASON_REMOVED);
 }
 
 // Slow disks extend a transfer. A target may also just ignore it, so after a failure a cooldown
