@@ -216,7 +216,7 @@ static bool has_stale_answer(const struct node_recover_call *self,
         const struct raft_member *member = &members->members[i];
         const struct node_remains *remains = remains_of(self, member->node);
         if (remains == NULL || remains->incarnation == 0) { continue; }
-        const bool votes = member->role == RAFT_VOTER || member->outgoing;
+        const bool votes = raft_member_votes(member);
         if (votes && remains->incarnation < member->incarnation) { return true; }
     }
     return false;

@@ -143,7 +143,7 @@ static bool is_unsettled(const struct node_tiling *self, const struct node_copy 
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
         const struct raft_member *member = raft_membership_find(&best->members, it->node);
         if (it->kind >= NODE_COPY_REMOVED) { continue; }
-        if (it->leads || (member != NULL && (member->role == RAFT_VOTER || member->outgoing) &&
+        if (it->leads || (member != NULL && raft_member_votes(member) &&
                           it->incarnation < member->incarnation)) {
             return true;
         }

@@ -293,6 +293,10 @@ const struct raft_membership *raft_members(const struct raft_core *core) {
     return raft__members(core);
 }
 
+bool raft_votes(const struct raft_core *core) {
+    return core->voter || core->outgoing;
+}
+
 const struct raft_membership *raft_members_committed(const struct raft_core *core,
                                                      uint64_t *out_index) {
     ASSERT_IF(core->config_count > 1, core->configs[1].index > core->commit);

@@ -309,7 +309,9 @@ uint64_t raft_commit_index(const struct raft_core *core);
 uint64_t raft_term_start_index(const struct raft_core *core);
 // In use: the latest of the log, committed or not (Ongaro 4.1).
 const struct raft_membership *raft_members(const struct raft_core *core);
-// The latest committed one, and its index.
+// Whether this replica is a voter of either of its configurations.
+bool raft_votes(const struct raft_core *core);
+// The latest committed membership, and its index.
 const struct raft_membership *raft_members_committed(const struct raft_core *core,
                                                      uint64_t *out_index);
 

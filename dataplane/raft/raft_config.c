@@ -153,7 +153,7 @@ static bool raft_is_voter_of(const struct raft_core *core, const struct raft_mem
     for (uint32_t i = 0; i < m->count; i++) {
         const struct raft_member *member = &m->members[i];
         if (!raft__member_is_self(core, member)) { continue; }
-        return member->role == RAFT_VOTER || member->outgoing;
+        return raft_member_votes(member);
     }
     return false;
 }

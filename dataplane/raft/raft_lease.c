@@ -63,7 +63,7 @@ uint64_t raft__promise_renew(struct raft_core *core, struct node_id leader, uint
     // new leader's node is not supported right now, nobody would be left to release it.
     if (!same) { *promise = (struct raft_promise){0}; }
     // A replica fortifies a leader only when it has a vote and can be trusted with it.
-    if (epoch == 0 || !(core->voter || core->outgoing)) { return 0; }
+    if (epoch == 0 || !raft_votes(core)) { return 0; }
     if (core->health == RAFT_DAMAGED) { return 0; }
     promise->sequence = max_u64(promise->sequence, sequence);
     promise->leader = leader;

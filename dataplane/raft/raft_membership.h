@@ -32,6 +32,11 @@ struct raft_member {
     bool outgoing;  // voter of the older configuration, while it is joint
 };
 
+// Whether it is a voter of either configuration.
+static inline bool raft_member_votes(const struct raft_member *self) {
+    return self->role == RAFT_VOTER || self->outgoing;
+}
+
 // Joint while any member is outgoing: then every decision needs a majority of the voters and one of
 // the outgoing (Ongaro 4.3). Each node appears once.
 struct raft_membership {

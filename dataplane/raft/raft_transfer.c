@@ -85,7 +85,7 @@ void raft__leave_office(struct raft_core *core) {
             raft_hand_over(core, RAFT_REASON_STATE_LOST);
         }
     }
-    if (core->role != RAFT_LEADER || core->voter || core->outgoing) { return; }
+    if (core->role != RAFT_LEADER || raft_votes(core)) { return; }
     if (core->relays && core->commit < core->term_start && !MUTANT(LEARNER_LEAVES_EARLY)) {
         return;
     }

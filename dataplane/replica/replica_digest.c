@@ -188,7 +188,7 @@ static bool all_voters_spoke(const struct replica_digest_round *round,
                              const struct raft_membership *members) {
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
-        bool votes = member->role == RAFT_VOTER || member->outgoing;
+        bool votes = raft_member_votes(member);
         if (votes && said_by(round, member) == NULL) { return false; }
     }
     return true;

@@ -62,11 +62,8 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
 }
 
 static bool never_campaigns(const struct replica *self) {
-    if (raft_health_of(self->raft) == RAFT_HOLLOW) { return true; }
-    const struct raft_member *member =
-        raft_membership_find(raft_members(self->raft), self->table->config.self);
-    return (member == NULL || (member->role != RAFT_VOTER && !member->outgoing)) &&
-           !MUTANT(LEARNER_NEVER_LEADS);
+    return raft_health_of(self->raft) == RAFT_HOLLOW ||
+           (!raft_votes(self->raft) && !MUTANT(LEARNER_NEVER_LEADS));
 }
 
 // A hollow voter with the longest log would refuse every candidate until the old leader returns.

@@ -244,10 +244,6 @@ static bool is_present(const struct replica_table *table, struct node_id node) {
             MUTANT(SNAPSHOT_AWAITS_SENDER));
 }
 
-static bool votes(const struct raft_member *member) {
-    return member->role == RAFT_VOTER || member->outgoing;
-}
-
 static bool is_sent_one(const struct replica *self, struct node_id node) {
     for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         const struct replica_outgoing *out = &self->table->outgoing[i];
@@ -264,11 +260,13 @@ static bool is_sent_one(const struct replica *self, struct node_id node) {
 static bool must_keep_state(const struct replica *self, struct replica_want *want) {
     const struct raft_membership *members = raft_members(self->raft);
     const struct raft_member *own = raft_membership_find(members, want->node);
-    if (!votes(own) || raft_copy_of(self->raft, want->node) == RAFT_COPY_GONE) { return false; }
+    if (!raft_member_votes(own) || raft_copy_of(self->raft, want->node) == RAFT_COPY_GONE) {
+        return false;
+    }
     bool unheard = false;
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *other = &members->members[i];
-        const bool counts = votes(other) && !node_id_equal(other->node, want->node) &&
+        const bool counts = raft_member_votes(other) && !node_id_equal(other->node, want->node) &&
                             !node_id_equal(other->node, self->table->config.self);
         if (!counts || !is_present(self->table, other->node)) { continue; }
         if (is_sent_one(self, other->node) || raft_can_restore(self->raft, other->node)) {
