@@ -168,6 +168,8 @@ NODISCARD enum status command_commit_span(struct slice encoded, struct slice *ou
 // client may keep them in a map. Conditions count in their order, for answers name them by their
 // place. A keyspace's default expiry does not count. The commit is verified.
 uint64_t command_commit_name(struct slice encoded);
+// Whether all nodes understand that name, given the cluster version that this node has stored.
+bool command_commit_may_be_named(struct slice encoded, uint32_t version);
 
 // The outcome, kept by transaction id and returned again to a repeat.
 // In the first response with FAILED_PRECONDITION, the rejected merge's key follows it as a slice.

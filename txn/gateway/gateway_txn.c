@@ -308,9 +308,8 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};
     if (txn->begin.v == 0) { txn->begin = now; }
     txn->sent_hash = command_commit_plain_hash(txn->call->payload);
-    // A home implies version 2, even if this node has not stored the upgrade yet.
-    txn->known_everywhere = env_has_version(self->config.env, CLUSTER_VERSION_2) ||
-                            (shard_key_is_in_home(txn->call->key) && !MUTANT(HOME_PREPARE_UNNAMED));
+    txn->known_everywhere =
+        command_commit_may_be_named(txn->call->payload, env_version(self->config.env));
     txn->request_hash =
         txn->known_everywhere ? command_commit_name(txn->call->payload) : txn->sent_hash;
     txn->relays = env_has_version(self->config.env, CLUSTER_VERSION_4) &&

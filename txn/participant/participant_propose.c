@@ -436,23 +436,13 @@ static bool may_differ_on_retry(struct slice commit) {
             (only.kind == COMMAND_MERGE && shard_key_is_in_home(only.key)));
 }
 
-static bool writes_to_home(struct slice commit) {
-    struct command_commit_reader reader = command_commit_mutations(commit);
-    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (shard_key_is_in_home(mutation.key)) { return true; }
-    }
-    return false;
-}
-
 // The entry of a commit that may be repeated in another order, or with another topic generation
 // or list of homes.
 static void name_request(struct participant_exec *self, const struct command_commit_reader *commit,
                          struct buf *entry) {
     const uint32_t count = commit->read_count + commit->condition_count + commit->mutation_count;
     if (count < 2 && !may_differ_on_retry(self->payload)) { return; }
-    // A home implies version 2, even if this node has not stored the upgrade yet.
-    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_2) &&
-        (!writes_to_home(self->payload) || MUTANT(HOME_COMMIT_UNNAMED))) {
+    if (!command_commit_may_be_named(self->payload, env_version(self->participant->config.env))) {
         return;
     }
     struct codec_writer w;
