@@ -314,6 +314,9 @@ bool raft_votes(const struct raft_core *core);
 // The latest committed membership, and its index.
 const struct raft_membership *raft_members_committed(const struct raft_core *core,
                                                      uint64_t *out_index);
+// The membership for a snapshot at `applied`. Returns false if the snapshot has to wait.
+bool raft_snapshot_members(const struct raft_core *core, uint64_t applied,
+                           struct raft_membership *out);
 
 // --- Membership (Ongaro, chapter 4) ---
 // A leader that wants another membership asks for the next one, seals it as an entry of kind CONFIG

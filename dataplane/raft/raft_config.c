@@ -144,6 +144,19 @@ void raft__configs_installed(struct raft_core *core, uint64_t index,
 
 // --- what follows from it
 
+// No log holds a shard's first membership, and the catalog forgets it once the second is committed.
+// A leader cannot wait to learn of that commit, because its quorum may need this snapshot first.
+bool raft_snapshot_members(const struct raft_core *core, uint64_t applied,
+                           struct raft_membership *out) {
+    ASSERT(applied <= core->commit);
+    *out = core->configs[0].membership;
+    if (out->count == 0 && core->config_count > 1 &&
+        core->configs[1].membership.config_epoch == 2 && !MUTANT(FIRST_MEMBERS_UNKNOWN)) {
+        raft_membership_first(&core->configs[1].membership, out);
+    }
+    return core->configs[0].index <= applied && raft_membership_check(out);
+}
+
 bool raft__member_is_self(const struct raft_core *core, const struct raft_member *member) {
     return node_id_equal(member->node, core->config.self) &&
            member->incarnation == core->config.incarnation;

@@ -70,6 +70,19 @@ void raft_membership_leave(const struct raft_membership *self, struct raft_membe
     *out = next;
 }
 
+void raft_membership_first(const struct raft_membership *second, struct raft_membership *out) {
+    ASSERT(second->config_epoch == 2);
+    const bool joint = raft_membership_is_joint(second);
+    *out = (struct raft_membership){.config_epoch = 1};
+    for (uint32_t i = 0; i < second->count; i++) {
+        const struct raft_member *member = &second->members[i];
+        if (member->incarnation != 1) { continue; }
+        const bool voted = joint ? member->outgoing : member->role == RAFT_VOTER;
+        out->members[out->count++] = (struct raft_member){
+            .node = member->node, .incarnation = 1, .role = voted ? RAFT_VOTER : RAFT_LEARNER};
+    }
+}
+
 // --- changes
 
 // One change into the list; the roles of `next` are those of the newer configuration.

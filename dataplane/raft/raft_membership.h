@@ -60,6 +60,8 @@ NODISCARD enum status raft_membership_change(const struct raft_membership *self,
 bool raft_membership_is_joint(const struct raft_membership *self);
 // The final membership that a joint one leads to.
 void raft_membership_leave(const struct raft_membership *self, struct raft_membership *out);
+// The first membership of a shard, given its second. It lacks any learners that the change removed.
+void raft_membership_first(const struct raft_membership *second, struct raft_membership *out);
 const struct raft_member *raft_membership_find(const struct raft_membership *self,
                                                struct node_id node);
 // Sane by itself: sizes, roles, each node once, a voter in each configuration.

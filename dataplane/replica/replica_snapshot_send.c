@@ -300,12 +300,8 @@ static enum verdict judge(struct replica_table *table, struct replica_want *want
     if (now < want->due_ns) { return WAIT; }
     if (!is_present(table, want->node)) { return DROP; }
     if (self->applied < want->min_index || self->applied == 0) { return fill(self, want); }
-    uint64_t config_index = 0;
-    // A leader that was restarted may know its members by an entry that it does not know to be
-    // committed, and not those before it; the first commit of its term tells. And what was
-    // committed a moment ago is applied in a moment.
-    bool known = raft_members_committed(self->raft, &config_index)->count > 0;
-    if (!known || config_index > self->applied) {
+    struct raft_membership members;
+    if (!raft_snapshot_members(self->raft, self->applied, &members)) {
         want->due_ns = now + FILL_NS;
         return WAIT;
     }
@@ -327,11 +323,12 @@ static struct replica_outgoing *free_place(struct replica_table *table) {
 static void fill_header(struct replica_outgoing *out) {
     const struct replica *self = out->replica;
     struct replica_table *table = self->table;
-    uint64_t config_index = 0;
+    struct raft_membership members;
+    const bool known = raft_snapshot_members(self->raft, self->applied, &members);
+    ASSERT(known);
     struct codec_writer w = codec_rewrite(&table->chunk);
-    raft_membership_encode(&w, raft_members_committed(self->raft, &config_index));
+    raft_membership_encode(&w, &members);
     ASSERT(w.status == STATUS_OK);
-    ASSERT(config_index <= self->applied);
     out->membership = bytes_copy(buf_slice(&table->chunk));
     out->end = bytes_ref(self->descriptor.end);
     const struct replica_table_config *config = &table->config;

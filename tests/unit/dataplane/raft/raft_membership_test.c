@@ -283,8 +283,30 @@ static void test_raft_membership_garbage_is_refused(void **state) {
     assert_true(mark_count("raft.membership.corrupt") > 0);
 }
 
+static void test_raft_membership_first_follows_from_the_second(void **state) {
+    (void)state;
+    struct raft_membership first = members("123a");
+    first.config_epoch = 1;
+    const struct raft_change changes[] = {{{4}, RAFT_LEARNER}, {{4}, RAFT_VOTER},
+                                          {{3}, RAFT_LEARNER}, {{3}, RAFT_LEAVING},
+                                          {{11}, RAFT_VOTER},  {{11}, RAFT_LEAVING}};
+    for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
+        struct raft_membership second;
+        struct raft_membership got;
+        assert_int_equal(change(&first, changes[i].node.v, changes[i].role, &second), STATUS_OK);
+        raft_membership_first(&second, &got);
+        assert_true(raft__membership_follows(&got, &second));
+        assert_int_equal(got.count, find(&second, 11) != NULL ? 4 : 3);
+        for (uint32_t k = 0; k < got.count; k++) {
+            assert_int_equal(got.members[k].node.v, first.members[k].node.v);
+            assert_int_equal(got.members[k].role, first.members[k].role);
+        }
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_raft_membership_first_follows_from_the_second),
         cmocka_unit_test(test_raft_membership_new_voter_goes_through_a_joint_one),
         cmocka_unit_test(test_raft_membership_leaving_voter_stays_until_the_end),
         cmocka_unit_test(test_raft_membership_learners_alone_take_one_step),

@@ -156,8 +156,30 @@ static void test_snapshot_does_not_wait_for_a_voter_that_receives_nothing(void *
     world_destroy(world);
 }
 
+// Regression: the snapshot waited for the commit of a membership, which needed the snapshot.
+static void test_a_snapshot_precedes_the_first_membership_change(void **state) {
+    struct world *world = *state;
+    world_crash(world, 2, true);
+    struct replica *leader = world_replica(world, 1);
+    struct raft_membership second = *replica_members(leader);
+    second.config_epoch = 2;
+    second.members[1].role = RAFT_LEAVING;
+    second.members[0].outgoing = second.members[1].outgoing = second.members[2].outgoing = true;
+    assert_int_equal(replica_propose_membership(leader, &second), STATUS_OK);
+    world_turn(world_node(world, 1));
+    const uint64_t index = world_frontiers(world, 1).last;
+    world_crash(world, 1, true);
+    world->descriptor.config_epoch = 2;  // as if node 2 had committed and reported the change
+    world_start(world, 1, false);
+    assert_int_equal(replica_members_committed(world_replica(world, 1))->count, 0);
+    world_run(world, 30000);
+    assert_true(world_frontiers(world, 3).applied > index);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_snapshot_precedes_the_first_membership_change, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_stage_outlasts_a_lost_sender_and_a_restart, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_stage_that_is_sealed_needs_no_peer, setup, teardown),
