@@ -14,6 +14,7 @@
 #include "tests/sim/sectors.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
+#include "txn/apply/apply_remnant.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -74,6 +75,11 @@ void sim_checks_crash(struct sim_checks *self, struct sim_node *node) {
     if (node->core != NULL) { replica_table_each(node_core_table(node->core), note_whole, self); }
 }
 
+// The last log write before any that the node submits now. One may be waiting for disk space.
+static uint64_t last_log_write(const struct sim_node *node) {
+    return sim_engine_sequence(node->log_engine) + node->full_disk.log_blocked;
+}
+
 static void note_removal(struct sim_checks *self, struct sim_shard_record *record) {
     uint32_t position = self->node->position;
     struct sim_removal *removals = record->removals[position];
@@ -84,8 +90,8 @@ static void note_removal(struct sim_checks *self, struct sim_shard_record *recor
         memmove(removals, removals + 1, (SIM_REMOVALS_MAX - 1) * sizeof(*removals));
         *count -= 1;
     }
-    removals[(*count)++] = (struct sim_removal){record->removed[position],
-                                                sim_engine_sequence(self->node->log_engine)};
+    removals[(*count)++] =
+        (struct sim_removal){record->removed[position], last_log_write(self->node)};
     record->removed[position] = record->incarnations[position];
     self->removals++;
 }
@@ -341,7 +347,7 @@ static void check_identity(struct sim_checks *self, struct sim_shard_record *rec
     }
     if (known != 0) { note_removal(self, record); }
     record->incarnations[position] = f->incarnation;
-    record->opened_at[position] = sim_engine_sequence(self->node->log_engine);
+    record->opened_at[position] = last_log_write(self->node);
     record->unwritten[position] = f->durable == 0;
     record->whole[position] = false;
     record->walked[position] = 0;
@@ -369,6 +375,14 @@ static void check_gone(struct sim_checks *self) {
     }
 }
 
+// A node may set an outdated copy aside before its first turn. That state is not lost.
+static bool has_remnant(const struct sim_node *node, struct shard_id shard) {
+    const struct replica *replica = replica_table_find(node_core_table(node->core), shard);
+    struct apply_remnant remnant;
+    return apply_remnant_holding(node_core_apply(node->core),
+                                 bytes_slice(replica_descriptor(replica)->start), &remnant);
+}
+
 // Only damage, or a comparison of digests, costs a whole replica its state; a crash does not.
 static void check_whole(struct sim_checks *self, struct sim_shard_record *record,
                         const struct replica_frontiers *f) {
@@ -376,7 +390,7 @@ static void check_whole(struct sim_checks *self, struct sim_shard_record *record
     // A right half whose log never reached the disk has promised nothing.
     const bool unborn = record->split_off && f->last == 0;
     if (record->back[position] && record->whole[position] && f->health != RAFT_WHOLE && !unborn &&
-        !self->node->damaged) {
+        !self->node->damaged && !has_remnant(self->node, record->id)) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": node %u was whole before its crash, and has lost its state",
                  record->id.v, self->node->id.v);
