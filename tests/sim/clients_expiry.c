@@ -11,6 +11,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "tests/sim/world.h"
 
@@ -274,6 +275,10 @@ static bool is_owner(const struct sim_expiry_client *self) {
     return self - world_of(self)->expiry.clients >= SIM_EXPIRY_USERS && !is_reader(self);
 }
 
+static uint64_t publication_waits(const struct sim_world *world) {
+    return world->plan.strict ? mark_count("gateway.strict.read_waits") : 0;
+}
+
 static bool ask(struct sim_actor *actor) {
     struct sim_expiry_client *self = (struct sim_expiry_client *)actor;
     struct expiry_history *history = &world_of(self)->expiry.history;
@@ -282,6 +287,7 @@ static bool ask(struct sim_actor *actor) {
     if (history->call_count == CALLS_MAX) { return false; }
     self->call = &history->calls[history->call_count++];
     self->call->begun_ns = world_of(self)->now_ns;
+    self->publication_waits = publication_waits(world_of(self));
     (is_reader(self) ? ask_patiently : is_owner(self) ? ask_owner : ask_user)(self);
     return true;
 }
@@ -331,7 +337,8 @@ static void check_lease(struct sim_expiry_client *self, const struct command_cer
     struct sim_world *world = world_of(self);
     const struct sim_node *node = self->actor.call.node;
     if (proof->method != COMMAND_METHOD_LEASE || world->plan.turn_ns_max != 0 ||
-        world->plan.strict || (!self->scans && self->call->row_count > 1)) {
+        publication_waits(world) != self->publication_waits ||
+        (!self->scans && self->call->row_count > 1)) {
         return;
     }
     if (sim_checks_was_replaced(&world->checks, node, proof->shard, proof->term)) {

@@ -21,6 +21,7 @@ struct sim_expiry_client {
     bool repeats;              // that call goes out once more
     bool scans;                // that call: its rows are those of neighbouring keys
     bool reverse;
+    uint64_t publication_waits;      // of all reads, when that call began
     const struct expiry_call *read;  // users: the latest that was served
     const struct expiry_call *take;  // owners: by which it believes to hold the lock
 };

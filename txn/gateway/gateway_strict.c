@@ -8,6 +8,7 @@
 #include "txn/gateway/gateway_strict.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/command/command_retain.h"
@@ -98,6 +99,7 @@ static void publish(struct gateway_strict_call *self) {
         command_commit_open(&reader, self->call->payload) == STATUS_OK) {
         gateway__claims_release(self->gateway, reader.txn);
     }
+    if (self->call->kind != COMMAND_COMMIT) { MARK("gateway.strict.read_waits"); }
     // Even a deposed leader publishes safely, since its successor starts above its ceiling.
     self->tick.read_index = false;
     self->tick.done = on_published;
