@@ -120,8 +120,9 @@ enum status node_core__may_cede(void *ctx, const struct replica *replica,
     *out = (struct participant_cede){node_core__pause_ns(self),
                                      apply_gc(self->apply, replica_shard(left))};
     const struct hlc_ts gc = apply_gc(self->apply, id);
-    const uint64_t lag_us =
-        (max_u64(LEFT_LAG_MS * MS, LEFT_LAG_SYNCS * self->support.sync_ns) + out->pause_ns) / 1000;
+    const uint64_t syncs_ns =
+        MUTANT(MERGE_NEEDS_FAST_DISKS) ? 0 : LEFT_LAG_SYNCS * self->support.sync_ns;
+    const uint64_t lag_us = (max_u64(LEFT_LAG_MS * MS, syncs_ns) + out->pause_ns) / 1000;
     if (!hlc_before(out->left_gc, gc) &&
         (hlc_before(now, hlc_add_us(f.closed, lag_us)) || MUTANT(CEDE_TO_LEADERLESS))) {
         return STATUS_OK;

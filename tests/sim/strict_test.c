@@ -449,6 +449,23 @@ static void test_a_publication_waits_for_the_clock(void **state) {
     assert_true(mark_of(&tick) >= ahead.v);
 }
 
+static void test_a_wait_for_the_clock_ends_on_cancel_and_shutdown(void **state) {
+    (void)state;
+    struct gateway_tick cancelled = new_tick();
+    struct gateway_tick stopped = new_tick();
+    const struct hlc_ts ahead = hlc_add_us(clock_of(3), 60000000);
+    gateway_publish(gateway(3), &cancelled, ahead);
+    gateway_publish(gateway(3), &stopped, ahead);
+    AWAIT(cancelled.parked_until_ns != 0)
+    gateway_tick_cancel(&cancelled);
+    fleet_run(fleet, 100);
+    assert_false(gateway_tick_is_waiting(&cancelled));
+    assert_true(gateway_tick_is_waiting(&stopped));
+    fleet_stop(fleet, 3);
+    assert_false(gateway_tick_is_waiting(&stopped));
+    assert_int_equal(stopped.mark.v, 0);
+}
+
 // --- The mark ---
 
 static void test_mark_stays_below_the_ceiling(void **state) {
@@ -584,6 +601,7 @@ int main(void) {
         CASE(test_floor_stays_readable),
         CASE(test_checker_finds_reversed_timestamps),
         CASE(test_a_publication_waits_for_the_clock),
+        CASE(test_a_wait_for_the_clock_ends_on_cancel_and_shutdown),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -234,12 +234,15 @@ static void rise(struct world *w) {
 
 static void restless_event(struct world *w, struct world_node *node) {
     struct raft_event event = {.type = RAFT_EVENT_TICK};
-    switch (prng_below(&w->prng, 4)) {
+    switch (prng_below(&w->prng, 5)) {
     case 0:
         event.type = RAFT_EVENT_CAMPAIGN;
         break;
     case 1:
         event.type = RAFT_EVENT_STEP_DOWN;
+        break;
+    case 2:
+        event.type = RAFT_EVENT_RELAY;
         break;
     default:
         event.type = RAFT_EVENT_TRANSFER;
