@@ -75,11 +75,6 @@ void sim_checks_crash(struct sim_checks *self, struct sim_node *node) {
     if (node->core != NULL) { replica_table_each(node_core_table(node->core), note_whole, self); }
 }
 
-// The last log write before any that the node submits now. One may be waiting for disk space.
-static uint64_t last_log_write(const struct sim_node *node) {
-    return sim_engine_sequence(node->log_engine) + node->full_disk.log_blocked;
-}
-
 static void note_removal(struct sim_checks *self, struct sim_shard_record *record) {
     uint32_t position = self->node->position;
     struct sim_removal *removals = record->removals[position];
@@ -90,8 +85,8 @@ static void note_removal(struct sim_checks *self, struct sim_shard_record *recor
         memmove(removals, removals + 1, (SIM_REMOVALS_MAX - 1) * sizeof(*removals));
         *count -= 1;
     }
-    removals[(*count)++] =
-        (struct sim_removal){record->removed[position], last_log_write(self->node)};
+    removals[(*count)++] = (struct sim_removal){record->removed[position],
+                                                sim_engine_sequence(self->node->log_engine)};
     record->removed[position] = record->incarnations[position];
     self->removals++;
 }
@@ -111,7 +106,8 @@ void sim_checks_lost(struct sim_checks *self, struct sim_node *node, uint64_t ke
             record->incarnations[position] = 0;
         }
         // A replica that has lived in memory alone has promised nothing, and is forgotten.
-        if (record->opened_at[position] >= kept && record->unwritten[position]) {
+        if (record->unwritten[position] &&
+            (record->opened_at[position] >= kept || !record->had_term[position])) {
             record->incarnations[position] = 0;
         }
     }
@@ -241,6 +237,7 @@ static void check_leader(struct sim_checks *self, struct sim_shard_record *recor
                  self->node->id.v);
     }
     record->terms[position] = f->term;
+    record->had_term[position] |= f->term > 0;
     if (f->role != RAFT_LEADER || f->term >= SIM_TERMS_MAX) { return; }
     struct sim_leader *leader = &record->leaders[f->term];
     bool same = leader->node == self->node->id.v && leader->incarnation == f->incarnation;
@@ -347,8 +344,9 @@ static void check_identity(struct sim_checks *self, struct sim_shard_record *rec
     }
     if (known != 0) { note_removal(self, record); }
     record->incarnations[position] = f->incarnation;
-    record->opened_at[position] = last_log_write(self->node);
+    record->opened_at[position] = sim_engine_sequence(self->node->log_engine);
     record->unwritten[position] = f->durable == 0;
+    record->had_term[position] = false;
     record->whole[position] = false;
     record->walked[position] = 0;
     record->commits[position] = 0;

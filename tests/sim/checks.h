@@ -56,6 +56,7 @@ struct sim_shard_record {
     uint64_t incarnations[SIM_NODES_MAX];  // of the replica last seen there
     uint64_t opened_at[SIM_NODES_MAX];     // the log engine's sequence when that was first seen
     bool unwritten[SIM_NODES_MAX];         // it had no durable entry then
+    bool had_term[SIM_NODES_MAX];          // until then, a replica writes nothing
     uint64_t removed[SIM_NODES_MAX];       // the latest incarnation that was taken away there
     struct sim_removal removals[SIM_NODES_MAX][SIM_REMOVALS_MAX];  // the latest ones
     uint32_t removal_count[SIM_NODES_MAX];
