@@ -11,7 +11,6 @@ enum {
     // For this part of it the watch rests, and then fetches its changes in one batch.
     REST_NS = 37000000,
 };
-#define LONG_SESSION_NS (4 * HOMES_TIMEOUT_NS)
 
 static void wake(void *ctx) {
     struct homes_sender *self = ctx;
@@ -48,7 +47,7 @@ static void send_page(struct homes_sender *self, struct hlc_ts at) {
 }
 
 // A page ends before a floor rises: the receiver may need exactly that much of this home's history
-// to reach the floor of another. But every page of a scan raises a floor, so a long session skips
+// to reach the floor of another. But every page of a scan raises a floor, so the stream skips
 // those that the receiver has reached. Otherwise its backlog could outlast its pin.
 static bool stops_at_floor(const struct homes_sender *self) {
     const struct crdt_progress *next = &self->stream.group_progress;
@@ -58,8 +57,7 @@ static bool stops_at_floor(const struct homes_sender *self) {
         crdt_vector_drop_known(&missing, &self->request.vector);
         if (crdt_vector_homes(&missing) != 0) { return true; }
     }
-    return homes__now(self->homes) < self->started_ns + LONG_SESSION_NS ||
-           MUTANT(HOME_PAGE_PER_FLOOR);
+    return MUTANT(HOME_PAGE_PER_FLOOR);
 }
 
 static void close_group(struct homes_sender *self) {
