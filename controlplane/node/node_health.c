@@ -5,6 +5,7 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_skew.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
 
 #define SILENCE_NS_MAX UINT64_C(2000000000)
@@ -82,14 +83,15 @@ bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
 
 bool node_hearing_has_majority(const struct node_hearing *hearing,
                                const struct shard_descriptor *shard) {
-    uint32_t voters = 0;
-    uint32_t heard = 0;
+    int32_t margin = 0;
+    int32_t outgoing_margin = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        if (shard->replicas[i].role != SHARD_VOTER) { continue; }
-        voters++;
-        heard += node_hearing_has(hearing, shard->replicas[i].node);
+        const int32_t vote = node_hearing_has(hearing, shard->replicas[i].node) ? 1 : -1;
+        margin += shard->replicas[i].role == SHARD_VOTER ? vote : 0;
+        outgoing_margin += shard->replicas[i].outgoing ? vote : 0;
     }
-    return heard > voters / 2;
+    return margin > 0 && (outgoing_margin > 0 || !shard_descriptor_is_joint(shard) ||
+                          MUTANT(HEALTH_IGNORES_OUTGOING));
 }
 
 const struct replica *node_health_replica(const struct node_core *self,

@@ -1134,3 +1134,4 @@ X(HOME_PAGE_PER_FLOOR, 0, "a stream sends a page for each floor that its receive
 X(RELAY_AWAITS_SNAPSHOT, 64, "a hollow leader stays although its quorum needs a snapshot")
 X(FIRST_MEMBERS_UNKNOWN, 64, "a restarted leader sends no snapshot until its first membership change commits")
 X(MERGE_NEEDS_FAST_DISKS, 64, "a merge needs a closed timestamp that is younger than a slow sync")
+X(HEALTH_IGNORES_OUTGOING, 52, "a joint shard counts as available without a majority of its outgoing voters")

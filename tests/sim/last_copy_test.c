@@ -3,6 +3,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/node_health.h"
 #include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mark.h"
@@ -377,6 +378,20 @@ static void test_a_remnant_aborts_what_was_prepared(void **state) {
     }
 }
 
+static void test_a_joint_shard_needs_both_majorities(void **state) {
+    (void)state;
+    const struct shard_descriptor shard = {
+        .replica_count = 4,
+        .replicas = {{.node = {1}, .role = SHARD_VOTER, .outgoing = true},
+                     {.node = {2}, .role = SHARD_VOTER, .outgoing = true},
+                     {.node = {3}, .role = SHARD_LEAVING, .outgoing = true},
+                     {.node = {4}, .role = SHARD_VOTER}}};
+    assert_true(node_hearing_has_majority(&(struct node_hearing){{1}, 1, {{2}}}, &shard));
+    assert_true(node_hearing_has_majority(&(struct node_hearing){{1}, 2, {{3}, {4}}}, &shard));
+    assert_false(node_hearing_has_majority(&(struct node_hearing){{1}, 1, {{3}}}, &shard));
+    assert_false(node_hearing_has_majority(&(struct node_hearing){{1}, 1, {{4}}}, &shard));
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -397,6 +412,7 @@ int main(void) {
         TEST(test_a_remnant_is_erased_with_its_keyspace),
         TEST(test_a_remnant_delays_a_decommission),
         TEST(test_a_remnant_aborts_what_was_prepared),
+        cmocka_unit_test(test_a_joint_shard_needs_both_majorities),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
