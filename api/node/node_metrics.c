@@ -51,7 +51,8 @@ static void set_peer(struct node_peer_series *out, const struct node *node, stru
     struct transport_peer_stats stats;
     if (transport_peer_stats(node->transport, id, &stats) != STATUS_OK) { return; }
     (void)snprintf(label, sizeof(label), "%u", id.v);
-    const bool direct = stats.is_heard && node_core_link_status(node->core, id).via.v == 0;
+    const struct node_link_status link = node_core_link_status(node->core, id);
+    const bool direct = stats.is_heard && link.via.v == 0 && link.broken_ns == 0;
     add_series(out, METRIC_peer_up, label, direct && node_health_hears(node->core, id));
     add_series(out, METRIC_peer_queue_bytes, label, stats.queue_bytes);
     const struct support_peer *peer = support_find(node_core_support(node->core), id);
