@@ -81,17 +81,22 @@ bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
     return node_id_equal(self->self, node);
 }
 
+static bool hears_majority(const struct node_hearing *hearing, const struct shard_descriptor *shard,
+                           bool outgoing) {
+    int32_t margin = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct shard_replica *replica = &shard->replicas[i];
+        if (outgoing ? !replica->outgoing : replica->role != SHARD_VOTER) { continue; }
+        margin += node_hearing_has(hearing, replica->node) ? 1 : -1;
+    }
+    return margin > 0;
+}
+
 bool node_hearing_has_majority(const struct node_hearing *hearing,
                                const struct shard_descriptor *shard) {
-    int32_t margin = 0;
-    int32_t outgoing_margin = 0;
-    for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const int32_t vote = node_hearing_has(hearing, shard->replicas[i].node) ? 1 : -1;
-        margin += shard->replicas[i].role == SHARD_VOTER ? vote : 0;
-        outgoing_margin += shard->replicas[i].outgoing ? vote : 0;
-    }
-    return margin > 0 && (outgoing_margin > 0 || !shard_descriptor_is_joint(shard) ||
-                          MUTANT(HEALTH_IGNORES_OUTGOING));
+    return hears_majority(hearing, shard, false) &&
+           (!shard_descriptor_is_joint(shard) || hears_majority(hearing, shard, true) ||
+            MUTANT(HEALTH_IGNORES_OUTGOING));
 }
 
 const struct replica *node_health_replica(const struct node_core *self,
@@ -102,19 +107,29 @@ const struct replica *node_health_replica(const struct node_core *self,
                : NULL;
 }
 
+// A shard leaves a joint configuration even while the catalog has no quorum to record that.
+static bool has_quorum(const struct node_core *self, const struct node_hearing *hearing,
+                       const struct shard_descriptor *shard) {
+    if (node_hearing_has_majority(hearing, shard)) { return true; }
+    if (!hears_majority(hearing, shard, false) || MUTANT(HEALTH_TRUSTS_JOINT)) { return false; }
+    const struct replica *replica = node_health_replica(self, shard);
+    if (replica != NULL) { return replica_members(replica)->config_epoch > shard->config_epoch; }
+    const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
+    return group != NULL && !hears_majority(hearing, group, false);
+}
+
 bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
                         const struct shard_descriptor *shard) {
     const struct replica *replica = node_health_replica(self, shard);
     uint64_t term = 0;
-    return node_hearing_has_majority(hearing, shard) &&
+    return has_quorum(self, hearing, shard) &&
            (replica == NULL || node_hearing_has(hearing, replica_leader(replica, &term)));
 }
 
 bool node_health_is_electing(const struct node_core *self, const struct node_hearing *hearing,
                              const struct shard_descriptor *shard) {
     const struct replica *replica = node_health_replica(self, shard);
-    if (replica == NULL || replica_vacant_ns(replica) == 0 ||
-        !node_hearing_has_majority(hearing, shard)) {
+    if (replica == NULL || replica_vacant_ns(replica) == 0 || !has_quorum(self, hearing, shard)) {
         return false;
     }
     uint64_t farthest_ns = 0;
@@ -130,7 +145,7 @@ bool node_health_is_lost(const struct node_core *self, const struct shard_descri
     struct node_hearing hearing;
     node_health_hearing(self, &hearing);
     return env_now(self->config.env) - self->started_ns > SILENCE_NS_MAX &&
-           !node_hearing_has_majority(&hearing, shard);
+           !has_quorum(self, &hearing, shard);
 }
 
 // One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
@@ -141,8 +156,7 @@ static bool reaches_data(const struct node_core *self) {
     node_health_hearing(self, &hearing);
     for (uint32_t i = 0; i < count; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) &&
-            node_hearing_has_majority(&hearing, shard)) {
+        if ((count == 1 || shard->id.v != SHARD_CATALOG.v) && has_quorum(self, &hearing, shard)) {
             return true;
         }
     }

@@ -1135,3 +1135,5 @@ X(RELAY_AWAITS_SNAPSHOT, 64, "a hollow leader stays although its quorum needs a 
 X(FIRST_MEMBERS_UNKNOWN, 64, "a restarted leader sends no snapshot until its first membership change commits")
 X(MERGE_NEEDS_FAST_DISKS, 64, "a merge needs a closed timestamp that is younger than a slow sync")
 X(HEALTH_IGNORES_OUTGOING, 52, "a joint shard counts as available without a majority of its outgoing voters")
+X(RELAY_SKIPS_OUTGOING, 64, "a hollow leader does not hand over to an outgoing voter")
+X(HEALTH_TRUSTS_JOINT, 52, "a stale joint descriptor makes a working shard look lost")

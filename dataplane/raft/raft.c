@@ -365,9 +365,13 @@ bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t l
     if (core->role != RAFT_LEADER) { return false; }
     if (node_id_equal(node, core->config.self)) { return core->voter; }
     const struct raft_progress *peer = raft_find_peer(core, node);
-    if (peer == NULL || !peer->voter || peer->wants || peer->state != RAFT_REPLICATE) {
-        return false;
-    }
+    return peer != NULL && peer->voter && raft__can_take_over(core, peer, lag);
+}
+
+bool raft__can_take_over(const struct raft_core *core, const struct raft_progress *peer,
+                         uint64_t lag) {
+    const struct node_id node = peer->node;
+    if (peer->wants || peer->state != RAFT_REPLICATE) { return false; }
     if (!raft__is_present(core, peer, core->now_ns)) { return false; }
     // A node that can send but not receive is present too, and a transfer to it only stops writes.
     const bool answers = support_is_answering(core->config.support, node, core->now_ns) ||

@@ -256,6 +256,9 @@ void raft__peers_drop_departed(struct raft_core *core);
 // Makes peers and the own role those of the membership at the top.
 void raft__config_use(struct raft_core *core);
 bool raft__member_is_self(const struct raft_core *core, const struct raft_member *member);
+// Like raft_is_ready, whatever the role of the peer.
+bool raft__can_take_over(const struct raft_core *core, const struct raft_progress *peer,
+                         uint64_t lag);
 // Whole, and a voter of a membership that may still decide. Or it relays its log.
 bool raft__may_lead(const struct raft_core *core);
 

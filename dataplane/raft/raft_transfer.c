@@ -50,12 +50,16 @@ void raft__transfer_advance(struct raft_core *core) {
     raft__send(core, &message, 0);
 }
 
+// An outgoing voter is the last resort, because it must hand over again.
 static const struct raft_progress *raft_best_successor(const struct raft_core *core) {
+    const struct raft_progress *outgoing = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
-        if (raft_is_ready(core, peer->node, 0)) { return peer; }
+        if (!raft__counts(peer) || !raft__can_take_over(core, peer, 0)) { continue; }
+        if (peer->voter) { return peer; }
+        if (!MUTANT(RELAY_SKIPS_OUTGOING)) { outgoing = peer; }
     }
-    return NULL;
+    return outgoing;
 }
 
 static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
@@ -67,21 +71,12 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
     raft__step_aside(core, reason);
 }
 
-// A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
-static bool raft_relay_is_stuck(const struct raft_core *core) {
-    for (uint32_t i = 0; i < core->peer_count; i++) {
-        if (raft__counts(&core->peers[i]) && core->peers[i].state == RAFT_SNAPSHOT) {
-            return raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT);
-        }
-    }
-    return false;
-}
-
 void raft__leave_office(struct raft_core *core) {
     if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE) {
         if (core->commit >= core->term_start) {
             raft__step_aside(core, RAFT_REASON_STATE_LOST);
-        } else if (raft_relay_is_stuck(core)) {
+        } else if (raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT)) {
+            // A hollow leader cannot send snapshots, so it may never commit.
             raft_hand_over(core, RAFT_REASON_STATE_LOST);
         }
     }

@@ -3,6 +3,7 @@
 #include "tests/sim/survivors.h"
 
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_health.h"
 #include "controlplane/node/node_recover.h"
 #include "controlplane/node/node_survey.h"
 #include "dataplane/obs/log.h"
@@ -493,6 +494,23 @@ static void test_the_region_of_the_catalog_is_named(void **state) {
     AWAIT(node_survey_catalog_region(fleet_catalog(fleet, 1)) == NULL)
 }
 
+static void test_a_move_that_the_catalog_missed_leaves_a_healthy_shard(void **state) {
+    (void)state;
+    begin();
+    start_move(0, (uint32_t[]){1, 6, 7}, 0);
+    AWAIT(shard_descriptor_is_joint(holder(6, 0)))
+    fleet_stop(fleet, 2);
+    fleet_stop(fleet, 3);
+    fleet_run(fleet, 15 * SECOND);
+    fleet_stop(fleet, 4);
+    fleet_stop(fleet, 5);
+    fleet_run(fleet, 15 * SECOND);
+    assert_true(shard_descriptor_is_joint(holder(6, 0)));
+    assert_int_equal(fleet_put(fleet, 6, key(0), 5), STATUS_OK);
+    assert_false(node_health_is_lost(fleet->nodes[6].core, holder(6, 0)));
+    assert_int_equal(node_health(fleet->nodes[6].core), NODE_SERVES_ALL);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -515,6 +533,7 @@ int main(void) {
         TEST(test_a_rebuilt_catalog_replaces_every_copy),
         TEST(test_a_replica_that_has_moved_away_is_kept),
         TEST(test_an_older_copy_is_kept_until_the_survivor_reports),
+        TEST(test_a_move_that_the_catalog_missed_leaves_a_healthy_shard),
         TEST(test_only_one_survivor_rebuilds),
         TEST(test_an_order_that_waits_for_a_failed_survivor_is_replaced),
         TEST(test_a_plan_that_another_recovery_overtakes_is_refused),
