@@ -50,7 +50,7 @@ struct apply {
     struct engine_batch *batch;
     struct mvcc_reader *reader;
     bool reader_stale;  // something was written since its last refresh
-    uint64_t batches;   // written so far
+    uint64_t batches;   // of log entries, written so far
     struct state_machine port;
     struct apply_budget budget;
     uint64_t ticks;           // calls of apply_collect

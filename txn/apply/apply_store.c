@@ -219,7 +219,6 @@ void apply__write_batch(struct apply *self) {
     }
     engine_batch_clear(self->batch);
     self->reader_stale = true;
-    self->batches++;
 }
 
 // Outcomes go in behind everything else of the batch: those of one shard lie beside one another in
@@ -267,6 +266,7 @@ void apply__write(struct apply *self) {
         shard->written = shard->applied;
     }
     apply__write_batch(self);
+    self->batches++;
     apply_touched_clear(&self->touched);
 }
 

@@ -287,6 +287,20 @@ static void test_cached_read_sees_a_merge_once_it_is_written(void **state) {
     assert_int_equal(apply__walk(f.apply, newest)->ts.v, f.clock.v);
 }
 
+// Regression: an ABSORB stored its proofs, and then repeated its reads outside the turn's budget.
+static void test_cached_read_survives_a_write_of_proofs(void **state) {
+    (void)state;
+    const struct apply_query newer = {APPLY_WALK_NEWER, KEY("n"), .ts = {1}};
+    (void)fixture_run(&f, 1, OPS(COUNT_UP("n")));
+    (void)apply_reader(f.apply);
+    assert_int_equal(apply__walk(f.apply, newer)->count, 1);
+    f.machine->set_proofs(f.apply, ONE, SLICE_LITERAL("proofs"));
+    apply_begin_turn(f.apply, 0);
+    apply__reads_begin(f.apply);
+    assert_int_equal(apply__walk(f.apply, newer)->count, 1);
+    assert_true(apply__reads_end(f.apply));
+}
+
 static struct slice merge_commit(uint64_t id, enum command_merge_type type, struct slice element) {
     struct codec_writer w = codec_rewrite(&message);
     command_merge_encode(&w, &(struct command_merge){type, .element = element});
@@ -655,6 +669,7 @@ int main(void) {
         CASE(test_cached_read_sees_a_merge_once_it_is_written),
         CASE(test_late_register_write_reads_no_newer_versions),
         CASE(test_merges_into_a_large_set_count_their_results),
+        CASE(test_cached_read_survives_a_write_of_proofs),
         CASE(test_absorb_waits_for_the_walk_of_a_crossing_commit),
         CASE(test_late_consume_searches_the_journal_in_a_job),
         CASE(test_scan_sees_what_is_written_into_a_gap),
