@@ -103,7 +103,7 @@ static void begin_record(struct sim_txn_client *self, struct list_append_history
         .snapshot_ts = self->read_ts.v,
         .stale = reads && (late || weak),
         .apart = reads && !self->world->plan.strict &&
-                 self->snapshot.consistency != COMMAND_STRICT && sim_txn__is_many(self)};
+                 self->snapshot.consistency != COMMAND_STRICT && (weak || sim_txn__is_many(self))};
     list_append_begin(history, &txn);
 }
 

@@ -27,7 +27,8 @@ struct txn_judge_text {
 // that was acknowledged, or read by anybody, before they began. Not more: of two transactions that
 // follow each other while such a read is under way, or after the snapshot of one that is stale, it
 // may show the second alone (docs/reference/guarantees.md, "Causal reverse"): timestamps of
-// different shards do not follow real time, and only a read of several shards can show it.
+// different shards do not follow real time. A stale read of one shard can show that too, through
+// a transaction that spans shards.
 bool txn_judge_lists(const struct list_append_history *history, struct txn_judge_text text);
 
 // --- Bank: transfers keep the total ---
