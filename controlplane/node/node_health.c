@@ -115,7 +115,8 @@ static bool has_quorum(const struct node_core *self, const struct node_hearing *
     const struct replica *replica = node_health_replica(self, shard);
     if (replica != NULL) { return replica_members(replica)->config_epoch > shard->config_epoch; }
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
-    return group != NULL && !hears_majority(hearing, group, false);
+    return group != NULL && !shard_id_equal(shard->id, SHARD_CATALOG) &&
+           !node_hearing_has_majority(hearing, group);
 }
 
 bool node_health_is_led(const struct node_core *self, const struct node_hearing *hearing,
