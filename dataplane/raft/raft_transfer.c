@@ -50,12 +50,21 @@ void raft__transfer_advance(struct raft_core *core) {
     raft__send(core, &message, 0);
 }
 
+// A node with a failing disk gives up its liveness lease and never campaigns, though it may still
+// acknowledge entries. A hollow leader that left its log to that node alone would have led in vain.
+static bool raft_is_dead_end(const struct raft_core *core, const struct raft_progress *peer) {
+    return core->health != RAFT_WHOLE &&
+           support_granted(core->config.support, peer->node, core->now_ns) == 0 &&
+           !MUTANT(RELAY_TO_UNHEALTHY);
+}
+
 // An outgoing voter is the last resort, because it must hand over again.
 static const struct raft_progress *raft_best_successor(const struct raft_core *core) {
     const struct raft_progress *outgoing = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
         if (!raft__counts(peer) || !raft__can_take_over(core, peer, 0)) { continue; }
+        if (raft_is_dead_end(core, peer)) { continue; }
         if (peer->voter) { return peer; }
         if (!MUTANT(RELAY_SKIPS_OUTGOING)) { outgoing = peer; }
     }

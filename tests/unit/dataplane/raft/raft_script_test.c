@@ -155,6 +155,10 @@ static void do_forget(struct script *s) {
     world_forget(node_of(s, 1), number(s, 2, 0));
 }
 
+static void do_unhealthy(struct script *s) {
+    node_of(s, 1)->support.withhold = true;
+}
+
 static void do_pause(struct script *s) {
     node_of(s, 1)->paused = true;
 }
@@ -461,6 +465,7 @@ static const struct {
     {"install", do_install},
     {"hollow", do_hollow},
     {"damage", do_damage},
+    {"unhealthy", do_unhealthy},
     {"pause", do_pause},
     {"resume", do_resume},
     {"matches", do_matches},
