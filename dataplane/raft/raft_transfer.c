@@ -80,12 +80,23 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
     raft__step_aside(core, reason);
 }
 
+// A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
+// Otherwise it commits first, because a single successor may fail to win.
+static bool raft_relay_is_stuck(const struct raft_core *core) {
+    for (uint32_t i = 0; i < core->peer_count; i++) {
+        if (raft__counts(&core->peers[i]) &&
+            (core->peers[i].state == RAFT_SNAPSHOT || MUTANT(RELAY_ENDS_EARLY))) {
+            return raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT);
+        }
+    }
+    return false;
+}
+
 void raft__leave_office(struct raft_core *core) {
     if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE) {
         if (core->commit >= core->term_start) {
             raft__step_aside(core, RAFT_REASON_STATE_LOST);
-        } else if (raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT)) {
-            // A hollow leader cannot send snapshots, so it may never commit.
+        } else if (raft_relay_is_stuck(core)) {
             raft_hand_over(core, RAFT_REASON_STATE_LOST);
         }
     }
