@@ -4,6 +4,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #include <assert.h>
 #include <string.h>
@@ -36,14 +37,13 @@ enum status catalog_gone_check(const struct catalog *catalog, const struct catal
         }
     }
     const struct shard_descriptor *group = catalog_shard(catalog, SHARD_CATALOG);
-    int32_t margins[2] = {0, shard_descriptor_is_joint(group) ? 0 : 1};
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < group->replica_count; i++) {
         const struct shard_replica *member = &group->replicas[i];
-        const int32_t vote = catalog_gone_has(catalog, self, member->node) ? -1 : 1;
-        margins[0] += member->role == SHARD_VOTER ? vote : 0;
-        margins[1] += member->outgoing ? vote : 0;
+        shard_quorum_count(&quorum, member->role == SHARD_VOTER, member->outgoing,
+                           !catalog_gone_has(catalog, self, member->node));
     }
-    if (margins[0] > 0 && margins[1] > 0) { return STATUS_OK; }
+    if (shard_quorum_is_reached(&quorum)) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "the catalogue has no majority without these nodes: "
                    "see `lightcone help cluster unsafe-recover`");

@@ -7,6 +7,7 @@
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #define SILENCE_NS_MAX UINT64_C(2000000000)
 #define QUEUED_NS      UINT64_C(50000000)  // allowed for a message to wait in queues
@@ -81,22 +82,22 @@ bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
     return node_id_equal(self->self, node);
 }
 
-static bool hears_majority(const struct node_hearing *hearing, const struct shard_descriptor *shard,
-                           bool outgoing) {
-    int32_t margin = 0;
+static struct shard_quorum count_heard(const struct node_hearing *hearing,
+                                       const struct shard_descriptor *shard) {
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        const struct shard_replica *replica = &shard->replicas[i];
-        if (outgoing ? !replica->outgoing : replica->role != SHARD_VOTER) { continue; }
-        margin += node_hearing_has(hearing, replica->node) ? 1 : -1;
+        const struct shard_replica *member = &shard->replicas[i];
+        shard_quorum_count(&quorum, member->role == SHARD_VOTER,
+                           member->outgoing && !MUTANT(HEALTH_IGNORES_OUTGOING),
+                           node_hearing_has(hearing, member->node));
     }
-    return margin > 0;
+    return quorum;
 }
 
 bool node_hearing_has_majority(const struct node_hearing *hearing,
                                const struct shard_descriptor *shard) {
-    return hears_majority(hearing, shard, false) &&
-           (!shard_descriptor_is_joint(shard) || hears_majority(hearing, shard, true) ||
-            MUTANT(HEALTH_IGNORES_OUTGOING));
+    const struct shard_quorum quorum = count_heard(hearing, shard);
+    return shard_quorum_is_reached(&quorum);
 }
 
 const struct replica *node_health_replica(const struct node_core *self,
@@ -110,8 +111,9 @@ const struct replica *node_health_replica(const struct node_core *self,
 // A shard leaves a joint configuration even while the catalog has no quorum to record that.
 static bool has_quorum(const struct node_core *self, const struct node_hearing *hearing,
                        const struct shard_descriptor *shard) {
-    if (node_hearing_has_majority(hearing, shard)) { return true; }
-    if (!hears_majority(hearing, shard, false) || MUTANT(HEALTH_TRUSTS_JOINT)) { return false; }
+    const struct shard_quorum quorum = count_heard(hearing, shard);
+    if (shard_quorum_is_reached(&quorum)) { return true; }
+    if (quorum.margin <= 0 || MUTANT(HEALTH_TRUSTS_JOINT)) { return false; }
     const struct replica *replica = node_health_replica(self, shard);
     if (replica != NULL) { return replica_members(replica)->config_epoch > shard->config_epoch; }
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);

@@ -17,6 +17,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #include <inttypes.h>
 
@@ -196,16 +197,15 @@ static const struct node_remains *find_survivor(const struct node_recover_call *
 
 static bool has_majority(const struct node_recover_call *self,
                          const struct raft_membership *members) {
-    int32_t margins[2] = {0, raft_membership_is_joint(members) ? 0 : 1};
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
         const struct node_remains *remains = remains_of(self, member->node);
         const bool votes = remains != NULL && remains->incarnation == member->incarnation &&
                            remains->health != RAFT_DAMAGED;
-        margins[0] += member->role != RAFT_VOTER ? 0 : votes ? 1 : -1;
-        margins[1] += !member->outgoing ? 0 : votes ? 1 : -1;
+        shard_quorum_count(&quorum, member->role == RAFT_VOTER, member->outgoing, votes);
     }
-    return margins[0] > 0 && margins[1] > 0;
+    return shard_quorum_is_reached(&quorum);
 }
 
 // Answers are given at different times. A voter that answered as an earlier incarnation has changed

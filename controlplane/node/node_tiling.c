@@ -19,6 +19,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -124,14 +125,13 @@ static bool votes(const struct node_tiling *self, struct shard_id shard,
 }
 
 bool node_tiling_has_quorum(const struct node_tiling *self, const struct node_copy *copy) {
-    int32_t margins[2] = {0, raft_membership_is_joint(&copy->members) ? 0 : 1};
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < copy->members.count; i++) {
         const struct raft_member *member = &copy->members.members[i];
-        const int32_t vote = votes(self, copy->shard, member) ? 1 : -1;
-        margins[0] += member->role == RAFT_VOTER ? vote : 0;
-        margins[1] += member->outgoing ? vote : 0;
+        shard_quorum_count(&quorum, member->role == RAFT_VOTER, member->outgoing,
+                           votes(self, copy->shard, member));
     }
-    return margins[0] > 0 && margins[1] > 0;
+    return shard_quorum_is_reached(&quorum);
 }
 
 // A leader is about to step down, or a voter has changed since it answered: it may have carried out

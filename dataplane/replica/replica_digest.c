@@ -28,6 +28,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/shard/shard_quorum.h"
 
 enum {
     DIGEST_LOOKS = 32,           // in an interval, so that not all shards are digested at once
@@ -170,18 +171,14 @@ static const struct digest_item *said_by(const struct replica_digest_round *roun
 // Whether a majority of the voters of each configuration said this digest.
 static bool is_agreed(const struct replica_digest_round *round,
                       const struct raft_membership *members, uint64_t digest) {
-    uint32_t voters[2] = {0};
-    uint32_t agree[2] = {0};
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < members->count; i++) {
         const struct raft_member *member = &members->members[i];
         const struct digest_item *item = said_by(round, member);
         bool same = item != NULL && item->digest == digest;
-        voters[0] += member->role == RAFT_VOTER;
-        agree[0] += member->role == RAFT_VOTER && same;
-        voters[1] += member->outgoing;
-        agree[1] += member->outgoing && same;
+        shard_quorum_count(&quorum, member->role == RAFT_VOTER, member->outgoing, same);
     }
-    return agree[0] > voters[0] / 2 && (voters[1] == 0 || agree[1] > voters[1] / 2);
+    return shard_quorum_is_reached(&quorum);
 }
 
 static bool all_voters_spoke(const struct replica_digest_round *round,

@@ -22,6 +22,7 @@
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_resign.h"
 #include "dataplane/shard/shard_margin.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -441,15 +442,13 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
         return;
     }
     if (*due_ns == 0) { *due_ns = replica__now(self); }
-    int32_t old_margin = 0;
-    int32_t new_margin = 0;
+    struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < decision->next.count; i++) {
         const struct raft_member *member = &decision->next.members[i];
-        const int32_t vote = has_answered_since(self, member->node, *due_ns) ? 1 : -1;
-        old_margin += member->outgoing ? vote : 0;
-        new_margin += member->role == RAFT_VOTER ? vote : 0;
+        shard_quorum_count(&quorum, member->role == RAFT_VOTER, member->outgoing,
+                           has_answered_since(self, member->node, *due_ns));
     }
-    if ((old_margin > 0 && new_margin > 0) || MUTANT(JOINT_UNCONFIRMED)) { return; }
+    if (shard_quorum_is_reached(&quorum) || MUTANT(JOINT_UNCONFIRMED)) { return; }
     decision->propose = false;
     decide(decision, REPLICA_MEMBERS_ENTER, "confirming that the voters are reachable");
 }

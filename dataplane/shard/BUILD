@@ -18,6 +18,7 @@ lightcone_cc_library(
         "shard_merge.h",
         "shard_margin.h",
         "shard_options.h",
+        "shard_quorum.h",
         "shard_recovery.h",
         "shard_split.h",
         "shard_staging.h",
