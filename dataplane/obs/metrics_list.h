@@ -48,7 +48,7 @@ X(GAUGE, closed_timestamp_age_seconds, "Largest closed timestamp lag of an activ
 X(GAUGE, clock_offset_seconds, "This node's clock minus the cluster median.", NULL)                \
 X(GAUGE, clock_synced, "1 if the clock agrees with a majority of nodes.", NULL)                    \
 X(COUNTER, clock_refused_total, "Requests and timestamps rejected for clock skew.", NULL)          \
-X(GAUGE, peer_up, "1 if the peer is reachable.", "peer")                                           \
+X(GAUGE, peer_up, "1 if the direct link is up.", "peer")                                           \
 X(GAUGE, peer_round_trip_seconds, "Latest round-trip time to the peer.", "peer")                   \
 X(GAUGE, peer_queue_bytes, "Bytes queued for the peer.", "peer")                                   \
 X(COUNTER, peer_bytes_total, "Bytes exchanged with peers.", "direction")                           \
