@@ -50,21 +50,12 @@ void raft__transfer_advance(struct raft_core *core) {
     raft__send(core, &message, 0);
 }
 
-// A node with a failing disk gives up its liveness lease and never campaigns, though it may still
-// acknowledge entries. A hollow leader that left its log to that node alone would have led in vain.
-static bool raft_is_dead_end(const struct raft_core *core, const struct raft_progress *peer) {
-    return core->health != RAFT_WHOLE &&
-           support_granted(core->config.support, peer->node, core->now_ns) == 0 &&
-           !MUTANT(RELAY_TO_UNHEALTHY);
-}
-
 // An outgoing voter is the last resort, because it must hand over again.
 static const struct raft_progress *raft_best_successor(const struct raft_core *core) {
     const struct raft_progress *outgoing = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
         if (!raft__counts(peer) || !raft__can_take_over(core, peer, 0)) { continue; }
-        if (raft_is_dead_end(core, peer)) { continue; }
         if (peer->voter) { return peer; }
         if (!MUTANT(RELAY_SKIPS_OUTGOING)) { outgoing = peer; }
     }
@@ -81,22 +72,21 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
 }
 
 // A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
-// Otherwise it commits first, because a single successor may fail to win.
-static bool raft_relay_is_stuck(const struct raft_core *core) {
-    for (uint32_t i = 0; i < core->peer_count; i++) {
-        if (raft__counts(&core->peers[i]) &&
-            (core->peers[i].state == RAFT_SNAPSHOT || MUTANT(RELAY_ENDS_EARLY))) {
-            return raft_best_successor(core) != NULL && !MUTANT(RELAY_AWAITS_SNAPSHOT);
-        }
-    }
-    return false;
+// One successor alone may fail to win, so the others get time to catch up. This needs no timer,
+// because a leader keeps ticking while a peer lags.
+static bool raft_relay_has_expired(const struct raft_core *core) {
+    enum { QUORUM_TIMEOUTS = 2 };
+    const uint64_t wait_ns =
+        MUTANT(RELAY_ENDS_EARLY) ? 0 : QUORUM_TIMEOUTS * raft__patience_ns(core);
+    return core->now_ns >= raft__add(core->term_entered_ns, wait_ns) &&
+           !MUTANT(RELAY_AWAITS_SNAPSHOT);
 }
 
 void raft__leave_office(struct raft_core *core) {
     if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE) {
         if (core->commit >= core->term_start) {
             raft__step_aside(core, RAFT_REASON_STATE_LOST);
-        } else if (raft_relay_is_stuck(core)) {
+        } else if (raft_relay_has_expired(core) && raft_best_successor(core) != NULL) {
             raft_hand_over(core, RAFT_REASON_STATE_LOST);
         }
     }
