@@ -1137,4 +1137,5 @@ X(MERGE_NEEDS_FAST_DISKS, 64, "a merge needs a closed timestamp that is younger 
 X(HEALTH_IGNORES_OUTGOING, 52, "a joint shard counts as available without a majority of its outgoing voters")
 X(RELAY_SKIPS_OUTGOING, 64, "a hollow leader does not hand over to an outgoing voter")
 X(HEALTH_TRUSTS_JOINT, 52, "a stale joint descriptor makes a working shard look lost")
+X(RELAY_IGNORES_PROGRESS, 64, "a hollow leader hands over while voters still catch up")
 X(RELAY_ENDS_EARLY, 64, "a hollow leader hands over before lagging voters have its log")

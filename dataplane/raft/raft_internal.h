@@ -131,6 +131,7 @@ struct raft_core {
     enum raft_vote self_vote;
     uint64_t term_start;        // leader
     uint32_t held_back;         // chances to campaign that were left to others (support->reluctant)
+    uint64_t matched_ns;        // leader: when the match index of a voter last advanced
     uint64_t worried_since_ns;  // leader: since when no quorum supports it; UINT64_MAX = one does
     uint64_t fort_round_min;    // leader: no answer to an earlier round fortifies (TIMEOUT_NOW)
     struct raft_reads reads;

@@ -56,6 +56,7 @@ static void raft_reply_refused(struct raft_core *core, struct raft_progress *pee
 
 static void raft_reply_accepted(struct raft_core *core, struct raft_progress *peer,
                                 const struct raft_message *m) {
+    if (m->index > peer->match && raft__counts(peer)) { core->matched_ns = core->now_ns; }
     peer->match = max_u64(peer->match, m->index);
     if (m->sequence >= peer->verified_sequence) {
         peer->verified_sequence = m->sequence;

@@ -72,21 +72,21 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
 }
 
 // A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
-// One successor alone may fail to win, so the others get time to catch up. This needs no timer,
-// because a leader keeps ticking while a peer lags.
-static bool raft_relay_has_expired(const struct raft_core *core) {
-    enum { QUORUM_TIMEOUTS = 2 };
-    const uint64_t wait_ns =
-        MUTANT(RELAY_ENDS_EARLY) ? 0 : QUORUM_TIMEOUTS * raft__patience_ns(core);
-    return core->now_ns >= raft__add(core->term_entered_ns, wait_ns) &&
-           !MUTANT(RELAY_AWAITS_SNAPSHOT);
+// One successor alone may fail to win, so the leader stays while the others catch up. This needs no
+// timer, because it keeps probing a stalled peer.
+static bool raft_relay_has_stalled(const struct raft_core *core) {
+    const uint64_t since_ns =
+        MUTANT(RELAY_IGNORES_PROGRESS) ? core->term_entered_ns : core->matched_ns;
+    const bool expired = core->now_ns >= raft__add(since_ns, 2 * raft__patience_ns(core)) &&
+                         !raft__awaits_syncs(core, since_ns);
+    return (expired || MUTANT(RELAY_ENDS_EARLY)) && !MUTANT(RELAY_AWAITS_SNAPSHOT);
 }
 
 void raft__leave_office(struct raft_core *core) {
     if (core->role == RAFT_LEADER && core->health != RAFT_WHOLE) {
         if (core->commit >= core->term_start) {
             raft__step_aside(core, RAFT_REASON_STATE_LOST);
-        } else if (raft_relay_has_expired(core) && raft_best_successor(core) != NULL) {
+        } else if (raft_best_successor(core) != NULL && raft_relay_has_stalled(core)) {
             raft_hand_over(core, RAFT_REASON_STATE_LOST);
         }
     }
