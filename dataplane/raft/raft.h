@@ -144,7 +144,7 @@ enum raft_event_type {
     RAFT_EVENT_RESUMED,    // undoes HOLLOWED: the state machine kept its contents, and can go on
     RAFT_EVENT_COMMITTED,  // another group's log proves that an entry of this one is committed
     // A hollow voter or a learner campaigns, to pass on entries that the others lack. It steps down
-    // once they are committed. A hollow one hands over earlier if a voter needs a snapshot.
+    // once they are committed. A hollow one hands over earlier if replication stalls.
     RAFT_EVENT_RELAY,
     RAFT_EVENT_TYPE_COUNT
 };

@@ -73,7 +73,7 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
 
 // A hollow leader cannot send snapshots, so it may never commit. A voter with its whole log can.
 // One successor alone may fail to win, so the leader stays while the others catch up. This needs no
-// timer, because it keeps probing a stalled peer.
+// timer, because it keeps probing a stalled peer. An unhealthy peer is usually absent by then.
 static bool raft_relay_has_stalled(const struct raft_core *core) {
     const uint64_t since_ns =
         MUTANT(RELAY_IGNORES_PROGRESS) ? core->term_entered_ns : core->matched_ns;

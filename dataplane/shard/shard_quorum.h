@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // shard_quorum.h - counts a quorum of a shard's members, also in a joint configuration.
+// Invariants: a joint quorum is a majority of the voters and one of the outgoing voters.
 // Ownership:  a plain value that starts as zero.
 // Thread:     any.
+// See:        Ongaro, Consensus (2014), section 4.3
 #pragma once
 
 #include <stdbool.h>
