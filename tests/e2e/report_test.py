@@ -136,7 +136,10 @@ class FaultTest(ReportCase):
         self.inject_clock_step(2, 3600_000)
         transfer(self.cluster, self.shard, 3)
         delay = three.data.with_suffix(".sync_ms")
-        self.inject("disk", [3], lambda: delay.write_text("900"), lambda: delay.write_text(""))
+        with self.fault("disk", [3], lambda: delay.write_text("900"), lambda: delay.write_text("")):
+            # A slow leader stays while the other disks lag too, as they may on a busy machine.
+            wait(lambda: self.cluster.leader_of(self.shard, one) is not three, 60, "the slow leader's handover")
+        self.settle()
         transfer(self.cluster, self.shard, 2)
         self.inject("down", [2], two.kill, lambda: self.restart(two))
 
@@ -146,7 +149,7 @@ class FaultTest(ReportCase):
         causes = {(change["previous"], change["reason"], change["cause"]["id"], change["cause"]["basis"])
                   for change in report["leader_changes"] if change["shard"] == self.shard and "cause" in change}
         self.assertEqual(causes, {(3, "leader_silent", "F1", "logged"), (2, "clock", "F2", "logged"), (3, "disk", "F3", "logged"),
-                                  (2, "leader_silent", "F4", "logged")})
+                                  (2, "leader_silent", "F4", "logged")}, report["leader_changes"])
         self.assertIn(("Commit", "leader", "F1"),
                       {(call["method"], call["waited"], call.get("cause", {}).get("id")) for call in report["slow_calls"]})
         self.assertIn("node 3 could not reach the leader", next(entry["text"] for entry in report["recoveries"] if "F1" in entry["faults"]))
