@@ -204,7 +204,10 @@ static void on_compaction(struct sim_world *world, struct sim_event *event) {
     const uint64_t dropped = sim_engine_compaction_end(self->node->data_engine);
     self->dropped += dropped;
     SIM_NOTE(world, self->node, SIM_TRACE_FLUSH, "compacted", dropped, 0, 0);
-    if (dropped > 0) { replica_table_each(node_core_table(self->node->core), compare, self); }
+    if (dropped > 0) {
+        sim_archive_turn(self, self->node);  // a message may have moved a frontier since the turn
+        replica_table_each(node_core_table(self->node->core), compare, self);
+    }
     if (world->plan.sweeps && !sim_node_is_paused(self->node)) { sweep(self); }
     sim_engine_compaction_begin(self->node->data_engine, &self->prng);
 }
