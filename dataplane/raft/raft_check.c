@@ -98,6 +98,7 @@ static void raft_check_peer(const struct raft_core *core, const struct raft_prog
     ASSERT(peer->match < peer->next);
     ASSERT(peer->next <= core->log.last + 1);
     ASSERT(peer->read_round <= core->reads.round);
+    ASSERT(peer->epoch_round <= core->reads.round);
     ASSERT(peer->backoff <= RAFT_BACKOFF_MAX);
     ASSERT(peer->window.messages <= core->config.inflight_messages_max);
     ASSERT(peer->window.used <= RAFT_WINDOW_SLOTS);

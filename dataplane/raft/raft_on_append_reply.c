@@ -105,9 +105,7 @@ static void raft_reply_health(struct raft_core *core, struct raft_progress *peer
 
 static void raft_reply_heard(struct raft_core *core, struct raft_progress *peer,
                              const struct raft_message *m) {
-    const struct support_peer *pair = support_find(core->config.support, peer->node);
     peer->heard_ns = max_u64(core->now_ns, 1);
-    peer->heard_epoch = pair == NULL ? 0 : pair->held_epoch;
     peer->backoff = 0;
     peer->read_round = max_u64(peer->read_round, m->read_round);
     if (m->read_round >= core->fort_round_min) {

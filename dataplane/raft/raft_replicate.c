@@ -49,6 +49,16 @@ static bool raft_next_fits(const struct raft_core *core, const struct raft_progr
     return count > 0 && raft_batch_size(core, peer->next, count) <= size;
 }
 
+// A learner forgets its leader when a support epoch ends, and its replies name no epoch. A new
+// round tells the replies of the current epoch from delayed ones.
+static void raft_track_learner_epoch(struct raft_core *core, struct raft_progress *peer) {
+    const struct support_peer *pair = support_find(core->config.support, peer->node);
+    if (pair == NULL || pair->held_epoch == peer->sent_epoch) { return; }
+    if (!MUTANT(LEARNER_STALE_REPLY)) { core->reads.round++; }
+    peer->sent_epoch = pair->held_epoch;
+    peer->epoch_round = core->reads.round;
+}
+
 void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool with_entries) {
     ASSERT(core->role == RAFT_LEADER);
     ASSERT(peer->next > peer->match);
@@ -59,6 +69,7 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
         MARK("raft.progress.needs_snapshot");
         raft__progress_enter(peer, RAFT_SNAPSHOT, core->log.trim_index + 1);
     }
+    if (!raft__counts(peer)) { raft_track_learner_epoch(core, peer); }
     struct raft_message append = raft__message(core, RAFT_APPEND_REQUEST, peer);
     append.index = peer->next - 1;
     append.index_term = raft__term_at(core, append.index);

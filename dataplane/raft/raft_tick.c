@@ -41,7 +41,8 @@ static bool raft_wants_fortification(const struct raft_core *core,
     if (pair == NULL || pair->held_epoch == 0) { return false; }
     // A learner fortifies nobody, but it too may have come back without its state, and say so only
     // when asked.
-    uint64_t known = raft__counts(peer) ? peer->fort_epoch : peer->heard_epoch;
+    const uint64_t answered = peer->read_round >= peer->epoch_round ? peer->sent_epoch : 0;
+    const uint64_t known = raft__counts(peer) ? peer->fort_epoch : answered;
     if (pair->held_epoch == known) { return false; }
     return support_held_until(support, peer->node, pair->held_epoch) > core->now_ns;
 }
