@@ -53,7 +53,7 @@ struct raft_progress {
     uint64_t next;               // next index to send
     uint64_t sent_ns;            // latest append; 0 = none in this term
     uint64_t heard_ns;           // latest answer of this term; 0 = none
-    uint64_t sent_epoch;         // learners: the support epoch held at the latest append
+    uint64_t sent_epoch;         // learners: the lease epoch held at the latest append
     uint64_t epoch_round;        // the first round sent under that epoch
     uint64_t fort_epoch;         // support epoch under which it fortifies this leader; 0 = none
     uint64_t read_round;         // latest round it confirmed

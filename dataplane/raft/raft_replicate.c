@@ -49,8 +49,8 @@ static bool raft_next_fits(const struct raft_core *core, const struct raft_progr
     return count > 0 && raft_batch_size(core, peer->next, count) <= size;
 }
 
-// A learner forgets its leader when a support epoch ends, and its replies name no epoch. A new
-// round tells the replies of the current epoch from delayed ones.
+// A learner forgets its leader when the liveness lease expires, and its replies carry no epoch. A
+// new round distinguishes current replies from delayed ones.
 static void raft_track_learner_epoch(struct raft_core *core, struct raft_progress *peer) {
     const struct support_peer *pair = support_find(core->config.support, peer->node);
     if (pair == NULL || pair->held_epoch == peer->sent_epoch) { return; }

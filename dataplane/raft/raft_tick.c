@@ -39,10 +39,9 @@ static bool raft_wants_fortification(const struct raft_core *core,
     const struct support *support = core->config.support;
     const struct support_peer *pair = support_find(support, peer->node);
     if (pair == NULL || pair->held_epoch == 0) { return false; }
-    // A learner fortifies nobody, but it too may have come back without its state, and say so only
-    // when asked.
-    const uint64_t answered = peer->read_round >= peer->epoch_round ? peer->sent_epoch : 0;
-    const uint64_t known = raft__counts(peer) ? peer->fort_epoch : answered;
+    // A learner fortifies nobody, but it may have lost its state or forgotten its leader.
+    const uint64_t answered_epoch = peer->read_round >= peer->epoch_round ? peer->sent_epoch : 0;
+    const uint64_t known = raft__counts(peer) ? peer->fort_epoch : answered_epoch;
     if (pair->held_epoch == known) { return false; }
     return support_held_until(support, peer->node, pair->held_epoch) > core->now_ns;
 }
