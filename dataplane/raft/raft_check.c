@@ -145,7 +145,7 @@ void raft_check(const struct raft_core *core) {
     raft_check_health(core);
     if (core->role != RAFT_LEADER && !raft__may_lead(core)) {
         ASSERT(core->role == RAFT_FOLLOWER);
-        ASSERT(core->deadline_ns == UINT64_MAX);
+        ASSERT((core->deadline_ns != UINT64_MAX) == raft__must_request_snapshot(core));
     }
     if (core->role == RAFT_LEADER) {
         raft_check_leader(core);

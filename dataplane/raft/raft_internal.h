@@ -86,7 +86,8 @@ struct raft_transfer {
 struct raft_core {
     struct raft_config config;  // its configs are copied below
     enum raft_health health;
-    bool relays;  // from RAFT_EVENT_RELAY until it is a follower again
+    bool relays;             // from RAFT_EVENT_RELAY until it is a follower again
+    uint64_t hollowed_term;  // of the latest RAFT_EVENT_HOLLOWED
 
     // The latest committed membership and those above it in the log; the last is in use.
     struct raft_config_entry *configs;
@@ -266,6 +267,10 @@ bool raft__may_lead(const struct raft_core *core);
 // --- snapshots (raft_snapshot.c)
 // Asks the driver to send the peer a snapshot, unless one is under way or just failed.
 void raft__snapshot_begin(struct raft_core *core, struct raft_progress *peer);
+// Whether this replica discarded its state under its current leader, which may not know that.
+bool raft__must_request_snapshot(const struct raft_core *core);
+// Sends the request, and sets election_deadline_ns to the time of its retry.
+void raft__request_snapshot(struct raft_core *core);
 // Least index of a snapshot that can help this replica.
 uint64_t raft__wanted_index(const struct raft_core *core);
 // Sequence to wait for until the log holds what only the state machine holds; 0 = it does.

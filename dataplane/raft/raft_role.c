@@ -183,6 +183,7 @@ void raft__count_votes(struct raft_core *core) {
 }
 
 static uint64_t raft_follower_deadline(struct raft_core *core) {
+    if (raft__must_request_snapshot(core)) { return core->election_deadline_ns; }
     if (!raft__may_lead(core)) { return UINT64_MAX; }
     bool loyal = core->role == RAFT_FOLLOWER && core->leader.v != 0 &&
                  support_granted(core->config.support, core->leader, core->now_ns) != 0;

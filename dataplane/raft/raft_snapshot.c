@@ -164,8 +164,15 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
     return STATUS_OK;
 }
 
-// Tells the leader at once: an idle shard's would not ask.
-static void raft_hollow_tell(struct raft_core *core) {
+// An idle shard's leader probes its peers only in a new term or lease epoch.
+bool raft__must_request_snapshot(const struct raft_core *core) {
+    return core->health == RAFT_HOLLOW && core->hollowed_term == core->term &&
+           core->leader.v != 0 && !MUTANT(HOLLOW_ASKS_ONCE);
+}
+
+void raft__request_snapshot(struct raft_core *core) {
+    ASSERT(core->role == RAFT_FOLLOWER);
+    core->election_deadline_ns = raft__add(core->now_ns, raft__timeout(core));
     const struct raft_progress *leader = raft__progress(core, core->leader);
     if (leader == NULL || !node_id_equal(core->leader, core->term_leader)) { return; }
     struct raft_message reply = raft__message(core, RAFT_APPEND_REPLY, leader);
@@ -180,7 +187,8 @@ enum status raft__on_hollowed(struct raft_core *core) {
     if (core->health == RAFT_DAMAGED) { return STATUS_OK; }
     core->health = RAFT_HOLLOW;
     if (core->role != RAFT_FOLLOWER) { raft__step_aside(core, RAFT_REASON_STATE_LOST); }
-    raft_hollow_tell(core);
+    core->hollowed_term = core->term;
+    raft__request_snapshot(core);
     return STATUS_OK;
 }
 

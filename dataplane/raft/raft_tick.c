@@ -162,7 +162,9 @@ enum status raft__on_tick(struct raft_core *core) {
         raft__tick_leader(core);
         return STATUS_OK;
     }
-    if (!raft__may_lead(core) || core->now_ns < core->election_deadline_ns) { return STATUS_OK; }
+    if (core->now_ns < core->election_deadline_ns) { return STATUS_OK; }
+    if (raft__must_request_snapshot(core)) { raft__request_snapshot(core); }
+    if (!raft__may_lead(core)) { return STATUS_OK; }
     if (core->role == RAFT_CANDIDATE && core->now_ns < core->candidate_until_ns &&
         raft__may_campaign(core)) {
         raft__repeat_vote_requests(core);
