@@ -1130,6 +1130,7 @@ X(RECOVER_TWICE, 52, "a plan uses answers from before a recovery that has finish
 X(LEARNER_NEVER_LEADS, 64, "a learner with the newest log blocks every election")
 X(LEARNER_STALE_REPLY, 64, "a delayed reply stops the probes of a learner that lost its leader")
 X(HOLLOW_ASKS_ONCE, 64, "a replica that discarded its state never retries its snapshot request")
+X(HOLLOW_ASKS_SILENT, 64, "snapshot requests keep a partitioned leader from stepping down")
 X(LEARNER_LEAVES_EARLY, 64, "an elected learner steps down before the voters have its log")
 X(HOME_COMMIT_UNNAMED, 0, "a node that has not stored the upgrade hashes a sale's list of homes")
 X(HOME_PAGE_PER_FLOOR, 0, "a stream sends a page for each floor that its receiver has already reached")

@@ -267,7 +267,7 @@ bool raft__may_lead(const struct raft_core *core);
 // --- snapshots (raft_snapshot.c)
 // Asks the driver to send the peer a snapshot, unless one is under way or just failed.
 void raft__snapshot_begin(struct raft_core *core, struct raft_progress *peer);
-// Whether this replica discarded its state under its current leader, which may not know that.
+// Whether this replica became hollow under its current leader, which may not know that.
 bool raft__must_request_snapshot(const struct raft_core *core);
 // Sends the request, and sets election_deadline_ns to the time of its retry.
 void raft__request_snapshot(struct raft_core *core);

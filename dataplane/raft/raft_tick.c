@@ -4,7 +4,7 @@
 // at each peer: is there something it waits for (an acknowledgement, a read round, to be fortified
 // under the epoch that the peer's node now grants, a first word in this term), and if so, was the
 // peer silent long enough to ask again. With nothing to wait for there is no deadline, so an idle
-// shard is silent.
+// shard is silent. A hollow follower uses its deadline to retry its snapshot request.
 //
 // Without a quorum of support the leader is worried: it asks every peer each resend_ns, as classic
 // Raft does with its heartbeats, and gives up when no quorum answered for raft__patience_ns (check
