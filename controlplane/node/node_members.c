@@ -131,7 +131,7 @@ void node_core__members_on_time(void *ctx) {
                               !MUTANT(SURVIVOR_OLD_TARGETS);
         // Driving may put further shards onto the list, which may move it.
         replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count,
-                              &watch.progress);
+                              at->config_epoch, &watch.progress);
         self->watches[i++].progress = watch.progress;
     }
     if (!self->reporting) { report_next(self, now_ns); }

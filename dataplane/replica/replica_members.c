@@ -453,8 +453,23 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
     decide(decision, REPLICA_MEMBERS_ENTER, "confirming that the voters are reachable");
 }
 
+// The catalog decommissions a failed node that it does not list, so such a node must not vote.
+static void await_report(uint64_t reported_epoch, uint64_t *due_ns,
+                         struct replica_members_decision *decision) {
+    if (!decision->propose || !raft_membership_is_joint(&decision->next)) { return; }
+    for (uint32_t i = 0; i < decision->next.count && !MUTANT(UNREPORTED_PROMOTED); i++) {
+        const struct raft_member *member = &decision->next.members[i];
+        if (member->role != RAFT_VOTER || member->incarnation <= reported_epoch) { continue; }
+        *due_ns = 0;  // the confirmation would be stale by then
+        decision->propose = false;
+        decide(decision, REPLICA_MEMBERS_ENTER, "waiting for the catalog to list node %" PRIu32,
+               member->node.v);
+        return;
+    }
+}
+
 void replica_members_drive(struct replica *self, const struct shard_target *targets, uint32_t count,
-                           struct replica_members_progress *progress) {
+                           uint64_t reported_epoch, struct replica_members_progress *progress) {
     if (!may_change(self)) {
         *progress = (struct replica_members_progress){.step = REPLICA_MEMBERS_IDLE};
         return;
@@ -491,6 +506,7 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
         progress->due_ns = progress->since_ns;
     }
     confirm_quorums(self, &progress->due_ns, &decision);
+    await_report(reported_epoch, &progress->due_ns, &decision);
     carry_out(self, &decision, &progress->offered);
     note(progress, now, config_epoch, &decision);
 }

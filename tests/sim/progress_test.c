@@ -491,11 +491,38 @@ static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
     order();
     AWAIT(shard(LEFT)->target_count == 0)
     struct replica_members_progress progress = {0};
-    replica_members_drive(fleet_replica(fleet, 1, LEFT), command.targets, 5, &progress);
+    replica_members_drive(fleet_replica(fleet, 1, LEFT), command.targets, 5, 1, &progress);
     AWAIT(shard(LEFT)->replica_count == 5)
     AWAIT(shard(LEFT)->replica_count == 4 && fleet_replica(fleet, 5, LEFT) == NULL)
     assert_int_equal(shard(LEFT)->target_count, 0);
     assert_true(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
+}
+
+static bool is_request(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type == PEER_REQUEST;
+}
+
+// Regression: a move finished while its reports were lost. The catalog canceled it, and
+// decommissioned the nodes that held the quorum (v12 seed 1601398).
+static void test_an_unreported_move_survives_a_decommission(void **state) {
+    (void)state;
+    join();
+    join();
+    assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
+    fleet->drops = is_request;
+    place(LEFT, "145");
+    fleet_run(fleet, 3 * SECOND);
+    assert_non_null(fleet_replica(fleet, 5, LEFT));
+    assert_int_equal(shard(LEFT)->config_epoch, 1);
+    fleet_stop(fleet, 4);
+    fleet_stop(fleet, 5);
+    start_decommissioning(5);
+    decommission(4);
+    fleet->drops = NULL;
+    assert_int_equal(fleet_get(fleet, 2, LOW), 7);
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_int_equal(shard(LEFT)->replica_count, 3);
 }
 
 static void ignore_result(struct replica_proposal *proposal,
@@ -569,6 +596,14 @@ static void test_a_canceled_merge_keeps_no_stray_learner(void **state) {
     expect_only_the_operators_learner();
 }
 
+// Drives the move of LEFT as release 0.3 does, without the catalog. Returns true once it is joint.
+static bool promote_unreported(struct replica_members_progress *progress) {
+    struct replica *leader = fleet_replica(fleet, 1, LEFT);
+    replica_members_drive(leader, shard(LEFT)->targets, 1, UINT64_MAX, progress);
+    fleet->nodes[1].touched = true;
+    return raft_membership_is_joint(replica_members(leader));
+}
+
 // Regression: gateways asked only the old voter, and never the new one (v12 seed 723975).
 static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
     (void)state;
@@ -583,6 +618,8 @@ static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
     fleet->nodes[2].side = 1;
     fleet->nodes[3].side = 2;
     fleet->nodes[4].side = 0;
+    struct replica_members_progress progress = {0};
+    AWAIT(promote_unreported(&progress))
     AWAIT(fleet_replica(fleet, 4, LEFT) != NULL &&
           replica_is_ready(fleet_replica(fleet, 4, LEFT)) &&
           replica_members_committed(fleet_replica(fleet, 4, LEFT))->count == 1)
@@ -665,6 +702,7 @@ int main(void) {
         TEST(test_a_failing_leader_resigns_while_its_shard_shrinks),
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
         TEST(test_a_learner_added_after_a_cancel_is_removed),
+        TEST(test_an_unreported_move_survives_a_decommission),
         TEST(test_a_split_during_a_move_leaves_no_learner),
         TEST(test_a_canceled_merge_keeps_no_stray_learner),
         TEST(test_a_move_that_the_catalog_missed_is_routed),

@@ -395,7 +395,8 @@ static void members_on_time(struct world *world) {
     uint32_t leader = world_leader(world);
     if (leader == 0) { return; }
     struct replica *replica = world_replica(world, leader);
-    replica_members_drive(replica, world->targets, world->target_count, &world->progress);
+    replica_members_drive(replica, world->targets, world->target_count, UINT64_MAX,
+                          &world->progress);
     const struct raft_membership *members = replica_members_committed(replica);
     if (members->config_epoch <= world->committed.config_epoch) { return; }
     world->committed = *members;
