@@ -453,17 +453,19 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
     decide(decision, REPLICA_MEMBERS_ENTER, "confirming that the voters are reachable");
 }
 
-// The catalog decommissions a failed node that it does not list, so such a node must not vote.
+// An unreachable node can be decommissioned once the catalog shows no replica on it, so a learner
+// must be recorded before it votes. Its incarnation is the config_epoch that added it. This wait
+// overlaps with that of confirm_quorums, which sets `due_ns`.
 static void await_report(uint64_t reported_epoch, uint64_t *due_ns,
                          struct replica_members_decision *decision) {
-    if (!decision->propose || !raft_membership_is_joint(&decision->next)) { return; }
-    for (uint32_t i = 0; i < decision->next.count && !MUTANT(UNREPORTED_PROMOTED); i++) {
+    if (*due_ns == 0 || MUTANT(UNREPORTED_PROMOTED)) { return; }
+    for (uint32_t i = 0; i < decision->next.count; i++) {
         const struct raft_member *member = &decision->next.members[i];
         if (member->role != RAFT_VOTER || member->incarnation <= reported_epoch) { continue; }
-        *due_ns = 0;  // the confirmation would be stale by then
+        if (decision->propose) { *due_ns = 0; }  // the confirmation would be stale by then
         decision->propose = false;
-        decide(decision, REPLICA_MEMBERS_ENTER, "waiting for the catalog to list node %" PRIu32,
-               member->node.v);
+        decide(decision, REPLICA_MEMBERS_ENTER,
+               "waiting for the catalog to record the learner on node %" PRIu32, member->node.v);
         return;
     }
 }

@@ -515,6 +515,9 @@ static void test_an_unreported_move_survives_a_decommission(void **state) {
     fleet_run(fleet, 3 * SECOND);
     assert_non_null(fleet_replica(fleet, 5, LEFT));
     assert_int_equal(shard(LEFT)->config_epoch, 1);
+    struct replica_members_progress progress = {0};
+    replica_members_drive(fleet_replica(fleet, 1, LEFT), shard(LEFT)->targets, 3, 1, &progress);
+    assert_non_null(strstr(progress.text, "waiting for the catalog"));
     fleet_stop(fleet, 4);
     fleet_stop(fleet, 5);
     start_decommissioning(5);
