@@ -287,6 +287,8 @@ void raft__promise_end_by_request(struct raft_core *core, const struct raft_mess
 // support the leader's.
 uint64_t raft__promise_renew(struct raft_core *core, struct node_id leader, uint64_t sequence);
 bool raft__is_quiet(const struct raft_core *core);
+// Whether there is a leader, and this node has granted it a liveness lease that has not expired.
+bool raft__supports_leader(const struct raft_core *core);
 // Follower: there is a leader that deserves loyalty (Ongaro 4.2.3).
 bool raft__has_live_leader(const struct raft_core *core, struct node_id candidate);
 // Leader: a quorum stands behind it, by support or by recent answers.

@@ -84,9 +84,14 @@ bool raft__is_quiet(const struct raft_core *core) {
     return support_boot_quiet(support, core->now_ns);
 }
 
+bool raft__supports_leader(const struct raft_core *core) {
+    return core->leader.v != 0 &&
+           support_granted(core->config.support, core->leader, core->now_ns) != 0;
+}
+
 bool raft__has_live_leader(const struct raft_core *core, struct node_id candidate) {
     if (core->leader.v == 0 || node_id_equal(core->leader, candidate)) { return false; }
-    if (support_granted(core->config.support, core->leader, core->now_ns) != 0) { return true; }
+    if (raft__supports_leader(core)) { return true; }
     return core->now_ns < raft__add(core->heard_ns, raft__window_ns(core));
 }
 

@@ -185,9 +185,7 @@ void raft__count_votes(struct raft_core *core) {
 static uint64_t raft_follower_deadline(struct raft_core *core) {
     if (raft__must_request_snapshot(core)) { return core->election_deadline_ns; }
     if (!raft__may_lead(core)) { return UINT64_MAX; }
-    bool loyal = core->role == RAFT_FOLLOWER && core->leader.v != 0 &&
-                 support_granted(core->config.support, core->leader, core->now_ns) != 0;
-    if (loyal) {
+    if (core->role == RAFT_FOLLOWER && raft__supports_leader(core)) {
         // The node of the leader is watched once for all shards; LEADER_LOST ends this peace.
         core->election_deadline_ns = UINT64_MAX;
         core->held_back = 0;

@@ -176,8 +176,7 @@ void raft__request_snapshot(struct raft_core *core) {
     const struct raft_progress *leader = raft__progress(core, core->leader);
     if (leader == NULL || !node_id_equal(core->leader, core->term_leader)) { return; }
     // Replies count for check-quorum, so a leader that cannot reach this node must get none.
-    const bool is_live = support_granted(core->config.support, core->leader, core->now_ns) != 0;
-    if (!is_live && !MUTANT(HOLLOW_ASKS_SILENT)) { return; }
+    if (!raft__supports_leader(core) && !MUTANT(HOLLOW_ASKS_SILENT)) { return; }
     struct raft_message reply = raft__message(core, RAFT_APPEND_REPLY, leader);
     reply.index = min_u64(core->verified, core->log.durable);
     reply.commit = core->verified;
