@@ -112,6 +112,14 @@ static void report_next(struct node_core *self, uint64_t now_ns) {
     }
 }
 
+// Until the catalog lists a right half, only the left half's entry keeps its voters from being
+// decommissioned.
+static bool has_unreported_split(const struct shard_descriptor *at, const struct replica *replica) {
+    const struct shard_descriptor *here = replica_descriptor(replica);
+    return here->epoch > at->epoch && here->end->size > 0 &&
+           shard_descriptor_contains(at, bytes_slice(here->end)) && !MUTANT(UNREPORTED_SPLIT_MOVES);
+}
+
 void node_core__members_on_time(void *ctx) {
     struct node_core *self = ctx;
     const uint64_t now_ns = env_now(self->config.env);
@@ -129,9 +137,10 @@ void node_core__members_on_time(void *ctx) {
         // After a crash, the catalog may show a move that a recovery has canceled.
         const bool canceled = node_core__predates_recovery(at, replica_incarnation(replica)) &&
                               !MUTANT(SURVIVOR_OLD_TARGETS);
+        const uint64_t reported_epoch = has_unreported_split(at, replica) ? 0 : at->config_epoch;
         // Driving may put further shards onto the list, which may move it.
-        replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count,
-                              at->config_epoch, &watch.progress);
+        replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count, reported_epoch,
+                              &watch.progress);
         self->watches[i++].progress = watch.progress;
     }
     if (!self->reporting) { report_next(self, now_ns); }

@@ -464,6 +464,10 @@ static void await_report(uint64_t reported_epoch, uint64_t *due_ns,
         if (member->role != RAFT_VOTER || member->incarnation <= reported_epoch) { continue; }
         if (decision->propose) { *due_ns = 0; }  // the confirmation would be stale by then
         decision->propose = false;
+        if (reported_epoch == 0) {
+            decide(decision, REPLICA_MEMBERS_ENTER, "waiting for the catalog to record a split");
+            return;
+        }
         decide(decision, REPLICA_MEMBERS_ENTER,
                "waiting for the catalog to record the learner on node %" PRIu32, member->node.v);
         return;

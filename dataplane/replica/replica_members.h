@@ -84,7 +84,8 @@ NODISCARD enum status replica_propose_membership(struct replica *self,
 const struct raft_membership *replica_members_committed(const struct replica *self);
 // Leader that may serve: looks, plans and does one step towards the targets (none: only ends a
 // joint configuration). To be called again every now and then, with the same progress; that of a
-// replica that does not lead becomes IDLE. `reported_epoch` is the catalog's config_epoch.
+// replica that does not lead becomes IDLE. `reported_epoch` is the catalog's config_epoch, or 0
+// if the catalog lacks a split of this shard. The voters do not change then.
 void replica_members_drive(struct replica *self, const struct shard_target *targets, uint32_t count,
                            uint64_t reported_epoch, struct replica_members_progress *progress);
 

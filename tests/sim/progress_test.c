@@ -517,7 +517,6 @@ static void test_an_unreported_move_survives_a_decommission(void **state) {
     assert_int_equal(shard(LEFT)->config_epoch, 1);
     struct replica_members_progress progress = {0};
     replica_members_drive(fleet_replica(fleet, 1, LEFT), shard(LEFT)->targets, 3, 1, &progress);
-    assert_non_null(strstr(progress.text, "waiting for the catalog"));
     fleet_stop(fleet, 4);
     fleet_stop(fleet, 5);
     start_decommissioning(5);
@@ -526,6 +525,7 @@ static void test_an_unreported_move_survives_a_decommission(void **state) {
     assert_int_equal(fleet_get(fleet, 2, LOW), 7);
     AWAIT(shard(LEFT)->target_count == 0)
     assert_int_equal(shard(LEFT)->replica_count, 3);
+    assert_non_null(strstr(progress.text, "waiting for the catalog"));
 }
 
 static void ignore_result(struct replica_proposal *proposal,
@@ -533,20 +533,65 @@ static void ignore_result(struct replica_proposal *proposal,
     (void)proposal, (void)result;
 }
 
+static void take_shard_id(void) {
+    struct codec_writer w = fleet_writer(fleet);
+    catalog_take_id_encode(&w);
+    order();
+}
+
+static void propose_split(uint32_t leader) {
+    static struct replica_proposal proposal;
+    proposal = (struct replica_proposal){.shard_epoch = 1, .done = ignore_result};
+    struct replica *left = fleet_replica(fleet, leader, LEFT);
+    assert_int_equal(replica_propose_split(left, (struct shard_id){THIRD}, LOW, &proposal),
+                     STATUS_OK);
+    fleet->nodes[leader].touched = true;
+}
+
+static bool is_split_report(enum peer_message_type type, struct slice body) {
+    struct command_request request;
+    return type == PEER_REQUEST && command_request_decode(body, &request) == STATUS_OK &&
+           request.kind == COMMAND_CATALOG && request.payload.size > 0 &&
+           request.payload.data[0] == CATALOG_REPORT_SPLIT;
+}
+
+// Regression: the left half moved away, and the node was decommissioned with the only replica of
+// a right half that the catalog did not list.
+static void test_an_unreported_split_survives_a_decommission(void **state) {
+    (void)state;
+    join();
+    take_shard_id();
+    place(LEFT, "4");
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
+    fleet->drops = is_split_report;
+    propose_split(4);
+    place(LEFT, "1");
+    fleet_run(fleet, 3 * SECOND);
+    assert_null(shard(THIRD));
+    fleet_stop(fleet, 4);
+    start_decommissioning(4);
+    fleet_run(fleet, 20 * SECOND);
+    assert_false(is_decommissioned(4));
+    fleet->drops = NULL;
+    fleet_start(fleet, 4);
+    AWAIT(is_decommissioned(4))
+    fleet_stop(fleet, 4);
+    assert_int_equal(fleet_get(fleet, 2, LOW), 7);
+}
+
 // Splits THIRD off LEFT as a leader would whose catalog lacks the move from node 3 to node 5.
 // Node 4 has an operator's learner.
 static void split_during_a_move(void) {
     join();
     join();
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_take_id_encode(&w);
-    order();
+    take_shard_id();
     struct catalog_place_shard command = {
         {LEFT},
         1,
         4,
         {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{3}, SHARD_VOTER}, {{4}, SHARD_LEARNER}}};
-    w = fleet_writer(fleet);
+    struct codec_writer w = fleet_writer(fleet);
     catalog_place_shard_encode(&w, &command);
     order();
     AWAIT(shard(LEFT)->target_count == 0)
@@ -557,12 +602,7 @@ static void split_during_a_move(void) {
     catalog_place_shard_encode(&w, &command);
     order();
     AWAIT(shard(LEFT)->replica_count == 5)
-    static struct replica_proposal proposal;
-    proposal = (struct replica_proposal){.shard_epoch = 1, .done = ignore_result};
-    assert_int_equal(replica_propose_split(fleet_replica(fleet, 1, LEFT), (struct shard_id){THIRD},
-                                           LOW, &proposal),
-                     STATUS_OK);
-    fleet->nodes[1].touched = true;
+    propose_split(1);
     AWAIT(shard(THIRD) != NULL)
     assert_int_equal(shard(THIRD)->replica_count, 5);
 }
@@ -706,6 +746,7 @@ int main(void) {
         TEST(test_a_replica_whose_addition_rolls_back_is_removed),
         TEST(test_a_learner_added_after_a_cancel_is_removed),
         TEST(test_an_unreported_move_survives_a_decommission),
+        TEST(test_an_unreported_split_survives_a_decommission),
         TEST(test_a_split_during_a_move_leaves_no_learner),
         TEST(test_a_canceled_merge_keeps_no_stray_learner),
         TEST(test_a_move_that_the_catalog_missed_is_routed),
