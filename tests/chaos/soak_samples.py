@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import re
+import statistics
 import time
 from collections.abc import Callable
 from typing import Any
@@ -22,6 +23,8 @@ from stubs import pb
 PROBE = "probe"
 HOT_KEY = GROUPS[-1] + b"counter"  # has the longest history
 CALLS = 21
+FILLER_SIZES = (7900, 7900, 7900, 7900, Limits.VALUE_SIZE)  # half the bytes in ordinary 8 KiB blocks
+FILLER_PASSES = 8
 METRICS = ("memory_", "txn_commits", "replicas")
 
 
@@ -38,15 +41,20 @@ def found(cluster: Cluster) -> None:
 
 
 def fill_cache(cluster: Cluster) -> None:
-    """Fills the first node's block cache. The allocator's overhead grows with it, and would look like a leak."""
+    """Brings the first node's block cache to a steady state, because the way there would look like a leak.
+
+    The cache counts a block's whole allocation, whose last pages become resident only once blocks of other sizes have used them.
+    """
     first, name = cluster.nodes[0], "filler"
     cluster.create(name, shards=1, replicas=1, policy={"regions": "region1"})
     budget = scrape.series(first)['memory_budget_bytes{owner="block_cache"}']
-    keys = [b"%06d" % number for number in range(int(1.3 * budget) // Limits.VALUE_SIZE)]
-    for key in keys:
-        put(first, name, key, random.randbytes(Limits.VALUE_SIZE), DEADLINE)
-    for key in keys:
-        get(first, name, key)
+    keys = [b"%06d" % number for number in range(int(1.3 * budget / statistics.mean(FILLER_SIZES)))]
+    batches = [keys[start:start + 32] for start in range(0, len(keys), 32)]
+    for batch in batches:
+        puts = [{"put": {"key": key, "value": random.randbytes(random.choice(FILLER_SIZES))}} for key in batch]
+        first.data_service.Commit(pb.CommitRequest(keyspace=name, mutations=puts), DEADLINE)
+    for batch in batches * FILLER_PASSES:
+        first.data_service.Read(pb.ReadRequest(keyspace=name, keys=batch), DEADLINE)
     assert scrape.series(first)['memory_used_bytes{owner="block_cache"}'] > 0.95 * budget
     cli("keyspace", "delete", name, address=first.rpc)
     cli("keyspace", "erase", name, address=first.rpc)
