@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { TRANSPORT_BUFFER_SIZE_KEPT = 1 << 20, TRANSPORT_POOL_COUNT_MAX = 8 };
+enum { TRANSPORT_BUFFER_SIZE_KEPT = 128 << 10, TRANSPORT_POOL_COUNT_MAX = 8 };
 
 struct transport_queue;
 

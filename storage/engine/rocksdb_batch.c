@@ -73,9 +73,9 @@ static uint64_t ops_size(const struct engine_batch *base) {
     return size;
 }
 
-// A cleared batch keeps its capacity, so an unusually large one is replaced.
+// A cleared batch keeps its capacity, so a large one is replaced.
 static void ops_clear(struct engine_batch *base) {
-    enum { KEPT_SIZE_MAX = 16 << 20 };
+    enum { KEPT_SIZE_MAX = 1 << 20 };
     struct rocksdb_batch *self = self_of(base);
     if (ops_size(base) > KEPT_SIZE_MAX) {
         rocksdb_writebatch_destroy(self->batch);
