@@ -102,7 +102,11 @@ def _resources(node: Node) -> dict[str, Any]:
     assert node.process is not None
     process = pathlib.Path(f"/proc/{node.process.pid}")
     metrics = {name: value for name, value in scrape.series(node).items() if name.startswith(METRICS)}
-    status = {name: int(value) for name, value in re.findall(r"(RssAnon|VmSwap|Threads):\s+(\d+)", (process / "status").read_text())}
+    status = {name: int(value) for name, value in re.findall(r"(RssAnon|VmSwap):\s+(\d+)", (process / "status").read_text())}
+    threads: collections.Counter[str] = collections.Counter()
+    for path in (process / "task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            threads[(path / "comm").read_text().strip()] += 1
     descriptors: collections.Counter[str] = collections.Counter()
     files: collections.Counter[str] = collections.Counter()
     for path in (process / "fd").iterdir():
@@ -116,7 +120,7 @@ def _resources(node: Node) -> dict[str, Any]:
             name = re.sub(r"\d[\da-f]*", "N", str(path.relative_to(node.data)))
             files[name] += path.stat().st_size
             counts[name] += 1
-    return {"pid": node.process.pid, "memory": (status["RssAnon"] + status["VmSwap"]) << 10, "threads": status["Threads"],
+    return {"pid": node.process.pid, "memory": (status["RssAnon"] + status["VmSwap"]) << 10, "threads": threads, "cpus": os.cpu_count(),
             "descriptors": descriptors, "sizes": files, "files": counts, "metrics": metrics}
 
 

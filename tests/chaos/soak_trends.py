@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 MIB = 1 << 20
 SAMPLES_MIN = 12
 CACHES = ("block_cache", "memtables", "log_cache", "changes")  # may fill their budgets
+EXECUTOR = "default-executo"  # gRPC starts these threads on demand, up to two per CPU.
 SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
@@ -46,9 +47,12 @@ def _of_process(nodes: list[Any]) -> Iterator[Series]:
 
     def pooled(node: Any) -> float:
         return sum(size for owner, size in _metric(node, "memory_used_bytes").items() if owner not in CACHES)
+
+    def threads(node: Any) -> float:
+        return float(sum(node["threads"].values()) - min(node["threads"].get(EXECUTOR, 0), 2 * node["cpus"]))
     yield Series("memory beyond caches, MiB", [(node["memory"] - cached(node)) / MIB for node in nodes], 8)
     yield Series("memory in pools, MiB", [pooled(node) / MIB for node in nodes], 1)
-    yield Series("threads", [node["threads"] for node in nodes], 2)
+    yield Series("threads", [threads(node) for node in nodes], 2)
 
 
 def _open_files(node: Any) -> int:

@@ -4,7 +4,7 @@ import math
 import random
 import unittest
 
-from soak_trends import MIB, Series, check
+from soak_trends import EXECUTOR, MIB, Series, check
 
 
 def rises(shape, count, seed):
@@ -16,7 +16,7 @@ def rises(shape, count, seed):
 def samples(change, count=24):
     """`change` gets the time, a sample and its first node."""
     made = [{"shards": {}, "latencies": {"put": {"soak": [900], "control": [800]}},
-             "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": 30, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {}}]}
+             "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": {}, "cpus": 2, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {}}]}
             for _ in range(count)]
     for at, sample in enumerate(made):
         change(at / count, sample, sample["nodes"][0])
@@ -44,7 +44,7 @@ class SamplesTest(unittest.TestCase):
 
     def test_each_resource_is_checked(self):
         self.expect(lambda t, sample, node: None)
-        self.expect(lambda t, sample, node: node.update(threads=20 * t), "threads")
+        self.expect(lambda t, sample, node: node.update(threads={"reader": 20 * t}), "threads")
         self.expect(lambda t, sample, node: node.update(metrics={'replicas{role="follower"}': 100 * t}), "replicas beyond the shard map")
         self.expect(lambda t, sample, node: node.update(descriptors={"socket": 60 * t}), "open files")
         self.expect(lambda t, sample, node: node.update(sizes={"deleted": 20 * MIB * t}), "other files, MiB")
@@ -58,6 +58,10 @@ class SamplesTest(unittest.TestCase):
         self.expect(growing("block_cache", 256))
         self.expect(growing("block_cache", 32), "memory beyond caches, MiB")
         self.expect(growing("locks", 256), "memory beyond caches, MiB", "memory in pools, MiB")
+
+    def test_the_executor_may_grow_only_to_its_limit(self):
+        self.expect(lambda t, sample, node: node.update(threads={EXECUTOR: 20 * t}, cpus=10))
+        self.expect(lambda t, sample, node: node.update(threads={EXECUTOR: 20 * t}), "threads")
 
     def test_only_retained_data_explains_tables(self):
         def growing(keyspace, kind):
