@@ -17,7 +17,6 @@
 #include <string.h>
 
 enum {
-    POOLED_CAPACITY_MAX = 2 * TRANSPORT_BUFFER_SIZE_KEPT,
     URGENT_BYTES_MAX = 4096,  // what support gathers for a peer that is away
 };
 
@@ -109,7 +108,8 @@ void transport_frame_release(struct transport_pool *pool, struct transport_frame
         ASSERT(frame->queue->bytes >= frame->buf.size);
         frame->queue->bytes -= frame->buf.size;
     }
-    if (pool->count >= TRANSPORT_POOL_COUNT_MAX || frame->buf.capacity > POOLED_CAPACITY_MAX) {
+    if (pool->count >= TRANSPORT_POOL_COUNT_MAX ||
+        frame->buf.capacity > TRANSPORT_BUFFER_SIZE_KEPT) {
         frame_free(frame);
         return;
     }

@@ -18,7 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { TRANSPORT_BUFFER_SIZE_KEPT = 128 << 10, TRANSPORT_POOL_COUNT_MAX = 8 };
+// With TLS, an ordinary frame grows its buffer to just over 128 KiB.
+enum { TRANSPORT_BUFFER_SIZE_KEPT = 256 << 10, TRANSPORT_POOL_COUNT_MAX = 8 };
 
 struct transport_queue;
 
@@ -30,7 +31,7 @@ struct transport_frame {
     uint32_t resendable;  // messages that may be thrown out
 };
 
-// Frames at rest, so that the steady state allocates nothing.
+// Unused frames, so that messages of ordinary size allocate nothing.
 struct transport_pool {
     struct transport_frame *first;
     uint32_t count;
