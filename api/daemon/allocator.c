@@ -4,8 +4,8 @@
 // one arena, the one for "oversize" allocations. A background thread returns freed memory, which
 // an idle arena would otherwise keep.
 //
-// `cache_oblivious` would add a page to each allocation of 16 KiB or more. For the partitions of
-// filters and indexes that is a quarter, which the block cache does not count.
+// `cache_oblivious` would add a page to each allocation of four pages or more. With 4 KiB pages,
+// that is a quarter of a filter partition, and the block cache does not count it.
 #include "api/daemon/allocator.h"
 
 #include "dataplane/base/mem.h"

@@ -454,8 +454,8 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
 }
 
 // An unreachable node can be decommissioned once the catalog shows no replica on it, so a learner
-// must be recorded before it votes. Its incarnation is the config_epoch that added it. This wait
-// overlaps with that of confirm_quorums, which sets `due_ns`.
+// must be recorded before it votes. Its incarnation is the config_epoch that added it, and never 0.
+// This wait overlaps with that of confirm_quorums, which sets `due_ns`.
 static void await_report(uint64_t reported_epoch, uint64_t *due_ns,
                          struct replica_members_decision *decision) {
     if (*due_ns == 0 || MUTANT(UNREPORTED_PROMOTED)) { return; }
