@@ -334,6 +334,8 @@ static bool is_drained(struct sim_world *world) {
 void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
+    // The plan's deadline may be shorter than a strict read over a detour.
+    load->keeper.budget_ns = sim_plan_final_budget_ns(&world->plan);
     if (!load->keeper.call.active) { sim_actor_start(&load->keeper); }
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;
