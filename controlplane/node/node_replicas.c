@@ -235,6 +235,15 @@ static bool lacks_members(struct node_core *self, struct shard_id id) {
     return count == 0 && node_core__bounds(self, id).last_index > 0;
 }
 
+// Opening a replica erases the state and the range of a removed incarnation. Only the catalog can
+// supply the range again.
+static bool may_be_leftover(struct node_core *self, struct shard_id id,
+                            const struct log_bounds *bounds) {
+    const struct state_machine *machine = apply_machine(self->apply);
+    return bounds->removed_incarnation != 0 &&
+           machine->applied(machine->ctx, id) > bounds->last_index && !MUTANT(LEFTOVER_UNREPORTED);
+}
+
 // Opens a right half that the catalogue does not show here yet. Its log names the members.
 static void open_unreported(struct node_core *self, struct shard_id id, uint64_t incarnation) {
     const struct shard_range range = apply_range(self->apply, id);
@@ -265,7 +274,8 @@ static void place_ranged(struct node_core *self) {
             machine->remove(machine->ctx, id);
             continue;
         }
-        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id)) {
+        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id) &&
+            !may_be_leftover(self, id, &bounds)) {
             open_unreported(self, id, written);
         }
         i++;

@@ -186,8 +186,17 @@ static void raft_tell_role(struct raft_core *core) {
     core->told_leader = core->leader;
 }
 
+// The proof of a commit can show a candidate that it has been removed.
+static void raft_end_futile_campaign(struct raft_core *core) {
+    const bool campaigns = core->role != RAFT_LEADER && core->role != RAFT_FOLLOWER;
+    if (campaigns && !raft__may_lead(core) && !MUTANT(REMOVED_CAMPAIGNS)) {
+        raft__become_follower(core, core->term, (struct node_id){0});
+    }
+}
+
 static void raft_step_end(struct raft_core *core) {
     raft__configs_committed(core);
+    raft_end_futile_campaign(core);
     raft__announce(core);
     raft__leave_office(core);
     raft__reads_advance(core);

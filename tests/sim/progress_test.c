@@ -580,6 +580,40 @@ static void test_an_unreported_split_survives_a_decommission(void **state) {
     assert_int_equal(fleet_get(fleet, 2, LOW), 7);
 }
 
+static bool is_snapshot(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type == PEER_SNAPSHOT;
+}
+
+// Regression: a crash brought back the state of a removed replica, and a catalog without its shard.
+// The next replica opened without a range, and its snapshot crashed the node (v12 seed 1610487).
+static void test_leftover_state_is_no_unreported_split(void **state) {
+    (void)state;
+    join();
+    take_shard_id();
+    place(LEFT, "124");
+    AWAIT(shard(LEFT)->target_count == 0)
+    assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
+    fleet->drops = is_split_report;
+    propose_split(1);
+    fleet_run(fleet, 2 * SECOND);
+    fleet->nodes[4].flushes = false;
+    fleet->drops = is_snapshot;
+    AWAIT(shard(THIRD) != NULL)
+    place(THIRD, "1");
+    AWAIT(shard(THIRD)->target_count == 0 && fleet_replica(fleet, 4, THIRD) == NULL)
+    place(THIRD, "4");
+    fleet_run(fleet, 2 * SECOND);
+    assert_non_null(fleet_replica(fleet, 4, THIRD));
+    fleet_stop(fleet, 4);
+    fleet->nodes[4].flushes = true;
+    fleet->drops = NULL;
+    fleet_start(fleet, 4);
+    AWAIT(shard(THIRD)->target_count == 0)
+    assert_true(replica_is_leader(fleet_replica(fleet, 4, THIRD)));
+    assert_int_equal(fleet_get(fleet, 2, LOW), 7);
+}
+
 // Splits THIRD off LEFT as a leader would whose catalog lacks the move from node 3 to node 5.
 // Node 4 has an operator's learner.
 static void split_during_a_move(void) {
@@ -747,6 +781,7 @@ int main(void) {
         TEST(test_a_learner_added_after_a_cancel_is_removed),
         TEST(test_an_unreported_move_survives_a_decommission),
         TEST(test_an_unreported_split_survives_a_decommission),
+        TEST(test_leftover_state_is_no_unreported_split),
         TEST(test_a_split_during_a_move_leaves_no_learner),
         TEST(test_a_canceled_merge_keeps_no_stray_learner),
         TEST(test_a_move_that_the_catalog_missed_is_routed),

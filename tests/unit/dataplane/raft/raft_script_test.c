@@ -313,6 +313,13 @@ static void do_frontier(struct script *s) {
     world_send_frontier(node_of(s, 1), number(s, 2, 0));
 }
 
+// proof NODE INDEX TERM
+static void do_proof(struct script *s) {
+    struct raft_event event = {.type = RAFT_EVENT_COMMITTED,
+                               .u.committed = {number(s, 2, 0), number(s, 3, 0)}};
+    assert_int_equal(world_step(node_of(s, 1), &event), STATUS_OK);
+}
+
 static void do_cut(struct script *s) {
     uint32_t a = number(s, 1, 0);
     for (uint32_t b = 1; b <= s->world->count; b++) {
@@ -446,6 +453,7 @@ static const struct {
     {"support", do_support},
     {"leads", do_leads},
     {"frontier", do_frontier},
+    {"proof", do_proof},
     {"cut", do_cut},
     {"heal", do_heal},
     {"crash", do_crash},
