@@ -195,6 +195,7 @@ struct node_core {
     uint32_t report_position;  // watches are reported in turn
     struct shard_id *refused;  // of this node's replicas: their logs cannot be trusted
     uint32_t refused_count;
+    const struct shard_descriptor *unreported;  // set while open_unreported opens it
 
     struct node_operations *operations;
     struct node_quota *quotas;  // a table of the keyspaces that have one

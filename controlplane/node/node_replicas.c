@@ -82,6 +82,9 @@ static uint64_t incarnation_here(struct node_core *self, const struct shard_desc
 void node_core__describe_shard(struct node_core *self, struct shard_id shard) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     if (at == NULL) { at = catalog_absorbed(self->catalog, shard); }
+    if (at == NULL && self->unreported != NULL && shard_id_equal(self->unreported->id, shard)) {
+        at = self->unreported;
+    }
     if (at == NULL || apply_is_ranged(self->apply, shard)) { return; }
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_range range =
@@ -235,22 +238,16 @@ static bool lacks_members(struct node_core *self, struct shard_id id) {
     return count == 0 && node_core__bounds(self, id).last_index > 0;
 }
 
-// Opening a replica erases the state and the range of a removed incarnation. Only the catalog can
-// supply the range again.
-static bool may_be_leftover(struct node_core *self, struct shard_id id,
-                            const struct log_bounds *bounds) {
-    const struct state_machine *machine = apply_machine(self->apply);
-    return bounds->removed_incarnation != 0 &&
-           machine->applied(machine->ctx, id) > bounds->last_index && !MUTANT(LEFTOVER_UNREPORTED);
-}
-
 // Opens a right half that the catalogue does not show here yet. Its log names the members.
 static void open_unreported(struct node_core *self, struct shard_id id, uint64_t incarnation) {
     const struct shard_range range = apply_range(self->apply, id);
     struct shard_descriptor at = {id, bytes_copy(range.start), bytes_copy(range.end), range.epoch,
                                   .split_off = true};
     MARK("node.opens_unreported");
+    // If the state is that of a removed incarnation, opening erases it and asks for the range again.
+    self->unreported = MUTANT(LEFTOVER_UNREPORTED) ? NULL : &at;
     open_replica(self, &at, incarnation);
+    self->unreported = NULL;
     shard_descriptor_deinit(&at);
     node_core__report_splits(self, false);
 }
@@ -274,8 +271,7 @@ static void place_ranged(struct node_core *self) {
             machine->remove(machine->ctx, id);
             continue;
         }
-        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id) &&
-            !may_be_leftover(self, id, &bounds)) {
+        if (at == NULL && !machine->hollow(machine->ctx, id) && !lacks_members(self, id)) {
             open_unreported(self, id, written);
         }
         i++;

@@ -931,7 +931,7 @@ X(JOINT_CONFIRMED_EARLY, 64, "heartbeats from while a move was blocked confirm i
 X(UNREPORTED_PROMOTED, 64, "a learner becomes a voter before the catalog lists it")
 X(UNREPORTED_SPLIT_MOVES, 64, "a left half changes voters before the catalog lists the right half")
 X(REMOVED_CAMPAIGNS, 64, "a candidate keeps campaigning after its removal has committed")
-X(LEFTOVER_UNREPORTED, 64, "the state of a removed replica opens as an unreported right half")
+X(LEFTOVER_UNREPORTED, 64, "a replica that the catalog lacks loses its range with leftover state")
 X(JOINT_UNCONFIRMED, 64, "voters change without a fresh heartbeat from both quorums")
 X(SENDER_IS_ALIVE, 64, "a node that can send but not receive is never replaced")
 X(LAST_VOTER_IS_SELF, 64, "an outgoing leader takes the only new voter for itself")

@@ -5,6 +5,7 @@
 #include "tests/sim/clients_deliveries.h"
 
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "tests/lib/receiver.h"
 #include "tests/sim/world.h"
 #include "txn/outbox/outbox.h"
@@ -335,7 +336,8 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
     // The plan's deadline may be shorter than a strict read over a detour.
-    load->keeper.budget_ns = sim_plan_final_budget_ns(&world->plan);
+    load->keeper.budget_ns =
+        max_u64(sim_plan_final_budget_ns(&world->plan), world->plan.deadline_ns_max);
     if (!load->keeper.call.active) { sim_actor_start(&load->keeper); }
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;

@@ -587,7 +587,7 @@ static bool is_snapshot(enum peer_message_type type, struct slice body) {
 
 // Regression: a crash brought back the state of a removed replica, and a catalog without its shard.
 // The next replica opened without a range, and its snapshot crashed the node (v12 seed 1610487).
-static void test_leftover_state_is_no_unreported_split(void **state) {
+static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
     (void)state;
     join();
     take_shard_id();
@@ -781,7 +781,7 @@ int main(void) {
         TEST(test_a_learner_added_after_a_cancel_is_removed),
         TEST(test_an_unreported_move_survives_a_decommission),
         TEST(test_an_unreported_split_survives_a_decommission),
-        TEST(test_leftover_state_is_no_unreported_split),
+        TEST(test_a_replica_with_leftover_state_gets_a_range),
         TEST(test_a_split_during_a_move_leaves_no_learner),
         TEST(test_a_canceled_merge_keeps_no_stray_learner),
         TEST(test_a_move_that_the_catalog_missed_is_routed),
