@@ -3,9 +3,6 @@
 // it. Bursts on different threads would therefore add up. So all threads take large blocks from
 // one arena, the one for "oversize" allocations. A background thread returns freed memory, which
 // an idle arena would otherwise keep.
-//
-// `cache_oblivious` would add a page to each allocation of four pages or more. With 4 KiB pages,
-// that is a quarter of a filter partition, and the block cache does not count it.
 #include "api/daemon/allocator.h"
 
 #include "dataplane/base/mem.h"
@@ -17,8 +14,7 @@
 enum { PURGED_SIZE_MIN = 8 << 20 };
 
 const char *malloc_conf __attribute__((used, visibility("default"))) =
-    "oversize_threshold:65536,dirty_decay_ms:2000,background_thread:true,max_background_threads:1,"
-    "cache_oblivious:false";
+    "oversize_threshold:65536,dirty_decay_ms:2000,background_thread:true,max_background_threads:1";
 
 // By default, that arena returns every block to the kernel at once, which costs page faults. A
 // failure here only leaves it that way.
