@@ -244,7 +244,7 @@ static void open_unreported(struct node_core *self, struct shard_id id, uint64_t
     struct shard_descriptor at = {id, bytes_copy(range.start), bytes_copy(range.end), range.epoch,
                                   .split_off = true};
     MARK("node.opens_unreported");
-    // If the state is that of a removed incarnation, opening erases it and asks for the range again.
+    // Opening erases the state of a removed incarnation, and then asks for the range again.
     self->unreported = MUTANT(LEFTOVER_UNREPORTED) ? NULL : &at;
     open_replica(self, &at, incarnation);
     self->unreported = NULL;
