@@ -370,16 +370,11 @@ static void test_a_live_peer_is_spared_up_to_a_limit(void **state) {
     finish();
 }
 
-static bool is_snapshot(enum peer_message_type type, struct slice body) {
-    (void)body;
-    return type == PEER_SNAPSHOT;
-}
-
 static void fill_a_log_that_awaits_a_snapshot(void) {
     start((struct replica_budgets){.unacked_size = BUDGET, .log_size = BUDGET});
     write_to(0, 5);
     fleet_run(fleet, 2000);
-    fleet->drops = is_snapshot;
+    fleet->drops = fleet_is_snapshot;
     const struct state_machine *machine = apply_machine(node_core_apply(fleet->nodes[3].core));
     machine->ingest_begin(machine->ctx, (struct shard_id){shards[0]});
     machine->end(machine->ctx);

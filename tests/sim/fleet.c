@@ -319,6 +319,11 @@ enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind k
     return made.status;
 }
 
+bool fleet_is_snapshot(enum peer_message_type type, struct slice body) {
+    (void)body;
+    return type == PEER_SNAPSHOT;
+}
+
 struct codec_writer fleet_writer(struct fleet *self) {
     struct codec_writer w;
     buf_reset(&self->payload);
@@ -338,6 +343,16 @@ uint32_t fleet_join(struct fleet *self, uint32_t through) {
     command.node.id.v = 0;
     catalog_register_node_encode(&w, &command);
     return fleet_order(self, through) == STATUS_OK ? add(self, through) : 0;
+}
+
+struct shard_id fleet_take_shard_id(struct fleet *self, uint32_t through) {
+    struct codec_writer w = fleet_writer(self);
+    catalog_take_id_encode(&w);
+    struct catalog_result result = {0};
+    enum status st = fleet_order(self, through);
+    if (st == STATUS_OK) { st = catalog_result_decode(buf_slice(&self->answer), &result); }
+    ASSERT(st == STATUS_OK);
+    return (struct shard_id){result.id};
 }
 
 enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards) {

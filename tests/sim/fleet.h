@@ -78,6 +78,8 @@ uint64_t fleet_true_time_us(const struct fleet *self);
 struct catalog *fleet_catalog(struct fleet *self, uint32_t node);
 // Returns NULL when the node is down or has none.
 struct replica *fleet_replica(struct fleet *self, uint32_t node, uint64_t shard);
+// A filter for `drops`.
+bool fleet_is_snapshot(enum peer_message_type type, struct slice body);
 
 // Calls go through a node, and run the fleet until they end, for 3 s at most.
 //
@@ -88,6 +90,7 @@ enum status fleet_order(struct fleet *self, uint32_t through);
 enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind kind,
                        struct slice key);
 enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards);
+struct shard_id fleet_take_shard_id(struct fleet *self, uint32_t through);
 // Keys are full keys.
 enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value);
 // Returns 0 when the key is absent, UINT64_MAX when the read fails.

@@ -165,15 +165,6 @@ static void expect_service(void) {
     }
 }
 
-static struct shard_id take_shard_id(void) {
-    struct catalog_result result;
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_take_id_encode(&w);
-    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
-    assert_int_equal(catalog_result_decode(buf_slice(&fleet->answer), &result), STATUS_OK);
-    return (struct shard_id){result.id};
-}
-
 static void split(struct shard_id right) {
     struct codec_writer w = fleet_writer(fleet);
     command_split_encode(&w, &(struct command_split){right, .key = MIDDLE});
@@ -290,7 +281,7 @@ static void test_a_retry_counts_once_after_time_jumps(void **state) {
     plan_merge();
     AWAIT(catalog_absorbed_count(fleet_catalog(fleet, FIRST)) > 0)
     expect_retries_to_change_nothing();
-    split(take_shard_id());
+    split(fleet_take_shard_id(fleet, 1));
     expect_retries_to_change_nothing();
 }
 
@@ -316,7 +307,7 @@ static void test_history_lasts_one_retention_period(void **state) {
 
 static void test_an_unreported_split_survives_a_restart(void **state) {
     (void)state;
-    const struct shard_id right = take_shard_id();
+    const struct shard_id right = fleet_take_shard_id(fleet, 1);
     isolate();
     split(right);
     outage(WEEK_US);

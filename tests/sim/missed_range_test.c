@@ -137,11 +137,6 @@ static void merge_at(struct slice key) {
     AWAIT(!is_boundary(key))
 }
 
-static bool is_snapshot(enum peer_message_type type, struct slice body) {
-    (void)body;
-    return type == PEER_SNAPSHOT;
-}
-
 static void truncate_log_of(struct slice key) {
     for (int i = 0; i < 3; i++) {
         assert_int_equal(fleet_put(fleet, 1, key, 2), STATUS_OK);
@@ -188,7 +183,7 @@ static void merge_shards_of_different_survivors(bool right_splits) {
     trim_eagerly();
     lead(RIGHT, 1);
     fleet_run(fleet, SECOND);
-    fleet->drops = is_snapshot;
+    fleet->drops = fleet_is_snapshot;
     fleet->nodes[2].deaf_to_shard = LEFT;
     split_at(MIDDLE);
     fleet->nodes[3].deaf_to_shard = RIGHT;
@@ -356,7 +351,7 @@ static void test_a_removed_replica_first_applies_a_split_that_the_catalog_proves
 static void inherit_a_split(uint32_t proposer) {
     trim_eagerly();
     lead(LEFT, proposer);
-    fleet->drops = is_snapshot;
+    fleet->drops = fleet_is_snapshot;
     fleet->nodes[3].deaf_to_shard = RIGHT;
     put_both(1, 2);
     fleet->nodes[1].flushes = false;

@@ -533,12 +533,6 @@ static void ignore_result(struct replica_proposal *proposal,
     (void)proposal, (void)result;
 }
 
-static void take_shard_id(void) {
-    struct codec_writer w = fleet_writer(fleet);
-    catalog_take_id_encode(&w);
-    order();
-}
-
 static void propose_split(uint32_t leader) {
     static struct replica_proposal proposal;
     proposal = (struct replica_proposal){.shard_epoch = 1, .done = ignore_result};
@@ -560,7 +554,7 @@ static bool is_split_report(enum peer_message_type type, struct slice body) {
 static void test_an_unreported_split_survives_a_decommission(void **state) {
     (void)state;
     join();
-    take_shard_id();
+    fleet_take_shard_id(fleet, 3);
     place(LEFT, "4");
     AWAIT(shard(LEFT)->target_count == 0)
     assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
@@ -580,17 +574,12 @@ static void test_an_unreported_split_survives_a_decommission(void **state) {
     assert_int_equal(fleet_get(fleet, 2, LOW), 7);
 }
 
-static bool is_snapshot(enum peer_message_type type, struct slice body) {
-    (void)body;
-    return type == PEER_SNAPSHOT;
-}
-
 // Regression: a crash brought back the state of a removed replica, and a catalog without its shard.
 // The next replica opened without a range, and its snapshot crashed the node (v12 seed 1610487).
 static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
     (void)state;
     join();
-    take_shard_id();
+    fleet_take_shard_id(fleet, 3);
     place(LEFT, "124");
     AWAIT(shard(LEFT)->target_count == 0)
     assert_int_equal(fleet_put(fleet, 2, LOW, 7), STATUS_OK);
@@ -598,7 +587,7 @@ static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
     propose_split(1);
     fleet_run(fleet, 2 * SECOND);
     fleet->nodes[4].flushes = false;
-    fleet->drops = is_snapshot;
+    fleet->drops = fleet_is_snapshot;
     AWAIT(shard(THIRD) != NULL)
     place(THIRD, "1");
     AWAIT(shard(THIRD)->target_count == 0 && fleet_replica(fleet, 4, THIRD) == NULL)
@@ -619,7 +608,7 @@ static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
 static void split_during_a_move(void) {
     join();
     join();
-    take_shard_id();
+    fleet_take_shard_id(fleet, 3);
     struct catalog_place_shard command = {
         {LEFT},
         1,

@@ -50,9 +50,7 @@ static void age(void) {
         fleet->nodes[node].flushes = false;
     }
     for (uint32_t i = 0; i < NODE_TOMBSTONES_RECENT_IDS; i++) {
-        struct codec_writer w = fleet_writer(fleet);
-        catalog_take_id_encode(&w);
-        assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+        fleet_take_shard_id(fleet, 1);
     }
     fleet_run(fleet, SECOND);  // until all nodes have seen the last id
 }
