@@ -72,10 +72,11 @@ void node_core_config_defaults(struct node_core_config *config) {
     node_memory_configure(config, 0);
 }
 
-static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
+static const struct state_machine *machine_for(void *ctx, struct shard_id shard,
+                                               const struct shard_descriptor *opening) {
     struct node_core *self = ctx;
     if (shard_id_equal(shard, SHARD_CATALOG)) { return node_core__group_machine(self); }
-    node_core__describe_shard(self, shard);
+    node_core__describe_shard(self, shard, opening);
     return apply_machine(self->apply);
 }
 

@@ -195,7 +195,6 @@ struct node_core {
     uint32_t report_position;  // watches are reported in turn
     struct shard_id *refused;  // of this node's replicas: their logs cannot be trusted
     uint32_t refused_count;
-    const struct shard_descriptor *unreported;  // set while open_unreported opens it
 
     struct node_operations *operations;
     struct node_quota *quotas;  // a table of the keyspaces that have one
@@ -308,7 +307,9 @@ void node_core__place_again(struct node_core *self);
 struct log_bounds node_core__bounds(const struct node_core *self, struct shard_id shard);
 bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
                            uint64_t incarnation);
-void node_core__describe_shard(struct node_core *self, struct shard_id shard);
+// Uses `fallback`, which may be NULL, if the catalog lacks the shard.
+void node_core__describe_shard(struct node_core *self, struct shard_id shard,
+                               const struct shard_descriptor *fallback);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);
 

@@ -79,12 +79,11 @@ static uint64_t incarnation_here(struct node_core *self, const struct shard_desc
 }
 
 // The state machine forgets a shard with its replica, so it is told again whenever one asks for it.
-void node_core__describe_shard(struct node_core *self, struct shard_id shard) {
+void node_core__describe_shard(struct node_core *self, struct shard_id shard,
+                               const struct shard_descriptor *fallback) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     if (at == NULL) { at = catalog_absorbed(self->catalog, shard); }
-    if (at == NULL && self->unreported != NULL && shard_id_equal(self->unreported->id, shard)) {
-        at = self->unreported;
-    }
+    if (at == NULL && !MUTANT(LEFTOVER_UNREPORTED)) { at = fallback; }
     if (at == NULL || apply_is_ranged(self->apply, shard)) { return; }
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_range range =
@@ -203,7 +202,7 @@ static void remove_leftover(struct node_core *self, const struct shard_descripto
     }
     MARK("node.leftover_state");
     const struct state_machine *machine = apply_machine(self->apply);
-    node_core__describe_shard(self, at->id);
+    node_core__describe_shard(self, at->id, NULL);
     machine->remove(machine->ctx, at->id);
 }
 
@@ -244,10 +243,7 @@ static void open_unreported(struct node_core *self, struct shard_id id, uint64_t
     struct shard_descriptor at = {id, bytes_copy(range.start), bytes_copy(range.end), range.epoch,
                                   .split_off = true};
     MARK("node.opens_unreported");
-    // Opening erases the state of a removed incarnation, and then asks for the range again.
-    self->unreported = MUTANT(LEFTOVER_UNREPORTED) ? NULL : &at;
     open_replica(self, &at, incarnation);
-    self->unreported = NULL;
     shard_descriptor_deinit(&at);
     node_core__report_splits(self, false);
 }

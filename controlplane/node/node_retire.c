@@ -70,7 +70,7 @@ static bool retire(struct node_core *self, struct shard_id id, struct slice star
         return false;
     }
     MARK("node.retires_absorbed");
-    node_core__describe_shard(self, id);
+    node_core__describe_shard(self, id, NULL);
     apply_vacate(self->apply, id);
     participant_on_split(self->participant, id);
     node_core__place_again(self);  // a later shard may wait for its keys

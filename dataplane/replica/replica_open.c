@@ -132,7 +132,8 @@ static void wipe(struct recovery *self) {
         return;
     }
     // The owner says anew what an empty replica is: after a split it is hollow.
-    const struct state_machine *machine = config->machine_for(config->ctx, replica->descriptor.id);
+    const struct state_machine *machine =
+        config->machine_for(config->ctx, replica->descriptor.id, &replica->descriptor);
     if (machine->range != NULL && machine->hollow(machine->ctx, replica->descriptor.id)) {
         self->health = RAFT_HOLLOW;
     }

@@ -84,7 +84,7 @@ void replica__retire_flush_done(struct replica_table *table) {
         const struct replica_retiring it = table->retiring[i - 1];
         if (!it.flushing) { continue; }
         const struct state_machine *machine =
-            table->config.machine_for(table->config.ctx, it.shard);
+            table->config.machine_for(table->config.ctx, it.shard, NULL);
         machine->remove(machine->ctx, it.shard);
         remove_log(table, it.shard);
         table->retiring[i - 1] = table->retiring[--table->retiring_count];

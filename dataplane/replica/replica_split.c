@@ -242,7 +242,7 @@ static void open_right(struct replica_table *table, const struct replica_halves 
 
 void replica__split_off(struct replica_table *table, struct shard_id donor,
                         const struct log_entry *entry, const struct shard_split *split) {
-    const struct state_machine *machine = table->config.machine_for(table->config.ctx, donor);
+    const struct state_machine *machine = table->config.machine_for(table->config.ctx, donor, NULL);
     const struct shard_range held = machine->range(machine->ctx, donor);
     struct replica_halves halves = {.incarnation = 1};
     struct apply_result result;

@@ -158,7 +158,7 @@ static enum status admit(struct replica_table *self, struct shard_id shard, uint
     if (written && lives == 0) { lives = 1; }  // by a version that knew no incarnations
     if (lives > incarnation) { return STATUS_FAILED_PRECONDITION; }
     if (lives == 0 || lives == incarnation) { return STATUS_OK; }
-    const struct state_machine *machine = self->config.machine_for(self->config.ctx, shard);
+    const struct state_machine *machine = self->config.machine_for(self->config.ctx, shard, NULL);
     machine->remove(machine->ctx, shard);
     log->remove(log->ctx, shard, lives);
     return log->bounds(log->ctx, shard, bounds);
@@ -185,7 +185,7 @@ enum status replica_table_open_as(struct replica_table *self,
     replica->sequence_base = self->sequence_high;
     replica->sequence_submitted = self->sequence_high;
     shard_descriptor_copy(&replica->descriptor, descriptor);
-    replica->machine = self->config.machine_for(self->config.ctx, descriptor->id);
+    replica->machine = self->config.machine_for(self->config.ctx, descriptor->id, descriptor);
     st = replica__recover(replica, &bounds);
     if (st != STATUS_OK) {
         shard_descriptor_deinit(&replica->descriptor);

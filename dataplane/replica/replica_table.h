@@ -32,8 +32,10 @@ struct replica_table_config {
     const struct log_store *log;
     struct support *support;  // shared with nobody else; the table drives it
     struct hlc_clock *hlc;
-    // Which state machine serves a shard (catalogue or data).
-    const struct state_machine *(*machine_for)(void *ctx, struct shard_id shard);
+    // Which state machine serves a shard (catalogue or data). `opening` describes the replica
+    // that is being opened, and is NULL otherwise.
+    const struct state_machine *(*machine_for)(void *ctx, struct shard_id shard,
+                                               const struct shard_descriptor *opening);
     // Leadership of a shard changed or became known (may be NULL): for routing.
     void (*leader_changed)(void *ctx, struct shard_id shard, struct node_id leader, uint64_t term);
     // The membership that a shard uses here is another (may be NULL). Not to be answered by opening

@@ -127,7 +127,9 @@ static bool machine_hollow(void *ctx, struct shard_id shard) {
     (void)shard;
     return false;
 }
-static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
+static const struct state_machine *machine_for(void *ctx, struct shard_id shard,
+                                               const struct shard_descriptor *opening) {
+    (void)opening;
     (void)shard;
     return &((struct cluster_node *)ctx)->machine;
 }

@@ -162,7 +162,8 @@ void world_flush_end(struct world_node *node, bool flushed);
 
 // replica_world_machine.c
 uint64_t world_digest(const struct world_state *state);
-const struct state_machine *world_machine_for(void *ctx, struct shard_id shard);
+const struct state_machine *world_machine_for(void *ctx, struct shard_id shard,
+                                              const struct shard_descriptor *opening);
 void world_machine_init(struct world_node *node);
 
 struct replica *world_replica(struct world *self, uint32_t number);

@@ -287,7 +287,9 @@ static void machine_digest_close(void *ctx, struct state_digest *state) {
     mem_free(state);
 }
 
-const struct state_machine *world_machine_for(void *ctx, struct shard_id shard) {
+const struct state_machine *world_machine_for(void *ctx, struct shard_id shard,
+                                              const struct shard_descriptor *opening) {
+    (void)opening;
     (void)shard;
     return &((struct world_node *)ctx)->machine;
 }

@@ -84,7 +84,9 @@ static bool catalog_hollow(void *ctx, struct shard_id shard) {
     return false;
 }
 
-static const struct state_machine *machine_for(void *ctx, struct shard_id shard) {
+static const struct state_machine *machine_for(void *ctx, struct shard_id shard,
+                                               const struct shard_descriptor *opening) {
+    (void)opening;
     const struct world_node *node = ctx;
     return shard_id_equal(shard, SHARD_CATALOG) ? &node->catalog : apply_machine(node->apply);
 }
