@@ -571,7 +571,8 @@ static bool final_retry(struct sim_client *self) {
     if (self->found_full && sim_full_disk_is_recent(self->world)) { return true; }
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool again = self->world->plan.clock_hours || hangs || self->turned_away ||
-                 sim_losses_has_outcast(self->world);
+                 sim_losses_has_outcast(self->world) ||
+                 sim_faults_is_throttling(&self->world->faults);
     return again && self->final_tries++ < FINAL_TRIES_MAX;
 }
 

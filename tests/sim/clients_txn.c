@@ -365,7 +365,8 @@ static void read_failed(struct sim_txn_client *self, const struct router_result 
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool full = result != NULL &&
                 (result->status == STATUS_OVERLOADED || result->status == STATUS_CLOCK_AHEAD);
-    bool again = self->world->plan.clock_hours || hangs || full;
+    bool again = self->world->plan.clock_hours || hangs || full ||
+                 sim_faults_is_throttling(&self->world->faults);
     // Peers ignore a decommissioned node. A real one exits, but here it runs until this client is
     // done, and it may have been decommissioned during the read.
     const struct sim_node *gateway = self->calls[0].call.node;

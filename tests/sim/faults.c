@@ -624,3 +624,18 @@ void sim_faults_heal_but(struct sim_faults *self, uint32_t broken) {
 void sim_faults_heal(struct sim_faults *self) {
     sim_faults_heal_but(self, 0);
 }
+
+bool sim_faults_is_throttling(const struct sim_faults *self) {
+    const struct sim_world *world = self->world;
+    if (world->plan.snapshot_bytes_per_s == 0) { return false; }
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (!world->nodes[i].up || (world->broken >> i & 1) != 0) { continue; }
+        const struct replica_table *table = node_core_table(world->nodes[i].core);
+        for (uint32_t position = 0; position < replica_table_count(table); position++) {
+            struct replica_frontiers frontiers;
+            replica_frontiers(replica_table_at(table, position), &frontiers);
+            if (frontiers.snapshots_out > 0) { return true; }
+        }
+    }
+    return false;
+}
