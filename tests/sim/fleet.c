@@ -3,6 +3,7 @@
 // has no judges: its user states what must hold.
 #include "tests/sim/fleet.h"
 
+#include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_data_repair.h"
 #include "dataplane/base/assert.h"
