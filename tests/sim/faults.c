@@ -634,7 +634,7 @@ bool sim_faults_is_throttling(const struct sim_faults *self) {
         for (uint32_t position = 0; position < replica_table_count(table); position++) {
             struct replica_frontiers frontiers;
             replica_frontiers(replica_table_at(table, position), &frontiers);
-            if (frontiers.snapshots_out > 0) { return true; }
+            if (frontiers.snapshot_out_bytes >= world->plan.snapshot_bytes_per_s) { return true; }
         }
     }
     return false;
