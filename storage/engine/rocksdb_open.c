@@ -47,7 +47,7 @@ enum {
     CACHE_SHARD_BITS_MAX = 6,
     BLOCK_SIZE = 8 << 10,
     METADATA_BLOCK_SIZE = 14 << 10,  // jemalloc pads a larger block by a page, beyond the budget
-    BLOOM_BITS_PER_KEY = 10,  // one false positive in a hundred
+    BLOOM_BITS_PER_KEY = 10,         // one false positive in a hundred
     MEMTABLE_BLOOM_PERCENT = 5,
     // Of one store. RocksDB gives one of three to flushes. The threads are shared by all stores of
     // the process, and grow by themselves only to what one store wants. Keep to one flush at a
