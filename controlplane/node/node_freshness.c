@@ -15,17 +15,28 @@ static bool can_follow(const struct node_core *self, const struct node_heard *pe
            support_is_answering(&self->support, peer->node, env_now(self->config.env));
 }
 
+static bool heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns) {
+    for (uint32_t i = 0; i < self->heard_count; i++) {
+        const struct node_heard *peer = &self->heard[i];
+        if (node_id_equal(peer->node, node) && peer->heard_ns >= since_ns) {
+            return can_follow(self, peer);
+        }
+    }
+    return node_id_equal(node, self->config.self.id);
+}
+
+// A member's quorum must include the leader, because members ignore gossiped changes.
 static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) {
+    const struct replica *member = replica_table_find(self->table, SHARD_CATALOG);
+    if (member != NULL && !heard_since(self, replica_leader(member, &(uint64_t){0}), since_ns) &&
+        !MUTANT(FRESH_WITHOUT_LEADER)) {
+        return false;
+    }
     struct node_id voters[SHARD_REPLICAS_MAX];
     const uint32_t count = node_core__group(self, voters);
     uint32_t heard = 0;
     for (uint32_t i = 0; i < count; i++) {
-        bool found = node_id_equal(voters[i], self->config.self.id);
-        for (uint32_t k = 0; k < self->heard_count && !found; k++) {
-            found = node_id_equal(self->heard[k].node, voters[i]) &&
-                    self->heard[k].heard_ns >= since_ns && can_follow(self, &self->heard[k]);
-        }
-        heard += found;
+        heard += heard_since(self, voters[i], since_ns);
     }
     return heard > count / 2;
 }

@@ -473,28 +473,28 @@ static void test_a_lagging_peer_brings_back_no_grant(void **state) {
     assert_false(admits_app(GATEWAY));
 }
 
-static enum status missing_keyspace(void) {
+static enum status missing_keyspace(uint32_t node) {
     struct err err = {0};
-    return node_core_not_found(core(GATEWAY), "keyspace", SLICE_LITERAL("new"), &err);
+    return node_core_not_found(core(node), "keyspace", SLICE_LITERAL("new"), &err);
 }
 
 static void test_a_stale_catalog_denies_no_keyspace(void **state) {
     (void)state;
-    assert_int_equal(missing_keyspace(), STATUS_NOT_FOUND);
+    assert_int_equal(missing_keyspace(GATEWAY), STATUS_NOT_FOUND);
     fleet->nodes[GATEWAY].side = 1;
     fleet_run(fleet, 900);
     assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
     fleet->nodes[GATEWAY].side = 0;
     do {
-        assert_int_equal(missing_keyspace(), STATUS_UNAVAILABLE);
+        assert_int_equal(missing_keyspace(GATEWAY), STATUS_UNAVAILABLE);
         fleet_run(fleet, FLEET_STEP_MS);
     } while (catalog_keyspace_by_name(fleet_catalog(fleet, GATEWAY), SLICE_LITERAL("new")) == NULL);
-    AWAIT(missing_keyspace() == STATUS_NOT_FOUND)
+    AWAIT(missing_keyspace(GATEWAY) == STATUS_NOT_FOUND)
 }
 
 static void test_a_node_that_can_only_receive_denies_no_keyspace(void **state) {
     (void)state;
-    assert_int_equal(missing_keyspace(), STATUS_NOT_FOUND);
+    assert_int_equal(missing_keyspace(GATEWAY), STATUS_NOT_FOUND);
     for (uint32_t node = 1; node <= fleet->count; node++) {
         fleet->nodes[node].deaf_to = GATEWAY;
     }
@@ -502,7 +502,27 @@ static void test_a_node_that_can_only_receive_denies_no_keyspace(void **state) {
     assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
     fleet_run(fleet, 200);
     assert_null(catalog_keyspace_by_name(fleet_catalog(fleet, GATEWAY), SLICE_LITERAL("new")));
-    assert_int_equal(missing_keyspace(), STATUS_UNAVAILABLE);
+    assert_int_equal(missing_keyspace(GATEWAY), STATUS_UNAVAILABLE);
+}
+
+// Regression: it still heard a quorum, but a member learns of changes only from the leader.
+static void test_a_member_without_its_leader_denies_no_keyspace(void **state) {
+    (void)state;
+    const uint32_t member = 2;
+    assert_true(replica_is_leader(fleet_replica(fleet, 1, SHARD_CATALOG.v)));
+    assert_int_equal(missing_keyspace(member), STATUS_NOT_FOUND);
+    fleet->nodes[1].deaf_to = member;
+    fleet->nodes[member].deaf_to = 1;
+    fleet_run(fleet, 800);
+    assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
+    for (uint32_t ms = 0; ms < 2 * SECOND; ms += FLEET_STEP_MS) {
+        assert_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
+        assert_int_equal(missing_keyspace(member), STATUS_UNAVAILABLE);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    fleet->nodes[1].deaf_to = fleet->nodes[member].deaf_to = 0;
+    AWAIT(missing_keyspace(member) == STATUS_NOT_FOUND)
+    assert_non_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
 }
 
 int main(void) {
@@ -524,6 +544,7 @@ int main(void) {
         TEST(test_a_lagging_peer_brings_back_no_grant),
         TEST(test_a_stale_catalog_denies_no_keyspace),
         TEST(test_a_node_that_can_only_receive_denies_no_keyspace),
+        TEST(test_a_member_without_its_leader_denies_no_keyspace),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
