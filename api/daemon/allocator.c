@@ -3,6 +3,9 @@
 // it. Bursts on different threads would therefore add up. So all threads take large blocks from
 // one arena, the one for "oversize" allocations. A background thread returns freed memory, which
 // an idle arena would otherwise keep.
+//
+// Smaller blocks share two arenas, since any thread may fill the block cache, and each arena keeps
+// the metadata of its own peak. Threads cache only small objects, since idle ones never free them.
 #include "api/daemon/allocator.h"
 
 #include "dataplane/base/mem.h"
@@ -14,7 +17,8 @@
 enum { PURGED_SIZE_MIN = 8 << 20 };
 
 const char *malloc_conf __attribute__((used, visibility("default"))) =
-    "oversize_threshold:65536,dirty_decay_ms:2000,background_thread:true,max_background_threads:1";
+    "narenas:2,tcache_max:4096,oversize_threshold:65536,"
+    "dirty_decay_ms:2000,background_thread:true,max_background_threads:1";
 
 // By default, that arena returns every block to the kernel at once, which costs page faults. A
 // failure here only leaves it that way.
