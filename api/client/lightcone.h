@@ -64,6 +64,7 @@ void lc_close(struct lc_client *self);
 // Returns the number that requests name a keyspace by. Asks the cluster when the name is new,
 // and waits. A keyspace that was deleted and made again has another number: after NOT_FOUND, call
 // this again. For an active-active keyspace, it chooses a home: see lc_keyspace_home.
+// Returns UNAVAILABLE if the nodes' catalogs may be too old to know the name.
 NODISCARD enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                                   struct err *err);
 // Makes a transaction id. It begins with the time, which spares the servers work; any 16 bytes that

@@ -25,7 +25,7 @@ static bool heard_since(const struct node_core *self, struct node_id node, uint6
     return node_id_equal(node, self->config.self.id);
 }
 
-// A member's quorum must include the leader, because members ignore gossiped changes.
+// A member's quorum must include the leader, because its catalog follows the log.
 static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) {
     const struct replica *member = replica_table_find(self->table, SHARD_CATALOG);
     if (member != NULL && !heard_since(self, replica_leader(member, &(uint64_t){0}), since_ns) &&

@@ -3,7 +3,7 @@
 import unittest
 
 import grpc
-from cluster import Cluster, pb, wait
+from cluster import Cluster, cli, pb, wait
 
 
 def read(node, keyspace):
@@ -34,5 +34,8 @@ class StaleCatalogTest(unittest.TestCase):
         for node in self.nodes[:2]:
             node.pause()
         wait_for_code(self.nodes[2], grpc.StatusCode.UNAVAILABLE)
+        for command in ("kv get missing k", "keyspace delete missing", "keyspace erase missing", "grant add app reader missing"):
+            with self.subTest(command):
+                self.assertIn("may be out of date", cli("--timeout", "2s", *command.split(), address=self.nodes[2].rpc, check=False).stderr)
         self.nodes[0].resume()
         wait_for_code(self.nodes[2], grpc.StatusCode.NOT_FOUND)
