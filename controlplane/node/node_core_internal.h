@@ -27,6 +27,8 @@ struct node_heard {
     uint64_t delta_version;  // that the latest delta for it leads to
     uint64_t delta_due_ns;   // until then that delta is on its way
     uint64_t grants_synced;  // see struct node_grants
+    uint64_t awaited;        // its version at awaited_ns; replaced once this node has caught up
+    uint64_t awaited_ns;
 };
 
 // A shard whose members are changing, and how far its leader, which is here, is.

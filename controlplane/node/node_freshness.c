@@ -8,11 +8,16 @@
 #include "dataplane/base/mutant.h"
 
 #define SILENCE_NS UINT64_C(750000000)
+// A creation waits only 5 s for a lagging node, which may need twice this long to notice its lag.
+#define LAG_NS_MAX UINT64_C(2000000000)
 
 // A node that can only receive hears of new versions, but its requests for them are lost.
 static bool can_follow(const struct node_core *self, const struct node_heard *peer) {
-    return peer->version <= catalog_version(self->catalog) ||
-           support_is_answering(&self->support, peer->node, env_now(self->config.env));
+    const uint64_t version = catalog_version(self->catalog);
+    const uint64_t now_ns = env_now(self->config.env);
+    const bool lags = version < peer->awaited && now_ns - peer->awaited_ns > LAG_NS_MAX;
+    if (lags && !MUTANT(FRESH_WHILE_LAGGING)) { return false; }
+    return peer->version <= version || support_is_answering(&self->support, peer->node, now_ns);
 }
 
 static bool heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns) {

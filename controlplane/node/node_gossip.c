@@ -191,6 +191,10 @@ enum status node_core__on_catalog(struct node_core *self, struct node_id from, s
                               .heard_ns = env_now(self->config.env)};
     node_core__freshness_update(self);
     struct node_heard *heard = note_version(self, &news);
+    if (heard != NULL && heard->awaited <= catalog_version(self->catalog)) {
+        heard->awaited = version;
+        heard->awaited_ns = news.heard_ns;
+    }
     const bool regroups = node_core__may_regroup(self);
     if (delta.size > 0 && regroups) { node_core__group_check(self, delta); }
     if (delta.size > 0 && (self->catalog_machine == NULL || regroups)) {

@@ -525,6 +525,20 @@ static void test_a_member_without_its_leader_denies_no_keyspace(void **state) {
     assert_non_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
 }
 
+static void test_a_lagging_member_denies_no_keyspace(void **state) {
+    (void)state;
+    const uint32_t member = 2;
+    assert_int_equal(missing_keyspace(member), STATUS_NOT_FOUND);
+    fleet->nodes[member].deaf_to_shard = SHARD_CATALOG.v;
+    assert_int_equal(fleet_keyspace(fleet, "new", 1), STATUS_OK);
+    fleet_run(fleet, 4 * SECOND);
+    assert_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
+    assert_int_equal(missing_keyspace(member), STATUS_UNAVAILABLE);
+    fleet->nodes[member].deaf_to_shard = 0;
+    AWAIT(missing_keyspace(member) == STATUS_NOT_FOUND)
+    assert_non_null(catalog_keyspace_by_name(fleet_catalog(fleet, member), SLICE_LITERAL("new")));
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -545,6 +559,7 @@ int main(void) {
         TEST(test_a_stale_catalog_denies_no_keyspace),
         TEST(test_a_node_that_can_only_receive_denies_no_keyspace),
         TEST(test_a_member_without_its_leader_denies_no_keyspace),
+        TEST(test_a_lagging_member_denies_no_keyspace),
     };
     log_set_level(LOG_LEVEL_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
