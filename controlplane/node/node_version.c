@@ -57,6 +57,8 @@ void node_core_versions_kept(struct node_core *self, struct node_versions kept) 
     ASSERT(kept.needed >= self->versions_kept.needed && kept.known >= self->versions_kept.known);
     ASSERT(kept.needed >= kept.known);
     self->versions_kept = kept;
+    // What the catalog asked for may have been skipped under the old version.
+    self->catalog_dirty |= kept.known > self->cluster_version && !MUTANT(UPGRADE_SKIPS_CATALOG);
     self->cluster_version = kept.known;
     node_core__resume(self, NODE_TASK_OPERATIONS);
 }

@@ -1142,6 +1142,7 @@ X(HOME_COMMIT_UNNAMED, 0, "a node that has not stored the upgrade hashes a sale'
 X(HOME_PAGE_PER_FLOOR, 0, "a stream sends a page for each floor that its receiver has already reached")
 X(RELAY_AWAITS_SNAPSHOT, 64, "a hollow leader stays although its quorum needs a snapshot")
 X(FIRST_MEMBERS_UNKNOWN, 64, "a restarted leader sends no snapshot until its first membership change commits")
+X(UPGRADE_SKIPS_CATALOG, 64, "a node that stores an upgrade late leaves a merge unfinished")
 X(MERGE_NEEDS_FAST_DISKS, 64, "a merge needs a closed timestamp that is younger than a slow sync")
 X(HEALTH_IGNORES_OUTGOING, 52, "a joint shard counts as available without a majority of its outgoing voters")
 X(RELAY_SKIPS_OUTGOING, 64, "a hollow leader does not hand over to an outgoing voter")

@@ -115,6 +115,23 @@ static void test_a_drain_that_timed_out_gets_longer(void **state) {
     expect_merged(2, 1);
 }
 
+// Regression (seed 1623343): the ceded keys stayed unavailable until the next catalog change.
+static void test_a_merge_resumes_once_the_upgrade_is_stored(void **state) {
+    (void)state;
+    fleet->late_node = 3;
+    fleet_stop(fleet, 3);
+    fleet_start(fleet, 3);
+    fleet_run(fleet, 3 * SECOND);
+    lead(LEFT, 3);
+    put_both(1, 2);
+    propose_cede();
+    fleet_run(fleet, 3 * SECOND);
+    assert_true(has_ceded(3));
+    node_core_versions_kept(fleet->nodes[3].core,
+                            (struct node_versions){CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX});
+    expect_merged(2, 2);
+}
+
 // --- Crashes ---
 
 static void test_all_nodes_crash_at_any_step(void **state) {
@@ -517,6 +534,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_late_append_from_a_dead_leader_blocks_no_election,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_merge_resumes_once_the_upgrade_is_stored, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
