@@ -34,7 +34,7 @@ static inline bool access_view_is_free(const struct access_view *self) {
 NODISCARD enum status access_need_writer(const struct access_view *self, uint32_t keyspace,
                                          struct err *err);
 // Needs any grant on the keyspace. 0 stands for a name that no keyspace has, and is refused in the
-// same words. NOT_FOUND for an id that no keyspace has.
+// same words. NOT_FOUND for an unknown id; the caller checks whether the catalog is fresh.
 NODISCARD enum status access_need_keyspace(const struct access_view *self, uint32_t keyspace,
                                            struct err *err);
 NODISCARD enum status access_need(const struct access_view *self, const struct access_span *span,

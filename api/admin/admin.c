@@ -69,6 +69,12 @@ void admin__not_found(struct admin_call *call, const char *field, const char *wh
     admin__fail(call, st, st == STATUS_NOT_FOUND ? field : NULL, err.message);
 }
 
+bool admin__refuse_stale(struct admin_call *call) {
+    if (node_core_is_fresh(admin__core(call))) { return false; }
+    admin__fail(call, STATUS_UNAVAILABLE, NULL, "this node's catalog may be out of date");
+    return true;
+}
+
 void admin__reply(struct admin_call *call, const ProtobufCMessage *response) {
     admin__log_action(call, response);
     size_t size = protobuf_c_message_get_packed_size(response);

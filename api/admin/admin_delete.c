@@ -76,14 +76,10 @@ static enum status find(struct admin_call *call, bool deleted, const struct cata
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace \"%.64s\" is not deleted",
                        request->keyspace);
     }
-    if (!node_core_is_fresh(admin__core(call))) {
-        return node_core_not_found(admin__core(call), "keyspace",
-                                   slice_from_string(request->keyspace), err);
-    }
-    return err_set(err, STATUS_NOT_FOUND,
-                   other_kind ? "keyspace \"%.64s\" has been deleted already"
-                              : "there is no keyspace \"%.64s\"",
-                   request->keyspace);
+    const enum status st = node_core_not_found(admin__core(call), "keyspace",
+                                               slice_from_string(request->keyspace), err);
+    if (st != STATUS_NOT_FOUND || !other_kind) { return st; }
+    return err_set(err, st, "keyspace \"%.64s\" has been deleted already", request->keyspace);
 }
 
 static void reply(struct admin_call *call) {

@@ -83,12 +83,9 @@ static enum status take_scope(struct admin_call *call, struct catalog_grant *out
     if (strcmp(request->keyspace, "*") == 0) { return STATUS_OK; }
     const struct catalog_keyspace *keyspace = catalog_keyspace_or_home(
         node_core_catalog(admin__core(call)), slice_from_string(request->keyspace));
-    if (keyspace == NULL && !node_core_is_fresh(admin__core(call))) {
+    if (keyspace == NULL) {
         return node_core_not_found(admin__core(call), "keyspace",
                                    slice_from_string(request->keyspace), err);
-    }
-    if (keyspace == NULL) {
-        return err_set(err, STATUS_NOT_FOUND, "there is no keyspace \"%.64s\"", request->keyspace);
     }
     out->keyspace = shard_keyspace_serial(keyspace->id);
     return admin__check_all_homes(keyspace, request->keyspace, "grants", err);

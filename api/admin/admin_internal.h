@@ -88,6 +88,8 @@ bool admin__failed(struct admin_call *call, enum status st, const struct err *er
 // Fails the call because the catalogue lacks what `field` names; see node_core_not_found.
 void admin__not_found(struct admin_call *call, const char *field, const char *what,
                       const char *name);
+// Fails the call unless the catalog is fresh, and returns whether it did.
+bool admin__refuse_stale(struct admin_call *call);
 // Sends the command that call->payload holds to the catalogue.
 void admin__propose(struct admin_call *call,
                     void (*done)(struct router_call *, const struct router_result *));

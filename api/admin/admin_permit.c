@@ -16,7 +16,9 @@ const struct catalog_keyspace *admin__keyspace_granted(struct admin_call *call, 
     const enum status st = access_need_keyspace(&view, id, &err);
     access_view_close(&view);
     if (st == STATUS_OK) { return admin__keyspace_of(call, name, id); }
-    admin__fail(call, st, "keyspace", err.message);
+    if (st != STATUS_NOT_FOUND || !admin__refuse_stale(call)) {
+        admin__fail(call, st, "keyspace", err.message);
+    }
     return NULL;
 }
 

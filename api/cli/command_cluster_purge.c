@@ -6,6 +6,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/lookup.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_staging.h"
@@ -50,10 +51,10 @@ static bool is_named(const struct cli *cli, const Lightcone__V1__Keyspace *keysp
 
 // A restore leaves the former rows in a deleted keyspace of the same name.
 static enum cli_exit check_deleted(struct cli *cli) {
-    Lightcone__V1__KeyspaceListRequest deleted = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    deleted.deleted = true;
-    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, &deleted, NULL);
-    if (list == NULL) { return cli->failure; }
+    struct err err;
+    const Lightcone__V1__KeyspaceListResponse *list =
+        lookup_list(cli->session, (struct lookup){.deleted = true}, &err);
+    if (list == NULL) { return cli_fail_err(cli, &err, NULL); }
     bool has_copy = false;
     for (size_t k = 0; k < list->n_keyspaces; k++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[k];
@@ -71,8 +72,10 @@ static enum cli_exit check_deleted(struct cli *cli) {
 
 static enum cli_exit choose_keyspaces(struct purge *self) {
     struct cli *cli = self->cli;
-    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
-    if (list == NULL) { return cli->failure; }
+    struct err err;
+    const Lightcone__V1__KeyspaceListResponse *list =
+        lookup_list(cli->session, (struct lookup){0}, &err);
+    if (list == NULL) { return cli_fail_err(cli, &err, NULL); }
     self->request.keyspace_ids = arena_alloc(list->n_keyspaces + 1, sizeof(uint32_t));
     for (size_t i = 0; i < cli->args.operand_count; i++) {
         const char *name = args_operand(&cli->args, i);
@@ -86,7 +89,6 @@ static enum cli_exit choose_keyspaces(struct purge *self) {
             self->request.keyspace_ids[self->request.n_keyspace_ids++] = keyspace->id;
         }
         if (found) { continue; }
-        struct err err;
         (void)err_not_found(&err, "keyspace", slice_from_string(name));
         return cli_fail_err(cli, &err, "omit any @REGION; after `keyspace erase`, use --erased");
     }
@@ -184,7 +186,7 @@ static enum status poll_homes(struct purge *self) {
 static enum status check_unchanged(struct purge *self) {
     struct err err;
     const Lightcone__V1__KeyspaceListResponse *list =
-        CALL(self->cli->session, KeyspaceList, NULL, &err);
+        lookup_list(self->cli->session, (struct lookup){0}, &err);
     if (list == NULL) { return note_error(self, &err); }
     size_t count = 0;
     bool has_new = false;
@@ -251,7 +253,8 @@ static enum cli_exit run_purge(struct cli *cli) {
         return cli_usage(cli, "give a KEYSPACE or --erased");
     }
     struct purge self = {cli, .request = LIGHTCONE__V1__NODE_PURGE_REQUEST__INIT};
-    enum cli_exit exit = choose_keyspaces(&self);
+    enum cli_exit exit = session_connect(cli, NULL);
+    if (exit == CLI_OK) { exit = choose_keyspaces(&self); }
     if (exit != CLI_OK) { return exit; }
     const uint64_t limit_ms = args_number(&cli->args, "wait-seconds");
     self.wait = wait_start(limit_ms != 0 ? limit_ms : WAIT_FOREVER, PAUSE_MS);

@@ -8,6 +8,7 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
+#include "api/cli/session/lookup.h"
 #include "api/cli/shard_walk.h"
 #include "dataplane/base/plural.h"
 
@@ -161,8 +162,10 @@ static enum status show_homes(struct cli *cli, const char *name, struct err *err
     return st;
 }
 
-static enum status show(struct cli *cli, const Lightcone__V1__KeyspaceListResponse *list,
-                        struct err *err) {
+static enum status show(struct cli *cli, struct err *err) {
+    const Lightcone__V1__KeyspaceListResponse *list =
+        lookup_list(cli->session, (struct lookup){.id = cli->session->keyspace}, err);
+    if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *keyspace = list->keyspaces[i];
         if (keyspace->id != cli->session->keyspace) { continue; }
@@ -176,10 +179,8 @@ static enum cli_exit run(struct cli *cli) {
     const char *name = args_operand(&cli->args, 0);
     const enum cli_exit exit = session_connect(cli, &(struct session_options){.keyspace = name});
     if (exit != CLI_OK) { return exit; }
-    const Lightcone__V1__KeyspaceListResponse *list = ASK(cli, KeyspaceList, NULL, NULL);
-    if (list == NULL) { return cli->failure; }
     struct err err = {0};
-    return show(cli, list, &err) == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+    return show(cli, &err) == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
 const struct cli_command commands_keyspace_show = {

@@ -13,7 +13,6 @@
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 
@@ -25,7 +24,6 @@
 
 enum { LC_TARGETS_MAX = 2 * LC_ADDRESSES_MAX, LC_STANDBY_WAIT_MS = 2000 };
 enum { LC_PATH_SIZE = 128, LC_CONNECT_SHARE = 4, LC_HEAD_START_MS = 200, LC_LOOK_MS = 5 };
-enum { LC_CATCH_UP_MS = 2000, LC_CATCH_UP_PAUSE_MS = 100 };
 enum { LC_RATE_PAUSE_MS = 250, LC_RATE_ATTEMPT_MS_MIN = 500 };
 static const uint64_t LC_MS = UINT64_C(1000000);
 
@@ -511,32 +509,26 @@ static uint32_t lc_keyspace_id(struct lc_client *self, const char *name) {
     return id;
 }
 
-// A map may be stale, and lacks the keyspaces that the user has no grant for. Only a call that
-// names the keyspace tells why it is missing.
-static enum status lc_keyspace_missing(struct lc_client *self, const char *name, struct err *err) {
+// A user's map lacks the keyspaces that the user has no grant for. A call that names the keyspace
+// brings out the node's refusal.
+static enum status lc_keyspace_check_grant(struct lc_client *self, const char *name,
+                                           struct err *err) {
+    if (self->credentials.dir[0] == '\0') { return STATUS_OK; }
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     Lightcone__V1__TopicListResponse *response = NULL;
-    request.keyspace = (char *)(uintptr_t)name;
-    if (name[0] != '\0') {
-        const enum status st = lc_admin_topic_list(self, 0, &request, &response, err);
-        lightcone__v1__topic_list_response__free_unpacked(response, NULL);
-        if (st == STATUS_OK) {
-            return err_set(err, STATUS_UNAVAILABLE, "keyspace '%s' has not reached all nodes yet",
-                           name);
-        }
-        if (lc__is_refusal(st) || st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED) {
-            return st;
-        }
-    }
-    return err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'", name);
+    char keyspace[LC_PATH_SIZE];  // Grants cover all homes, so a mistyped home is no refusal.
+    (void)snprintf(keyspace, sizeof(keyspace), "%.*s", (int)strcspn(name, "@"), name);
+    request.keyspace = keyspace;
+    struct err refusal;
+    const enum status st = lc_admin_topic_list(self, 0, &request, &response, &refusal);
+    lightcone__v1__topic_list_response__free_unpacked(response, NULL);
+    return lc__is_refusal(st) ? err_set(err, st, "%s", refusal.message) : STATUS_OK;
 }
 
-// Leaves *out_id at 0 if a new map lacks the name.
-static enum status lc_keyspace_fetch(struct lc_client *self, const char *name, uint32_t *out_id,
-                                     struct err *err) {
-    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+static enum status lc_keyspace_fetch(struct lc_client *self, const char *name, bool fresh,
+                                     uint32_t *out_id, struct err *err) {
     Lightcone__V1__MapGetResponse *response = NULL;
-    enum status st = lc_admin_map_get(self, 0, &request, &response, err);
+    enum status st = lc__stale_get_map(self, fresh, &response, err);
     if (st != STATUS_OK) { return st; }
     for (size_t i = 0; i < response->n_keyspaces && *out_id == 0; i++) {
         if (strcmp(response->keyspaces[i]->name, name) == 0) {
@@ -550,7 +542,8 @@ static enum status lc_keyspace_fetch(struct lc_client *self, const char *name, u
     (void)pthread_mutex_lock(&self->mu);
     self->map_wanted = true;
     (void)pthread_mutex_unlock(&self->mu);
-    return st;
+    if (*out_id != 0 || st != STATUS_OK) { return st; }
+    return err_set(err, STATUS_NOT_FOUND, "no keyspace '%s'", name);
 }
 
 enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
@@ -560,12 +553,10 @@ enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_
     lc__home_named(self, *out_id, name);
     if (*out_id == 0) { *out_id = lc__home_cached(self, name); }
     if (*out_id != 0) { return STATUS_OK; }
-    const uint64_t until_ns = lc__now_ns() + min_u64(self->timeout_ms, LC_CATCH_UP_MS) * LC_MS;
-    for (;;) {
-        enum status st = lc_keyspace_fetch(self, name, out_id, err);
-        if (*out_id != 0 || st != STATUS_OK) { return st; }
-        st = lc_keyspace_missing(self, name, err);
-        if (st != STATUS_UNAVAILABLE || lc__now_ns() >= until_ns) { return st; }
-        system_sleep_ns(LC_CATCH_UP_PAUSE_MS * LC_MS);
-    }
+    enum status st = lc_keyspace_fetch(self, name, false, out_id, err);
+    if (st != STATUS_NOT_FOUND) { return st; }
+    st = lc_keyspace_fetch(self, name, true, out_id, err);
+    if (st != STATUS_NOT_FOUND && st != STATUS_UNAVAILABLE) { return st; }
+    const enum status refusal = lc_keyspace_check_grant(self, name, err);
+    return refusal != STATUS_OK ? refusal : st;
 }

@@ -13,23 +13,26 @@
 
 enum { PAGE_MESSAGES = 1000, LOCKED_PAUSE_NS = 20000000 };
 
-static enum status find_keyspace(struct lc_client *self, uint32_t id, struct lc_keyspace_entry *out,
-                                 struct err *err) {
-    const Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    const struct lc_admin_call call = {"MapGet", .request = &request.base};
-    ProtobufCMessage *response = NULL;
-    const enum status st = lc_admin(self, &call, &response, err);
+static enum status fetch_keyspace(struct lc_client *self, uint32_t id, bool fresh,
+                                  struct lc_keyspace_entry *out, struct err *err) {
+    Lightcone__V1__MapGetResponse *map = NULL;
+    const enum status st = lc__stale_get_map(self, fresh, &map, err);
     if (st != STATUS_OK) { return st; }
-    const Lightcone__V1__MapGetResponse *map = (const void *)response;
     *out = (struct lc_keyspace_entry){.id = id};
     for (size_t i = 0; i < map->n_keyspaces; i++) {
         if (map->keyspaces[i]->id != id) { continue; }
         (void)snprintf(out->name, sizeof(out->name), "%s", map->keyspaces[i]->name);
     }
-    protobuf_c_message_free_unpacked(response, NULL);
+    lightcone__v1__map_get_response__free_unpacked(map, NULL);
     if (out->name[0] != '\0') { return st; }
     lc__stale_forget_names(self);
     return err_set(err, STATUS_NOT_FOUND, "no keyspace with id %u", id);
+}
+
+static enum status find_keyspace(struct lc_client *self, uint32_t id, struct lc_keyspace_entry *out,
+                                 struct err *err) {
+    const enum status st = fetch_keyspace(self, id, false, out, err);
+    return st == STATUS_NOT_FOUND ? fetch_keyspace(self, id, true, out, err) : st;
 }
 
 enum status lc_topic_backlog(struct lc_client *self, struct lc_topic topic, struct lc_backlog *out,

@@ -3,14 +3,14 @@
 // failure, because requests carry the keyspace's ID.
 #include "api/client/stale.h"
 
-#include "api/client/admin.h"
 #include "api/client/client_internal.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
 
 enum { REFRESH_MS = 2000 };
 static const uint64_t NAMES_AGE_NS_MAX = UINT64_C(10000000000);
 static const uint64_t WAIT_NS = UINT64_C(100000000);
-static const uint64_t POLL_NS = UINT64_C(1000000);
+static const uint64_t MS = UINT64_C(1000000);
 
 void lc__stale_note_failure(struct lc_client *client, enum status st) {
     if (st == STATUS_NOT_FOUND) { lc__stale_forget_names(client); }
@@ -43,7 +43,7 @@ static void ask_if_old(struct lc_client *client) {
             if (!client->map_asked && asks++ == client->node_count) { break; }
             lc__map_ask(client, now_ns);
             (void)pthread_mutex_unlock(&client->mu);
-            system_sleep_ns(POLL_NS);
+            system_sleep_ns(MS);
             (void)pthread_mutex_lock(&client->mu);
         }
     }
@@ -56,5 +56,18 @@ void lc__stale_refresh_names(struct lc_client *client) {
         fetch(client);
     } else {
         ask_if_old(client);
+    }
+}
+
+// Retries because nodes are briefly stale after each catalog election.
+enum status lc__stale_get_map(struct lc_client *client, bool fresh,
+                              Lightcone__V1__MapGetResponse **out, struct err *err) {
+    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    request.require_fresh = fresh;
+    const uint64_t until_ns = lc__now_ns() + min_u64(client->timeout_ms, REFRESH_MS) * MS;
+    for (;;) {
+        const enum status st = lc_admin_map_get(client, 0, &request, out, err);
+        if (!fresh || st != STATUS_UNAVAILABLE || lc__now_ns() >= until_ns) { return st; }
+        system_sleep_ns(WAIT_NS);
     }
 }

@@ -102,6 +102,16 @@ static const struct home_list *data_homes(const struct directory *directory, str
                          : directory_homes_of(directory, id);
 }
 
+static enum status data_refuse_keyspace(const struct data_scratch *scratch, const char *field,
+                                        const struct err *err, struct data_refusal *refusal) {
+    if (err->status == STATUS_NOT_FOUND && directory_is_stale(scratch->directory)) {
+        return data__refuse(
+            refusal, STATUS_UNAVAILABLE, NULL, 0,
+            "this node does not know the keyspace, but its catalog may be out of date");
+    }
+    return data__refuse(refusal, err->status, field, 0, "%s", err->message);
+}
+
 enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint32_t id,
                            uint32_t *out_id, struct data_refusal *refusal) {
     if ((name.size == 0) == (id == 0)) {
@@ -119,21 +129,16 @@ enum status data__keyspace(struct data_scratch *scratch, struct slice name, uint
     const struct home_list *homes = exists ? NULL : data_homes(scratch->directory, name, id);
     if (access_need_keyspace(&scratch->access, homes != NULL ? homes->homes.keyspaces[0] : found,
                              &err) != STATUS_OK) {
-        return data__refuse(refusal, err.status, field, 0, "%s", err.message);
+        return data_refuse_keyspace(scratch, field, &err, refusal);
     }
     if (homes != NULL && slice_equal(name, slice_from_string(homes->name))) {
         (void)home_wire_refuse(homes, &refusal->homes, &err);
         return data__refuse(refusal, err.status, field, 0, "%s", err.message);
     }
     if (!exists) {
-        if (directory_is_stale(scratch->directory)) {
-            return data__refuse(
-                refusal, STATUS_UNAVAILABLE, NULL, 0,
-                "this node does not know the keyspace, but its catalog may be out of date");
-        }
         (void)(homes != NULL ? home_wire_not_found(homes, &err)
                              : err_not_found(&err, "keyspace", name));
-        return data__refuse(refusal, err.status, field, 0, "%s", err.message);
+        return data_refuse_keyspace(scratch, field, &err, refusal);
     }
     if (shard_is_home(found) && home_wire_check_open(directory_homes_of(scratch->directory, found),
                                                      found, &err) != STATUS_OK) {

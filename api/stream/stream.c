@@ -228,6 +228,7 @@ enum status stream__keyspace(struct stream *self, struct slice name, uint32_t id
     access_view_open(&view, rpc_call_of(self));
     const enum status st = access_need_keyspace(&view, id, err);
     access_view_close(&view);
+    if (st == STATUS_NOT_FOUND) { return node_core_not_found(self->core, "keyspace", name, err); }
     if (st != STATUS_OK) { return st; }
     if (*out == NULL) { return home_lookup_not_found(self->streams->node, name, err); }
     self->keyspace = id;

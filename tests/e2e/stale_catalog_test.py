@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node whose catalog may be out of date does not tell clients that a keyspace is missing."""
+import tempfile
 import unittest
 
 import grpc
 from cluster import Cluster, cli, pb, wait
+from secure import SecureCluster
 
 
 def read(node, keyspace):
@@ -14,17 +16,22 @@ def wait_for_code(node, code):
     wait(lambda: read(node, "missing").code() == code, 60, code.name)
 
 
+def create_new(node):
+    create = pb.KeyspaceCreateRequest(name="new")
+    done = (grpc.StatusCode.OK, grpc.StatusCode.ALREADY_EXISTS)
+    wait(lambda: node.admin.KeyspaceCreate.future(create, timeout=30).code() in done, 120, "the keyspace")
+
+
 class StaleCatalogTest(unittest.TestCase):
     def setUp(self):
-        self.nodes = self.enterContext(Cluster(3)).found().nodes
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.nodes = self.cluster.nodes
         wait_for_code(self.nodes[2], grpc.StatusCode.NOT_FOUND)
 
     def test_a_node_that_wakes_up_denies_no_new_keyspace(self):
         first, _, sleeper = self.nodes
         sleeper.pause()
-        create = pb.KeyspaceCreateRequest(name="new")
-        done = (grpc.StatusCode.OK, grpc.StatusCode.ALREADY_EXISTS)
-        wait(lambda: first.admin.KeyspaceCreate.future(create, timeout=30).code() in done, 120, "the keyspace")
+        create_new(first)
         reads = [read(sleeper, "new") for _ in range(20)]
         sleeper.resume()
         self.assertNotIn(grpc.StatusCode.NOT_FOUND, [it.code() for it in reads])
@@ -34,8 +41,60 @@ class StaleCatalogTest(unittest.TestCase):
         for node in self.nodes[:2]:
             node.pause()
         wait_for_code(self.nodes[2], grpc.StatusCode.UNAVAILABLE)
-        for command in ("kv get missing k", "keyspace delete missing", "keyspace erase missing", "grant add app reader missing"):
+        for command in ("kv get missing k", "keyspace delete missing", "keyspace erase missing", "grant add app reader missing",
+                        "cluster purge missing"):
             with self.subTest(command):
                 self.assertIn("may be out of date", cli("--timeout", "2s", *command.split(), address=self.nodes[2].rpc, check=False).stderr)
         self.nodes[0].resume()
         wait_for_code(self.nodes[2], grpc.StatusCode.NOT_FOUND)
+
+    def test_a_cluster_backup_without_the_catalog_warns(self):
+        self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
+        for node in self.nodes[:2]:
+            node.close()
+        wait_for_code(self.nodes[2], grpc.StatusCode.UNAVAILABLE)
+        done = cli("backup", "create", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()), address=self.nodes[2].rpc)
+        self.assertIn("may lack recently created keyspaces", done.stderr)
+
+
+class MissedCreationTest(unittest.TestCase):
+    """The third node was partitioned while the keyspace "new" was created."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(SecureCluster(3)).found()
+        first, _, cls.stale = cls.cluster.nodes
+        cls.cluster.create("old", shards=1)
+        first.admin.GrantAdd(pb.GrantAddRequest(user="app", role=pb.ROLE_READER, keyspace="old"), 60)
+        others = [number for number, node in cls.cluster.node_ids().items() if node is not cls.stale]
+        cls.stale.admin.DevBlock(pb.DevBlockRequest(nodes=others), 60)
+        create_new(first)
+        cls.new = next(it.id for it in first.admin.KeyspaceList(pb.KeyspaceListRequest(), 60).keyspaces if it.name == "new")
+
+    def cli(self, *words):
+        return cli("--certs", str(self.cluster.root), *words, address=self.stale.rpc, check=False)
+
+    def test_a_user_who_passes_the_id_may_retry(self):
+        channel = self.enterContext(self.cluster.channel(self.cluster.pki.client("app"), 2))
+        for path, request in (("Data/Read", pb.ReadRequest(keyspace_id=self.new, keys=[b"k"])), ("Data/Watch", pb.WatchRequest(keyspace_id=self.new)),
+                              ("Admin/KeyHistory", pb.KeyHistoryRequest(keyspace_id=self.new, key=b"k"))):
+            with self.subTest(path):
+                with self.assertRaises(grpc.RpcError) as caught:
+                    list(channel.unary_stream(f"/lightcone.v1.{path}")(request.SerializeToString(), 60))
+                self.assertEqual(caught.exception.code(), grpc.StatusCode.UNAVAILABLE)
+
+    def test_listings_fail_only_if_they_must_be_fresh(self):
+        for method, request in (("MapGet", pb.MapGetRequest), ("KeyspaceList", pb.KeyspaceListRequest)):
+            stale, fresh = (getattr(node.admin, method) for node in (self.stale, self.cluster.nodes[0]))
+            self.assertEqual([it.name for it in stale(request(), 60).keyspaces], ["old"])
+            self.assertEqual(stale.future(request(require_fresh=True), 60).code(), grpc.StatusCode.UNAVAILABLE)
+            self.assertEqual([it.name for it in fresh(request(require_fresh=True), 60).keyspaces], ["old", "new"])
+
+    def test_the_cli_finds_it_on_another_node(self):
+        done = self.cli("keyspace", "show", "new")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_a_cluster_backup_includes_it(self):
+        done = self.cli("backup", "create", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertRegex(done.stdout, r"\bnew\b")

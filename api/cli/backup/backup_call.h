@@ -8,8 +8,9 @@
 
 #include "api/cli/session/call.h"
 
+enum { BACKUP_RETRY_MS = 60000 };
 // Options of CALL that outlast the loss of a node.
-#define BACKUP_RETRY .may_repeat = true, .retry_ms = 60000
+#define BACKUP_RETRY .may_repeat = true, .retry_ms = BACKUP_RETRY_MS
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;

@@ -7,6 +7,7 @@
 #include "api/cli/backup/backup_placement.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/lookup.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
@@ -53,10 +54,9 @@ void backup_definition_homes(const json_t *definition, struct backup_homes *out)
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
 static json_t *find_keyspace(const struct session *session, bool deleted, struct err *err) {
     ARENA_SCOPE;
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    request.deleted = deleted;
-    Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, &request, err, BACKUP_RETRY);
+    const struct lookup lookup = {
+        .id = session->keyspace, .deleted = deleted, .retry_ms = BACKUP_RETRY_MS};
+    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
     bool detached = false;

@@ -6,6 +6,7 @@
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/backup/backup_resume.h"
 #include "api/cli/base/text.h"
+#include "api/cli/session/lookup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -200,10 +201,8 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
 // A home is erased once its outbox is empty, or some time after it was removed by force.
 static enum status find_drained(const struct backup_home_handover *self, struct err *err) {
     ARENA_SCOPE;
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    request.deleted = true;
-    Lightcone__V1__KeyspaceListResponse *list =
-        CALL(self->to->session, KeyspaceList, &request, err, BACKUP_RETRY);
+    const struct lookup lookup = {.deleted = true, .retry_ms = BACKUP_RETRY_MS};
+    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(self->to->session, lookup, err);
     if (list == NULL) { return err->status; }
     uint32_t existing = 0;
     for (size_t i = 0; i < list->n_keyspaces + self->old->count; i++) {

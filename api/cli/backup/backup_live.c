@@ -11,6 +11,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/home.h"
+#include "api/cli/session/lookup.h"
 #include "api/cli/session/operation.h"
 #include "api/client/home_state.h"
 #include "dataplane/base/checksum.h"
@@ -63,7 +64,8 @@ enum status backup_check_recovery(const struct session *session, uint64_t at, st
 enum status backup_describe(const struct session *session, struct backup_manifest *out,
                             struct err *err) {
     ARENA_SCOPE;
-    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    const Lightcone__V1__MapGetResponse *map =
+        lookup_map(session, (struct lookup){.id = session->keyspace}, err);
     if (map == NULL) { return err->status; }
     out->keyspace_id = session->keyspace;
     for (size_t i = 0; i < map->n_keyspaces; i++) {

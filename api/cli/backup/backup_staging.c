@@ -5,6 +5,7 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_home.h"
 #include "api/cli/backup/format/backup_json.h"
+#include "api/cli/session/lookup.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/checksum.h"
@@ -66,17 +67,10 @@ size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
 enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
                                struct err *err) {
     ARENA_SCOPE;
-    Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+    const struct lookup lookup = {name, .retry_ms = BACKUP_RETRY_MS};
+    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
     if (list == NULL) { return err->status; }
-    *out = 0;
-    for (size_t i = 0; i < list->n_keyspaces && *out == 0; i++) {
-        const Lightcone__V1__Keyspace *it = list->keyspaces[i];
-        if (strcmp(it->name, name) == 0 ||
-            (it->home != NULL && strcmp(it->home->keyspace, name) == 0)) {
-            *out = it->id;
-        }
-    }
+    *out = lookup_id(lookup, list->keyspaces, list->n_keyspaces);
     return STATUS_OK;
 }
 
@@ -98,7 +92,7 @@ uint32_t backup_staging_source(const struct backup_manifest *of) {
 json_t *backup_staging_list(const struct session *session, const char *target, struct err *err) {
     ARENA_SCOPE;
     Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+        lookup_list(session, (struct lookup){.retry_ms = BACKUP_RETRY_MS}, err);
     if (list == NULL) { return NULL; }
     json_t *found = json_object();
     for (size_t i = 0; i < list->n_keyspaces; i++) {
@@ -147,7 +141,7 @@ static int by_age(const void *left, const void *right) {
 static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session,
                                                         struct err *err) {
     Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
+        lookup_list(session, (struct lookup){.retry_ms = BACKUP_RETRY_MS}, err);
     if (list != NULL && list->n_keyspaces > 1) {
         qsort(list->keyspaces, list->n_keyspaces, sizeof(Lightcone__V1__Keyspace *), by_age);
     }

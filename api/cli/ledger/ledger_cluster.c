@@ -7,6 +7,7 @@
 #include "api/cli/ledger/ledger_text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/lookup.h"
 #include "dataplane/base/hex.h"
 
 #include <string.h>
@@ -19,7 +20,8 @@ enum status ledger_cluster_ask(const struct session *session, const char *name,
     ARENA_SCOPE;
     char reason[REASON_SIZE] = "";
     *out = (struct ledger_target){0};
-    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err, .reason = reason);
+    const Lightcone__V1__MapGetResponse *map =
+        lookup_map(session, (struct lookup){name, .reason = reason}, err);
     if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0) {
         return err_set(err, STATUS_WRONG_CLUSTER,
                        "the address now belongs to another cluster: check it, and start again");

@@ -1320,6 +1320,7 @@ message KeyspaceCreateResponse {
 }
 message KeyspaceListRequest {
   bool deleted = 1;
+  bool require_fresh = 2;
 }
 message KeyspaceListResponse {
   repeated Keyspace keyspaces = 1;
@@ -1726,6 +1727,7 @@ message ShardTransferLeaderResponse {
 }
 message MapGetRequest {
   uint64 since_version = 1;
+  bool require_fresh = 2;
 }
 message MapGetResponse {
   uint64 version = 1;

@@ -1192,10 +1192,12 @@ class KeyspaceHomesResponse(_message.Message):
     def __init__(self, homes: _Optional[_Iterable[_Union[HomeStatus, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceListRequest(_message.Message):
-    __slots__ = ["deleted"]
+    __slots__ = ["deleted", "require_fresh"]
     DELETED_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
-    def __init__(self, deleted: bool = ...) -> None: ...
+    require_fresh: bool
+    def __init__(self, deleted: bool = ..., require_fresh: bool = ...) -> None: ...
 
 class KeyspaceListResponse(_message.Message):
     __slots__ = ["keyspaces"]
@@ -1290,10 +1292,12 @@ class LockedSpan(_message.Message):
     def __init__(self, mode: _Optional[_Union[LockMode, str]] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ...) -> None: ...
 
 class MapGetRequest(_message.Message):
-    __slots__ = ["since_version"]
+    __slots__ = ["require_fresh", "since_version"]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     SINCE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    require_fresh: bool
     since_version: int
-    def __init__(self, since_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, since_version: _Optional[int] = ..., require_fresh: bool = ...) -> None: ...
 
 class MapGetResponse(_message.Message):
     __slots__ = ["cluster_id", "keyspaces", "nodes", "shards", "version"]

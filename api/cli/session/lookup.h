@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// lookup.h - KeyspaceList and MapGet for callers that act on the absence of a keyspace.
+// Invariants: a response has the wanted keyspace, or comes from an up-to-date catalog. Nodes older
+//             than 0.4 do not check that.
+// Ownership:  as in call.h.
+// Thread:     any.
+// See:        tests/e2e/stale_catalog_test.py
+#pragma once
+
+#include "api/cli/session/call.h"
+
+// Without a name or an ID, the catalog must be up to date.
+struct lookup {
+    const char *name;
+    uint32_t id;
+    bool deleted;       // lists the deleted keyspaces instead; not for lookup_map
+    uint32_t retry_ms;  // as in struct call
+    char *reason;       // as in struct call
+};
+
+// These return the response, or NULL and the error.
+Lightcone__V1__KeyspaceListResponse *lookup_list(const struct session *session,
+                                                 struct lookup lookup, struct err *err);
+Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct lookup lookup,
+                                          struct err *err);
+// Returns the wanted keyspace's ID, or 0. For an active-active keyspace, that of its first home.
+uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspaces, size_t count);
