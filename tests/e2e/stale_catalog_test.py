@@ -71,9 +71,6 @@ class MissedCreationTest(unittest.TestCase):
         create_new(first)
         cls.new = next(it.id for it in first.admin.KeyspaceList(pb.KeyspaceListRequest(), 60).keyspaces if it.name == "new")
 
-    def cli(self, *words):
-        return cli("--certs", str(self.cluster.root), *words, address=self.stale.rpc, check=False)
-
     def test_a_user_who_passes_the_id_may_retry(self):
         channel = self.enterContext(self.cluster.channel(self.cluster.pki.client("app"), 2))
         for path, request in (("Data/Read", pb.ReadRequest(keyspace_id=self.new, keys=[b"k"])), ("Data/Watch", pb.WatchRequest(keyspace_id=self.new)),
@@ -91,10 +88,9 @@ class MissedCreationTest(unittest.TestCase):
             self.assertEqual([it.name for it in fresh(request(require_fresh=True), 60).keyspaces], ["old", "new"])
 
     def test_the_cli_finds_it_on_another_node(self):
-        done = self.cli("keyspace", "show", "new")
-        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("new", cli("--certs", str(self.cluster.root), "keyspace", "show", "new", address=self.stale.rpc).stdout)
 
     def test_a_cluster_backup_includes_it(self):
-        done = self.cli("backup", "create", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()))
-        self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertRegex(done.stdout, r"\bnew\b")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        stale_first = ",".join(node.rpc for node in reversed(self.cluster.nodes))
+        self.assertIn("2 keyspaces", cli("--certs", str(self.cluster.root), "backup", "create", "--all", "--to", folder, address=stale_first).stdout)
