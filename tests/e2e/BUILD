@@ -208,6 +208,7 @@ SLOW = {
         "OperationsTest",
     ],
     "replace_test": [
+        "CatalogLossTest",
         "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
         "InterruptionTest.test_abort_in_every_phase",
         "InterruptionTest.test_resume_in_every_phase",

@@ -740,6 +740,24 @@ class QuorumLossTest(ReplaceCase):
         self.check_end(True)
 
 
+class CatalogLossTest(ReplaceCase):
+    size = 3
+
+    def test_a_fence_is_lifted_without_the_catalog(self):
+        outcomes = {"abort": b"spoilt", "resume": b"good"}
+        for self.name in outcomes:
+            self.cluster.create(self.name, 1, 1, policy={"regions": "region1"})
+            self.keyspace_id = self.keyspaces()[self.name]["id"]
+            self.kill_at(self.spoil(), "decide")
+        for node in self.cluster.nodes[1:]:
+            node.close()
+        wait(lambda: self.node.admin.MapGet.future(pb.MapGetRequest(require_fresh=True), 60).exception(), 60, "a stale catalog")
+        for self.name, value in outcomes.items():
+            self.start("backup restore --into KS --KS")
+            wait(lambda: self.command("kv get KS a0", check=False).returncode == 0, 30, "the end of the fence")
+            self.assertEqual(self.values(), {value: 2})
+
+
 class UsersTest(unittest.TestCase):
     def test_an_admin_restores_over_tls_and_grants_survive(self):
         cluster = self.enterContext(SecureCluster(1)).found().create("shop", 2, 1)

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node whose catalog may be out of date does not tell clients that a keyspace is missing."""
+import json
+import signal
+import subprocess
 import tempfile
 import unittest
 
 import grpc
-from cluster import Cluster, cli, pb, wait
+from cluster import LIGHTCONE, Cluster, cli, pb, put, wait
 from secure import SecureCluster
 
 
@@ -28,6 +31,11 @@ class StaleCatalogTest(unittest.TestCase):
         self.nodes = self.cluster.nodes
         wait_for_code(self.nodes[2], grpc.StatusCode.NOT_FOUND)
 
+    def lose_the_catalog(self):
+        for node in self.nodes[:2]:
+            node.close()
+        wait_for_code(self.nodes[2], grpc.StatusCode.UNAVAILABLE)
+
     def test_a_node_that_wakes_up_denies_no_new_keyspace(self):
         first, _, sleeper = self.nodes
         sleeper.pause()
@@ -50,11 +58,27 @@ class StaleCatalogTest(unittest.TestCase):
 
     def test_a_cluster_backup_without_the_catalog_warns(self):
         self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
-        for node in self.nodes[:2]:
-            node.close()
-        wait_for_code(self.nodes[2], grpc.StatusCode.UNAVAILABLE)
+        self.lose_the_catalog()
         done = cli("backup", "create", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()), address=self.nodes[2].rpc)
         self.assertIn("may lack recently created keyspaces", done.stderr)
+
+    def test_a_deleted_keyspace_gets_its_last_log_without_the_catalog(self):
+        self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
+        folder, address = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2].rpc
+        follower = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", address, "backup", "follow", "local", "--to", folder],
+                                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(follower.kill)
+        self.assertTrue(any("saving the changes" in line for line in follower.stdout))
+        follower.send_signal(signal.SIGSTOP)
+        written = put(self.nodes[2], "local", b"last", b"v").timestamp
+        cli("keyspace", "delete", "local", address=address)
+        self.lose_the_catalog()
+        follower.send_signal(signal.SIGCONT)
+
+        def saved_until():
+            backups = json.loads(cli("--format", "json", "backup", "list", folder, address=address).stdout)["backups"]
+            return int(backups[-1]["restorable_until"] or 0)
+        wait(lambda: saved_until() >= written, 60, "the last write in the log")
 
 
 class MissedCreationTest(unittest.TestCase):

@@ -122,12 +122,21 @@ static uint64_t time_of(const struct restoring *self, const struct backup_manife
     return backup_until_time(&until, &self->names, member);
 }
 
-static bool is_in_the_way(const struct restoring *self, const struct backup_manifest *backup) {
-    char name[BACKUP_NAME_SIZE];
+// Returns ALREADY_EXISTS if a keyspace is in the way.
+static enum status check_name(const struct restoring *self, const struct backup_manifest *backup,
+                              struct err *err) {
+    if (args_flag(&self->cli->args, "replace")) { return STATUS_OK; }
+    const char *name = backup_home_target(backup, (char[BACKUP_NAME_SIZE]){0});
     uint32_t id = 0;
-    return !args_flag(&self->cli->args, "replace") &&
-           lc_keyspace(self->session.client, backup_home_target(backup, name), &id,
-                       &(struct err){0}) == STATUS_OK;
+    const enum status st = backup_keyspace_id(&self->session, name, &id, err);
+    if (st != STATUS_OK || id == 0) { return st; }
+    return err_set(err, STATUS_ALREADY_EXISTS,
+                   "keyspace %s exists: use --resume to skip it, or --replace", name);
+}
+
+// After an error, the restore of that keyspace checks again.
+static bool is_in_the_way(const struct restoring *self, const struct backup_manifest *backup) {
+    return check_name(self, backup, &(struct err){0}) == STATUS_ALREADY_EXISTS;
 }
 
 static enum status count_replaced(struct restoring *self) {
@@ -181,11 +190,7 @@ static enum status check_target(struct restoring *self) {
                        "--tokens requires cluster version 11: run `lightcone cluster upgrade`");
     }
     for (size_t i = 0; !args_flag(args, "resume") && (it = self->members[i]) != NULL; i++) {
-        if (is_in_the_way(self, it)) {
-            return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                           "keyspace %s exists: use --resume to skip it, or --replace",
-                           backup_home_target(it, (char[BACKUP_NAME_SIZE]){0}));
-        }
+        if (check_name(self, it, &self->err) != STATUS_OK) { return self->err.status; }
     }
     enum status st = STATUS_OK;
     if (args_flag(args, "resume")) {

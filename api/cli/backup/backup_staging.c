@@ -138,23 +138,25 @@ static int by_age(const void *left, const void *right) {
 }
 
 // Sorts strict keyspaces among the ordinary ones, oldest first. Homes stay last.
-static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session,
+static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session, bool fresh,
                                                         struct err *err) {
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.require_fresh = fresh;
     Lightcone__V1__KeyspaceListResponse *list =
-        lookup_list(session, (struct lookup){.retry_ms = BACKUP_RETRY_MS}, err);
+        CALL(session, KeyspaceList, &request, err, BACKUP_RETRY);
     if (list != NULL && list->n_keyspaces > 1) {
         qsort(list->keyspaces, list->n_keyspaces, sizeof(Lightcone__V1__Keyspace *), by_age);
     }
     return list;
 }
 
-enum status backup_staging_find(const struct session *target, const char *name,
-                                struct backup_staging *out, struct err *err) {
+static enum status search(const struct session *target, const char *name, bool fresh,
+                          struct backup_staging *out, struct err *err) {
     ARENA_SCOPE;
     *out = (struct backup_staging){0};
     enum status st = look(target, target->keyspace, out, err);
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__KeyspaceListResponse *list = list_by_age(target, err);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(target, fresh, err);
     if (list == NULL) { return err->status; }
     for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
@@ -170,6 +172,14 @@ enum status backup_staging_find(const struct session *target, const char *name,
         if (it->id == out->id) { (void)backup_home_base(it->name, out->name); }
     }
     return st;
+}
+
+// A sealed restore is found without the catalog's quorum, so that its fence can be lifted.
+enum status backup_staging_find(const struct session *target, const char *name,
+                                struct backup_staging *out, struct err *err) {
+    const enum status st = search(target, name, false, out, err);
+    if (st != STATUS_OK || (out->sealed && out->name[0] != '\0')) { return st; }
+    return search(target, name, true, out, err);
 }
 
 // The pin of --from live has its timestamp as its id.
@@ -200,7 +210,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainResponse *shard =
         CALL(source, ShardRetain, &request, err, BACKUP_RETRY);
     if (shard == NULL) { return err->status; }
-    Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, err);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, true, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }

@@ -40,13 +40,25 @@ Lightcone__V1__KeyspaceListResponse *lookup_list(const struct session *session,
     return call_try(session, call);
 }
 
+static bool is_deleted(const struct session *session, uint32_t id) {
+    if (id == 0) { return false; }
+    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
+    request.deleted = true;
+    const Lightcone__V1__KeyspaceListResponse *list = CALL(session, KeyspaceList, &request, NULL);
+    return list != NULL &&
+           lookup_id((struct lookup){.id = id}, list->keyspaces, list->n_keyspaces) != 0;
+}
+
 Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct lookup lookup,
                                           struct err *err) {
     Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
     struct call *call =
         CALL_OF(MapGet, &request, .err = err, .reason = lookup.reason, .retry_ms = lookup.retry_ms);
     Lightcone__V1__MapGetResponse *map = call_try(session, call);
-    if (map == NULL || lookup_id(lookup, map->keyspaces, map->n_keyspaces) != 0) { return map; }
+    if (map == NULL || lookup_id(lookup, map->keyspaces, map->n_keyspaces) != 0 ||
+        is_deleted(session, lookup.id)) {
+        return map;
+    }
     request.require_fresh = true;
     call->retry_ms = (uint32_t)max_u64(call->retry_ms, CATCH_UP_MS);
     return call_try(session, call);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // lookup.h - KeyspaceList and MapGet for callers that act on the absence of a keyspace.
 // Invariants: a response has the wanted keyspace, or comes from an up-to-date catalog. Nodes older
-//             than 0.4 do not check that.
+//             than 0.4 do not check that. lookup_map also accepts that an ID is listed as deleted.
 // Ownership:  as in call.h.
 // Thread:     any.
 // See:        tests/e2e/stale_catalog_test.py
