@@ -31,7 +31,7 @@ static enum cli_exit run(struct cli *cli) {
         .raw = true, .keyspace = name, .patient = true, .needs_full_name = true};
     enum cli_exit exit = session_open(cli, &options, &session);
     if (exit == CLI_OK) {
-        const struct session cluster = {.client = session.client};
+        const struct session cluster = {.client = session.client, .cli = cli};
         exit = backup_followers_run(cli, &cluster, store, name);
         session_close(&session);
     }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node whose catalog may be out of date does not tell clients that a keyspace is missing."""
 import json
+import pathlib
 import signal
 import subprocess
 import tempfile
@@ -17,6 +18,10 @@ def read(node, keyspace):
 
 def wait_for_code(node, code):
     wait(lambda: read(node, "missing").code() == code, 60, code.name)
+
+
+def isolate(cluster, alone):
+    alone.admin.DevBlock(pb.DevBlockRequest(nodes=[number for number, node in cluster.node_ids().items() if node is not alone]), 60)
 
 
 def create_new(node):
@@ -60,25 +65,67 @@ class StaleCatalogTest(unittest.TestCase):
         self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
         self.lose_the_catalog()
         done = cli("backup", "create", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()), address=self.nodes[2].rpc)
-        self.assertIn("may lack recently created keyspaces", done.stderr)
+        self.assertIn("may be out of date", done.stderr)
 
-    def test_a_deleted_keyspace_gets_its_last_log_without_the_catalog(self):
+    def delete_behind(self, command, has_started):
+        """Pauses a follower of "local" during a write, the deletion and the loss of the catalog. Returns the write's timestamp."""
+        node = self.nodes[2]
         self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
-        folder, address = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2].rpc
-        follower = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", address, "backup", "follow", "local", "--to", folder],
+        follower = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", node.rpc, *command.split()],
                                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
         self.addCleanup(follower.kill)
-        self.assertTrue(any("saving the changes" in line for line in follower.stdout))
+        wait(lambda: has_started(follower), 60, "the follower's start")
         follower.send_signal(signal.SIGSTOP)
-        written = put(self.nodes[2], "local", b"last", b"v").timestamp
-        cli("keyspace", "delete", "local", address=address)
+        written = put(node, "local", b"last-key", b"v").timestamp
+        cli("keyspace", "delete", "local", address=node.rpc)
         self.lose_the_catalog()
         follower.send_signal(signal.SIGCONT)
+        return written
+
+    def test_a_deleted_keyspace_gets_its_last_log_without_the_catalog(self):
+        folder, address = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2].rpc
+        written = self.delete_behind(f"backup follow local --to {folder}", lambda it: "saving the changes" in it.stdout.readline())
 
         def saved_until():
             backups = json.loads(cli("--format", "json", "backup", "list", folder, address=address).stdout)["backups"]
             return int(backups[-1]["restorable_until"] or 0)
         wait(lambda: saved_until() >= written, 60, "the last write in the log")
+
+    def test_a_deleted_keyspace_gets_its_last_seal_without_the_catalog(self):
+        folder, node = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2]
+        checkpoint = pathlib.Path(folder, "ledger/checkpoint")
+        cli("ledger", "keygen", "example.com/ledger", "--out", f"{folder}/k", address=node.rpc)
+
+        def is_sealed(key):
+            return cli("ledger", "prove", str(checkpoint.parent), key, address=node.rpc, check=False).returncode == 0
+
+        def is_watching(_):
+            if checkpoint.exists():
+                put(node, "local", b"first-key", b"v")
+            return is_sealed("first-key")
+        self.delete_behind(f"ledger follow local --to {checkpoint.parent} --signing-key {folder}/k.key --interval 1s", is_watching)
+        wait(lambda: is_sealed("last-key"), 30, "the last write in the ledger")
+
+
+class MissedDefinitionTest(unittest.TestCase):
+    def test_a_backup_through_a_partitioned_home_has_the_newest_topics_and_access(self):
+        cluster = self.enterContext(SecureCluster(3)).found()
+        first, _, stale = cluster.nodes
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def run(line, address=first.rpc):
+            cli("--certs", str(cluster.root), *line.split(), address=address)
+        run("keyspace create carts --everywhere --homes region3 --replicas 1 --shards 1")
+        run("kv put carts k v", stale.rpc)
+        isolate(cluster, stale)
+        wait_for_code(stale, grpc.StatusCode.UNAVAILABLE)
+        wait_for_code(first, grpc.StatusCode.NOT_FOUND)
+        for line in ("outbox topics create carts newtopic", "grant add newreader reader carts", "token create newbearer",
+                     f"cert revoke {cluster.pki.client('lostuser')}/client.crt"):
+            run(line)
+        run(f"backup create --all --to {folder}", ",".join(node.rpc for node in reversed(cluster.nodes)))
+        saved = b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
+        self.assertEqual([name for name in (b"newtopic", b"newreader", b"newbearer", b"lostuser") if name not in saved], [])
 
 
 class MissedCreationTest(unittest.TestCase):
@@ -90,8 +137,7 @@ class MissedCreationTest(unittest.TestCase):
         first, _, cls.stale = cls.cluster.nodes
         cls.cluster.create("old", shards=1)
         first.admin.GrantAdd(pb.GrantAddRequest(user="app", role=pb.ROLE_READER, keyspace="old"), 60)
-        others = [number for number, node in cls.cluster.node_ids().items() if node is not cls.stale]
-        cls.stale.admin.DevBlock(pb.DevBlockRequest(nodes=others), 60)
+        isolate(cls.cluster, cls.stale)
         create_new(first)
         cls.new = next(it.id for it in first.admin.KeyspaceList(pb.KeyspaceListRequest(), 60).keyspaces if it.name == "new")
 

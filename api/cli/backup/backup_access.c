@@ -10,7 +10,7 @@
 enum status backup_grants_read(const struct session *session, json_t *grants, struct err *err) {
     ARENA_SCOPE;
     if (!backup_has_version(session, CLUSTER_VERSION_GRANTS)) { return STATUS_OK; }
-    Lightcone__V1__GrantListResponse *list = CALL(session, GrantList, NULL, err, BACKUP_RETRY);
+    Lightcone__V1__GrantListResponse *list = CALL(session, GrantList, NULL, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_grants; i++) {
         const Lightcone__V1__Grant *it = list->grants[i];
@@ -51,7 +51,8 @@ enum status backup_tokens_read(const struct session *session, json_t *tokens, st
     ARENA_SCOPE;
     Lightcone__V1__TokenListRequest request = LIGHTCONE__V1__TOKEN_LIST_REQUEST__INIT;
     request.hashes = true;
-    Lightcone__V1__TokenListResponse *list = CALL(session, TokenList, &request, err, BACKUP_RETRY);
+    Lightcone__V1__TokenListResponse *list =
+        CALL(session, TokenList, &request, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_tokens; i++) {
         const Lightcone__V1__Token *it = list->tokens[i];
@@ -126,7 +127,7 @@ enum status backup_revocations_read(const struct session *session, json_t *objec
     ARENA_SCOPE;
     if (!backup_has_version(session, CLUSTER_VERSION_REVOCATION)) { return STATUS_OK; }
     Lightcone__V1__RevocationListResponse *list =
-        CALL(session, RevocationList, NULL, err, BACKUP_RETRY);
+        CALL(session, RevocationList, NULL, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status == STATUS_NOT_SUPPORTED ? STATUS_OK : err->status; }
     json_t *saved = json_array();
     for (size_t i = 0; i < list->n_revocations; i++) {

@@ -11,6 +11,8 @@
 enum { BACKUP_RETRY_MS = 60000 };
 // Options of CALL that outlast the loss of a node.
 #define BACKUP_RETRY .may_repeat = true, .retry_ms = BACKUP_RETRY_MS
+// For the parts of the catalog that a backup saves. It can still be taken without a quorum.
+#define BACKUP_CATALOG BACKUP_RETRY, .freshness = CALL_PREFERS_FRESH
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;

@@ -11,7 +11,6 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
-#include "api/cli/session/lookup.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mutant.h"
@@ -139,24 +138,10 @@ static void give_up(struct saving *self) {
 
 // --- The beginning
 
-// A cluster that has lost its catalog's quorum can still be backed up.
-static const Lightcone__V1__KeyspaceListResponse *fetch_list(struct saving *self) {
-    const struct session *session = self->order->session;
-    const Lightcone__V1__KeyspaceListResponse *list =
-        lookup_list(session, (struct lookup){.name = self->only}, NULL);
-    if (list != NULL) { return list; }
-    list = CALL(session, KeyspaceList, NULL, &self->err, BACKUP_RETRY);
-    if (list != NULL && self->only == NULL) {
-        cli_warn_always(
-            self->cli,
-            "the catalog may be out of date, so this backup may lack recently created keyspaces; see `lightcone cluster status`");
-    }
-    return list;
-}
-
 static enum status list_keyspaces(struct saving *self) {
     ARENA_SCOPE;
-    const Lightcone__V1__KeyspaceListResponse *list = fetch_list(self);
+    const Lightcone__V1__KeyspaceListResponse *list =
+        CALL(self->order->session, KeyspaceList, NULL, &self->err, BACKUP_CATALOG);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
@@ -182,7 +167,7 @@ static enum status read_catalog(struct saving *self) {
     ARENA_SCOPE;
     const struct session *session = self->order->session;
     Lightcone__V1__ClusterSettingsResponse *list =
-        CALL(session, ClusterSettings, NULL, &self->err, BACKUP_RETRY);
+        CALL(session, ClusterSettings, NULL, &self->err, BACKUP_CATALOG);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_settings; i++) {
         const Lightcone__V1__Setting *it = list->settings[i];

@@ -54,8 +54,10 @@ void backup_definition_homes(const json_t *definition, struct backup_homes *out)
 // Returns the session's keyspace as `keyspace list` shows it, or NULL and the error.
 static json_t *find_keyspace(const struct session *session, bool deleted, struct err *err) {
     ARENA_SCOPE;
-    const struct lookup lookup = {
-        .id = session->keyspace, .deleted = deleted, .retry_ms = BACKUP_RETRY_MS};
+    const struct lookup lookup = {.id = session->keyspace,
+                                  .deleted = deleted,
+                                  .retry_ms = BACKUP_RETRY_MS,
+                                  .freshness = CALL_PREFERS_FRESH};
     const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
     if (list == NULL) { return NULL; }
     json_t *found = NULL;
@@ -88,7 +90,8 @@ static enum status read_topics(const struct session *session, const char *keyspa
     Lightcone__V1__TopicListRequest request = LIGHTCONE__V1__TOPIC_LIST_REQUEST__INIT;
     request.keyspace = (char *)keyspace;  // for older nodes
     request.keyspace_id = session->keyspace;
-    Lightcone__V1__TopicListResponse *list = CALL(session, TopicList, &request, err, BACKUP_RETRY);
+    Lightcone__V1__TopicListResponse *list =
+        CALL(session, TopicList, &request, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_topics; i++) {
         json_t *topic = admin_json_topic(list->topics[i]);

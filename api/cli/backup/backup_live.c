@@ -64,8 +64,8 @@ enum status backup_check_recovery(const struct session *session, uint64_t at, st
 enum status backup_describe(const struct session *session, struct backup_manifest *out,
                             struct err *err) {
     ARENA_SCOPE;
-    const Lightcone__V1__MapGetResponse *map =
-        lookup_map(session, (struct lookup){.id = session->keyspace}, err);
+    const Lightcone__V1__MapGetResponse *map = lookup_map(
+        session, (struct lookup){.id = session->keyspace, .freshness = CALL_PREFERS_FRESH}, err);
     if (map == NULL) { return err->status; }
     out->keyspace_id = session->keyspace;
     for (size_t i = 0; i < map->n_keyspaces; i++) {

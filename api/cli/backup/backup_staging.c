@@ -138,25 +138,25 @@ static int by_age(const void *left, const void *right) {
 }
 
 // Sorts strict keyspaces among the ordinary ones, oldest first. Homes stay last.
-static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session, bool fresh,
+static Lightcone__V1__KeyspaceListResponse *list_by_age(const struct session *session,
+                                                        enum call_freshness freshness,
                                                         struct err *err) {
-    Lightcone__V1__KeyspaceListRequest request = LIGHTCONE__V1__KEYSPACE_LIST_REQUEST__INIT;
-    request.require_fresh = fresh;
     Lightcone__V1__KeyspaceListResponse *list =
-        CALL(session, KeyspaceList, &request, err, BACKUP_RETRY);
+        CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY, .freshness = freshness);
     if (list != NULL && list->n_keyspaces > 1) {
         qsort(list->keyspaces, list->n_keyspaces, sizeof(Lightcone__V1__Keyspace *), by_age);
     }
     return list;
 }
 
-static enum status search(const struct session *target, const char *name, bool fresh,
-                          struct backup_staging *out, struct err *err) {
+static enum status search(const struct session *target, const char *name,
+                          enum call_freshness freshness, struct backup_staging *out,
+                          struct err *err) {
     ARENA_SCOPE;
     *out = (struct backup_staging){0};
     enum status st = look(target, target->keyspace, out, err);
     if (st != STATUS_OK) { return st; }
-    Lightcone__V1__KeyspaceListResponse *list = list_by_age(target, fresh, err);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(target, freshness, err);
     if (list == NULL) { return err->status; }
     for (size_t i = list->n_keyspaces; i > 0 && st == STATUS_OK; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
@@ -177,9 +177,10 @@ static enum status search(const struct session *target, const char *name, bool f
 // A sealed restore is found without the catalog's quorum, so that its fence can be lifted.
 enum status backup_staging_find(const struct session *target, const char *name,
                                 struct backup_staging *out, struct err *err) {
-    const enum status st = search(target, name, false, out, err);
-    if (st != STATUS_OK || (out->sealed && out->name[0] != '\0')) { return st; }
-    return search(target, name, true, out, err);
+    const enum status st = search(target, name, CALL_MAY_BE_STALE, out, err);
+    if (st != STATUS_OK) { return st; }
+    if (out->sealed && (out->name[0] != '\0' || lookup_is_deleted(target, out->id))) { return st; }
+    return search(target, name, CALL_NEEDS_FRESH, out, err);
 }
 
 // The pin of --from live has its timestamp as its id.
@@ -210,7 +211,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__ShardRetainResponse *shard =
         CALL(source, ShardRetain, &request, err, BACKUP_RETRY);
     if (shard == NULL) { return err->status; }
-    Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, true, err);
+    Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, CALL_NEEDS_FRESH, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
         if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }

@@ -21,7 +21,7 @@ enum status ledger_cluster_ask(const struct session *session, const char *name,
     char reason[REASON_SIZE] = "";
     *out = (struct ledger_target){0};
     const Lightcone__V1__MapGetResponse *map =
-        lookup_map(session, (struct lookup){name, .reason = reason}, err);
+        lookup_map(session, (struct lookup){name, known->keyspace_id, .reason = reason}, err);
     if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0) {
         return err_set(err, STATUS_WRONG_CLUSTER,
                        "the address now belongs to another cluster: check it, and start again");

@@ -2,13 +2,18 @@
 #include "api/cli/session/call.h"
 
 #include "api/cli/base/parallel.h"
+#include "api/cli/base/progress.h"
 #include "api/cli/base/wait.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <string.h>
 
 enum { METHOD_SIZE = 64, RETRY_PAUSE_MS = 200 };
+enum { CATCH_UP_MS = 2000, FRESH_TIMEOUT_MS = 4000 };
+static const uint64_t STALE_NS = UINT64_C(30000000000);
 static_assert((int)REASON_SIZE == (int)LC_REASON_SIZE, "the library fills the buffer");
 static const char OUTBOX[] = "Outbox";
 
@@ -47,7 +52,7 @@ static bool is_transient(enum status st) {
            st == STATUS_UNKNOWN_OUTCOME || st == STATUS_NOT_LEADER || st == STATUS_STALE_SHARD_MAP;
 }
 
-void *call_try(const struct session *session, const struct call *call) {
+static void *send_call(const struct session *session, const struct call *call) {
     char name[METHOD_SIZE];
     const ProtobufCMethodDescriptor *method = find_method(call->method, name);
     ProtobufCMessage *empty =
@@ -72,6 +77,52 @@ void *call_try(const struct session *session, const struct call *call) {
     destroy_message(empty);
     if (call->err != NULL) { *call->err = err.status == STATUS_OK ? (struct err){0} : err; }
     return err.status == STATUS_OK ? arena_own(response, destroy_message) : NULL;
+}
+
+// Always retries, because nodes are briefly stale after each catalog election.
+static void *send_fresh(const struct session *session, struct call call) {
+    const ProtobufCMessageDescriptor *type =
+        find_method(call.method, (char[METHOD_SIZE]){0})->input;
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(type, "require_fresh");
+    ASSERT(field != NULL);
+    void *request = mem_alloc(type->sizeof_message);
+    protobuf_c_message_init(type, request);
+    if (call.request != NULL) { memcpy(request, call.request, type->sizeof_message); }
+    memcpy((char *)request + field->offset, &(protobuf_c_boolean){true},
+           sizeof(protobuf_c_boolean));
+    call.request = request;
+    if (call.retry_ms < CATCH_UP_MS) { call.retry_ms = CATCH_UP_MS; }
+    void *response = send_call(session, &call);
+    mem_free(request);
+    return response;
+}
+
+static void *send_preferring_fresh(const struct session *session, const struct call *call) {
+    static _Atomic uint64_t stale_until_ns;  // so that an outage does not delay every call
+    ASSERT(session->cli != NULL);
+    if (progress_now_ns() < stale_until_ns) { return send_call(session, call); }
+    struct err err;
+    struct call brief = *call;
+    brief.retry_ms = 0;
+    brief.timeout_ms = FRESH_TIMEOUT_MS;
+    if (brief.err == NULL) { brief.err = &err; }
+    void *response = send_fresh(session, brief);
+    if (!is_transient(brief.err->status)) { return response; }
+    response = send_call(session, call);
+    if (response != NULL) {
+        stale_until_ns = progress_now_ns() + STALE_NS;
+        cli_warn_always(session->cli,
+                        "warning: the catalog may be out of date, so recent changes to keyspaces, "
+                        "topics and access may be missing; see `lightcone cluster status`");
+    }
+    return response;
+}
+
+void *call_try(const struct session *session, const struct call *call) {
+    if (call->freshness == CALL_NEEDS_FRESH) { return send_fresh(session, *call); }
+    if (call->freshness == CALL_PREFERS_FRESH) { return send_preferring_fresh(session, call); }
+    return send_call(session, call);
 }
 
 enum status call_status(const struct session *session, const struct call *call) {

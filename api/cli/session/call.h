@@ -10,6 +10,13 @@
 #include "api/cli/base/reason.h"
 #include "api/cli/session/session.h"
 
+// For requests with `require_fresh`: whether the node's catalog must be up to date.
+enum call_freshness {
+    CALL_MAY_BE_STALE,
+    CALL_PREFERS_FRESH,  // if no such node responds, warns and asks any node
+    CALL_NEEDS_FRESH,
+};
+
 struct call {
     const char *method;               // "NodeShow"; for the Outbox service, "OutboxShow"
     const ProtobufCMessage *request;  // NULL = an empty request
@@ -23,6 +30,7 @@ struct call {
     uint32_t timeout_ms;  // 0 = --timeout
     bool may_repeat;      // resend it after a failure, even if the method table forbids that
     uint32_t retry_ms;    // how long to keep trying while the cluster is unavailable
+    enum call_freshness freshness;
 };
 
 // Describes a call, and checks the request's type. Then come `err`, which may be NULL, or

@@ -9,13 +9,15 @@
 
 #include "api/cli/session/call.h"
 
-// Without a name or an ID, the catalog must be up to date.
+// Either the name or the ID may match. With neither set, the catalog must be up to date.
 struct lookup {
     const char *name;
     uint32_t id;
-    bool deleted;       // lists the deleted keyspaces instead; not for lookup_map
-    uint32_t retry_ms;  // as in struct call
-    char *reason;       // as in struct call
+    bool deleted;  // lists the deleted keyspaces instead; not for lookup_map
+    // As in struct call.
+    uint32_t retry_ms;
+    char *reason;
+    enum call_freshness freshness;
 };
 
 // These return the response, or NULL and the error.
@@ -25,3 +27,5 @@ Lightcone__V1__MapGetResponse *lookup_map(const struct session *session, struct 
                                           struct err *err);
 // Returns the wanted keyspace's ID, or 0. For an active-active keyspace, that of its first home.
 uint32_t lookup_id(struct lookup lookup, Lightcone__V1__Keyspace *const *keyspaces, size_t count);
+// Returns whether a node, even a stale one, lists the keyspace as deleted.
+bool lookup_is_deleted(const struct session *session, uint32_t id);

@@ -137,7 +137,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
         .timeout_ms = cli->timeout_ms,
         .outstanding_max = options->outstanding_max,
     };
-    struct session session = {.addresses = addresses};
+    struct session session = {.addresses = addresses, .cli = cli};
     struct err err = {0};
     exit = options->patient ? CLI_OK : probe(cli, &session.cluster_version);
     if (exit != CLI_OK) { return exit; }

@@ -856,6 +856,7 @@ message Setting {
 }
 message ClusterSettingsRequest {
   repeated Setting set = 1;
+  bool require_fresh = 2;
 }
 message ClusterSettingsResponse {
   repeated Setting settings = 1;
@@ -1404,6 +1405,7 @@ message TopicDeleteResponse {}
 message TopicListRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
+  bool require_fresh = 3;
 }
 message TopicListResponse {
   repeated Topic topics = 1;
@@ -1779,6 +1781,7 @@ message GrantRemoveResponse {
 }
 message GrantListRequest {
   string user = 1;
+  bool require_fresh = 2;
 }
 message GrantListResponse {
   repeated Grant grants = 1;
@@ -1818,6 +1821,7 @@ message TokenRevokeResponse {
 message TokenListRequest {
   string user = 1;
   bool hashes = 2;
+  bool require_fresh = 3;
 }
 message TokenListResponse {
   repeated Token tokens = 1;
@@ -1844,7 +1848,9 @@ message CertRevokeResponse {
   uint32 tokens_created = 4;
   uint32 grants_created = 5;
 }
-message RevocationListRequest {}
+message RevocationListRequest {
+  bool require_fresh = 1;
+}
 message RevocationListResponse {
   repeated Revocation revocations = 1;
 }

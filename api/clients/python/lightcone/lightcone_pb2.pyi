@@ -403,10 +403,12 @@ class ClusterInitResponse(_message.Message):
     def __init__(self, cluster_id: _Optional[bytes] = ..., missing: _Optional[_Iterable[str]] = ..., replicas: _Optional[int] = ...) -> None: ...
 
 class ClusterSettingsRequest(_message.Message):
-    __slots__ = ["set"]
+    __slots__ = ["require_fresh", "set"]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     SET_FIELD_NUMBER: _ClassVar[int]
+    require_fresh: bool
     set: _containers.RepeatedCompositeFieldContainer[Setting]
-    def __init__(self, set: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ...) -> None: ...
+    def __init__(self, set: _Optional[_Iterable[_Union[Setting, _Mapping]]] = ..., require_fresh: bool = ...) -> None: ...
 
 class ClusterSettingsResponse(_message.Message):
     __slots__ = ["nodes_behind", "settings"]
@@ -788,10 +790,12 @@ class GrantAddResponse(_message.Message):
     def __init__(self, grant: _Optional[_Union[Grant, _Mapping]] = ..., existed: bool = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class GrantListRequest(_message.Message):
-    __slots__ = ["user"]
+    __slots__ = ["require_fresh", "user"]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
+    require_fresh: bool
     user: str
-    def __init__(self, user: _Optional[str] = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., require_fresh: bool = ...) -> None: ...
 
 class GrantListResponse(_message.Message):
     __slots__ = ["auth_version", "grants"]
@@ -2088,8 +2092,10 @@ class Revocation(_message.Message):
     def __init__(self, id: _Optional[int] = ..., subject: _Optional[str] = ..., key_sha256: _Optional[str] = ..., older_than_s: _Optional[int] = ..., by: _Optional[str] = ..., at: _Optional[int] = ...) -> None: ...
 
 class RevocationListRequest(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["require_fresh"]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
+    require_fresh: bool
+    def __init__(self, require_fresh: bool = ...) -> None: ...
 
 class RevocationListResponse(_message.Message):
     __slots__ = ["revocations"]
@@ -2688,12 +2694,14 @@ class TokenCreateResponse(_message.Message):
     def __init__(self, token: _Optional[_Union[Token, _Mapping]] = ..., secret: _Optional[str] = ..., auth_version: _Optional[int] = ..., nodes_behind: _Optional[_Iterable[int]] = ..., user_grants: _Optional[int] = ...) -> None: ...
 
 class TokenListRequest(_message.Message):
-    __slots__ = ["hashes", "user"]
+    __slots__ = ["hashes", "require_fresh", "user"]
     HASHES_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     hashes: bool
+    require_fresh: bool
     user: str
-    def __init__(self, user: _Optional[str] = ..., hashes: bool = ...) -> None: ...
+    def __init__(self, user: _Optional[str] = ..., hashes: bool = ..., require_fresh: bool = ...) -> None: ...
 
 class TokenListResponse(_message.Message):
     __slots__ = ["auth_version", "tokens"]
@@ -2792,12 +2800,14 @@ class TopicDeleteResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class TopicListRequest(_message.Message):
-    __slots__ = ["keyspace", "keyspace_id"]
+    __slots__ = ["keyspace", "keyspace_id", "require_fresh"]
     KEYSPACE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
     keyspace: str
     keyspace_id: int
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ...) -> None: ...
+    require_fresh: bool
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., require_fresh: bool = ...) -> None: ...
 
 class TopicListResponse(_message.Message):
     __slots__ = ["topics"]
