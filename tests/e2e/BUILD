@@ -293,6 +293,7 @@ exports_files(
         "regions_test.py",
         "replace_test.py",
         "s3_protocol_test.py",
+        "stale_catalog_test.py",
         "thin_client_test.py",
         "thin_streams_test.py",
     ],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node whose catalog may be out of date does not tell clients that a keyspace is missing."""
+"""A node whose catalog may be out of date hides nothing from clients or backups."""
 import json
 import pathlib
 import signal
@@ -28,6 +28,21 @@ def create_new(node):
     create = pb.KeyspaceCreateRequest(name="new")
     done = (grpc.StatusCode.OK, grpc.StatusCode.ALREADY_EXISTS)
     wait(lambda: node.admin.KeyspaceCreate.future(create, timeout=30).code() in done, 120, "the keyspace")
+
+
+def start(case, line):
+    process = case.enterContext(subprocess.Popen([LIGHTCONE, *line.split()], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+    case.addCleanup(process.kill)
+    return process
+
+
+def is_saving(follower):
+    return "saving the changes" in follower.stdout.readline()
+
+
+def saved_until(folder):
+    backups = json.loads(subprocess.check_output([LIGHTCONE, "--format", "json", "backup", "list", folder]))["backups"]
+    return int(backups[-1]["restorable_until"] or 0)
 
 
 class StaleCatalogTest(unittest.TestCase):
@@ -71,9 +86,7 @@ class StaleCatalogTest(unittest.TestCase):
         """Pauses a follower of "local" during a write, the deletion and the loss of the catalog. Returns the write's timestamp."""
         node = self.nodes[2]
         self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
-        follower = self.enterContext(subprocess.Popen([LIGHTCONE, "--address", node.rpc, *command.split()],
-                                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
-        self.addCleanup(follower.kill)
+        follower = start(self, f"--address {node.rpc} {command}")
         wait(lambda: has_started(follower), 60, "the follower's start")
         follower.send_signal(signal.SIGSTOP)
         written = put(node, "local", b"last-key", b"v").timestamp
@@ -83,13 +96,9 @@ class StaleCatalogTest(unittest.TestCase):
         return written
 
     def test_a_deleted_keyspace_gets_its_last_log_without_the_catalog(self):
-        folder, address = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2].rpc
-        written = self.delete_behind(f"backup follow local --to {folder}", lambda it: "saving the changes" in it.stdout.readline())
-
-        def saved_until():
-            backups = json.loads(cli("--format", "json", "backup", "list", folder, address=address).stdout)["backups"]
-            return int(backups[-1]["restorable_until"] or 0)
-        wait(lambda: saved_until() >= written, 60, "the last write in the log")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        written = self.delete_behind(f"backup follow local --to {folder}", is_saving)
+        wait(lambda: saved_until(folder) >= written, 60, "the last write in the log")
 
     def test_a_deleted_keyspace_gets_its_last_seal_without_the_catalog(self):
         folder, node = self.enterContext(tempfile.TemporaryDirectory()), self.nodes[2]
@@ -108,24 +117,54 @@ class StaleCatalogTest(unittest.TestCase):
 
 
 class MissedDefinitionTest(unittest.TestCase):
-    def test_a_backup_through_a_partitioned_home_has_the_newest_topics_and_access(self):
-        cluster = self.enterContext(SecureCluster(3)).found()
-        first, _, stale = cluster.nodes
-        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+    """The third node is the CLI's first address. It keeps serving a home while it is partitioned."""
 
-        def run(line, address=first.rpc):
-            cli("--certs", str(cluster.root), *line.split(), address=address)
-        run("keyspace create carts --everywhere --homes region3 --replicas 1 --shards 1")
-        run("kv put carts k v", stale.rpc)
-        isolate(cluster, stale)
-        wait_for_code(stale, grpc.StatusCode.UNAVAILABLE)
-        wait_for_code(first, grpc.StatusCode.NOT_FOUND)
+    def setUp(self):
+        self.cluster = self.enterContext(SecureCluster(3)).found()
+        self.first, self.second, self.stale = self.cluster.nodes
+        self.stale_first = ",".join(node.rpc for node in reversed(self.cluster.nodes))
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cli("keyspace create carts --everywhere --homes region3 --replicas 1 --shards 1")
+        self.cli("kv put carts k v", self.stale.rpc)
+
+    def cli(self, line, address=None):
+        return cli("--certs", str(self.cluster.root), *line.split(), address=address or self.first.rpc).stdout
+
+    def change_behind_a_partition(self):
+        isolate(self.cluster, self.stale)
+        wait_for_code(self.stale, grpc.StatusCode.UNAVAILABLE)
+        wait_for_code(self.first, grpc.StatusCode.NOT_FOUND)
         for line in ("outbox topics create carts newtopic", "grant add newreader reader carts", "token create newbearer",
-                     f"cert revoke {cluster.pki.client('lostuser')}/client.crt"):
-            run(line)
-        run(f"backup create --all --to {folder}", ",".join(node.rpc for node in reversed(cluster.nodes)))
-        saved = b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
-        self.assertEqual([name for name in (b"newtopic", b"newreader", b"newbearer", b"lostuser") if name not in saved], [])
+                     f"cert revoke {self.cluster.pki.client('lostuser')}/client.crt"):
+            self.cli(line)
+
+    def unsaved(self, *names):
+        return [name for name in names if subprocess.run(["grep", "-rqs", name, self.folder], check=False).returncode != 0]
+
+    def test_a_backup_has_the_newest_topics_and_access(self):
+        self.change_behind_a_partition()
+        self.cli(f"backup create --all --to {self.folder}", self.stale_first)
+        self.assertEqual(self.unsaved("newtopic", "newreader", "newbearer", "lostuser"), [])
+
+    def test_a_log_gets_them_and_keeps_them_after_the_quorum_is_lost(self):
+        follower = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup follow --all --to {self.folder} --interval 1s")
+
+        def save_a_write():
+            written = put(self.stale, "carts@region3", b"k", b"v").timestamp
+            wait(lambda: saved_until(self.folder) >= written, 60, "a write in the log")
+        wait(lambda: is_saving(follower), 60, "the follower's start")
+        self.change_behind_a_partition()
+        save_a_write()
+        wait(lambda: not self.unsaved("newbearer", "lostuser"), 30, "the changes to access")
+        self.second.kill()
+        wait_for_code(self.first, grpc.StatusCode.UNAVAILABLE)
+        save_a_write()
+        follower.kill()
+        self.second.start()
+        self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
+        self.cluster.wait_until_whole()
+        self.cli(f"backup restore {self.folder} --into copy --until latest")
+        self.assertIn("newtopic", self.cli("outbox topics list copy"))
 
 
 class MissedCreationTest(unittest.TestCase):

@@ -47,6 +47,7 @@ TABLE = [
     "//tests/e2e:regions_test.py",
     "//tests/e2e:replace_test.py",
     "//tests/e2e:s3_protocol_test.py",
+    "//tests/e2e:stale_catalog_test.py",
     "//tests/e2e:thin_client_test.py",
     "//tests/e2e:thin_streams_test.py",
     "//tests/etcd:access_test.py",

@@ -147,6 +147,7 @@ static void add_fences(void *ctx, const Lightcone__V1__ShardRetainResponse *shar
 static enum status add_settings(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     struct backup_manifest now = {0};
+    const uint64_t stale_ns = follow->cli->stale_ns;
     enum status st = backup_describe(follow->session, &now, err);
     if (st == STATUS_OK) { memcpy(follow->keyspace, now.keyspace, sizeof(now.keyspace)); }
     self->deleted = st == STATUS_NOT_FOUND;
@@ -154,10 +155,19 @@ static enum status add_settings(struct segment *self, struct err *err) {
     if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
     }
-    if (st == STATUS_OK) {
-        json_t *settings =
+    // A stale node must not undo what a fresh one has shown.
+    const bool is_old = follow->cli->stale_ns != stale_ns &&
+                        now.map_version <= follow->settings_version &&
+                        !MUTANT(LOG_SETTINGS_REGRESS);
+    if (st == STATUS_OK && (!is_old || follow->settings == NULL)) {
+        json_decref(follow->settings);
+        follow->settings =
             json_pack("{s:O,s:I,s:I}", "definition", now.definition, "retention_ms",
                       (json_int_t)now.retention_ms, "ttl_ms", (json_int_t)now.ttl_ms);
+        follow->settings_version = now.map_version;
+    }
+    if (st == STATUS_OK) {
+        json_t *settings = json_copy(follow->settings);
         if (self->saves_state) { cli_json_bool(settings, "home_state", true); }
         char *text = json_dumps(settings, JSON_COMPACT);
         backup_segment_add(&self->writer, BACKUP_ENTRY_SETTINGS,
@@ -168,6 +178,11 @@ static enum status add_settings(struct segment *self, struct err *err) {
     }
     backup_manifest_deinit(&now);
     return st;
+}
+
+void backup_follow_deinit(struct backup_follow *self) {
+    json_decref(self->settings);
+    self->settings = NULL;
 }
 
 void backup_follow_report(const struct backup_follow *self) {

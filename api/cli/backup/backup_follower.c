@@ -377,6 +377,7 @@ enum status backup_follower_run(struct backup_follower *self) {
     enum status st = open_store(self, &self->store, &self->err);
     if (st != STATUS_OK) { return st; }
     st = self->deleted_at != 0 ? complete_log(self) : retry(self);
+    backup_follow_deinit(&self->follow);
     backup_log_deinit(&self->log);
     self->store->close(self->store);
     return st;

@@ -74,6 +74,7 @@ enum status backup_describe(const struct session *session, struct backup_manifes
         out->retention_ms = map->keyspaces[i]->retention_ms;
         out->ttl_ms = map->keyspaces[i]->ttl_ms;
     }
+    out->map_version = map->version;
     out->recovered_at = last_recovery(map, session->keyspace);
     size_t count = 0;
     struct slice *keys = admin_json_split_keys(map, session->keyspace, &count);

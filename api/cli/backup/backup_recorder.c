@@ -328,7 +328,8 @@ enum status backup_recorder_list(struct backup_recorder *self, json_t **out, str
 
 static enum status read_access(const struct backup_recorder *self, json_t *out, struct err *err) {
     ARENA_SCOPE;
-    Lightcone__V1__ClusterSettingsResponse *list = CALL(self->session, ClusterSettings, NULL, err);
+    Lightcone__V1__ClusterSettingsResponse *list =
+        CALL(self->session, ClusterSettings, NULL, err, .freshness = CALL_PREFERS_FRESH);
     if (list == NULL) { return err->status; }
     for (size_t i = 0; i < list->n_settings; i++) {
         const Lightcone__V1__Setting *it = list->settings[i];
@@ -342,16 +343,37 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
                            : st;
 }
 
+// Other nodes may have changes to access that the watched node has missed.
+static uint64_t newest_version(const struct backup_recorder *self, uint64_t watched) {
+    ARENA_SCOPE;
+    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
+    request.since_version = watched;
+    const Lightcone__V1__MapGetResponse *map =
+        CALL(self->session, MapGet, &request, NULL, .freshness = CALL_PREFERS_FRESH);
+    return map != NULL ? max_u64(map->version, watched) : watched;
+}
+
 // The calls may wait for a minute, so they do not hold the lock.
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
+    struct cli *cli = self->session->cli;
     (void)pthread_mutex_lock(&self->lock);
-    const uint64_t version = self->version;
+    const uint64_t watched = self->version;
+    const bool is_stale = watched != 0 && json_object_get(self->names, "stale_since") != NULL;
+    (void)pthread_mutex_unlock(&self->lock);
+    const uint64_t stale_ns = cli->stale_ns;
+    uint64_t version = is_stale ? newest_version(self, watched) : watched;
+    (void)pthread_mutex_lock(&self->lock);
     const bool due =
         (version != 0 && version != self->access_version) || is_undone(self, self->access, version);
     (void)pthread_mutex_unlock(&self->lock);
     if (!due) { return STATUS_OK; }
     json_t *now = json_pack("{s:{},s:[],s:[]}", "settings", "grants", "tokens");
     enum status st = read_access(self, now, err);
+    if (cli->stale_ns != stale_ns) { version = watched; }  // that node may have answered
+    if (version > watched) {
+        cli_warn_always(cli, "warning: this follower's node has lost the catalog's leader, so new "
+                             "keyspaces are not being saved; see `lightcone cluster status`");
+    }
     (void)pthread_mutex_lock(&self->lock);
     if (st == STATUS_OK && (is_undone(self, self->access, version) ||
                             (version >= backup_json_number(self->access, "version") &&

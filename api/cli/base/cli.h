@@ -75,6 +75,7 @@ struct cli {
     struct session *session;    // see session_connect; closed when the command ends
     enum cli_exit failure;      // the exit code after ASK has returned NULL
     bool tuples;                // --tuples
+    _Atomic uint64_t stale_ns;  // when a CALL_PREFERS_FRESH last fell back; 0 = never
 };
 
 // --- For commands

@@ -8,12 +8,12 @@
 #include "dataplane/base/mem.h"
 
 #include <assert.h>
-#include <stdatomic.h>
 #include <string.h>
 
 enum { METHOD_SIZE = 64, RETRY_PAUSE_MS = 200 };
-enum { CATCH_UP_MS = 2000, FRESH_TIMEOUT_MS = 4000 };
-static const uint64_t STALE_NS = UINT64_C(30000000000);
+enum { CATCH_UP_MS = 2000 };  // nodes are briefly stale after each catalog election
+enum { OUTAGE_TIMEOUT_MS = 1000 };
+static const uint64_t OUTAGE_NS = UINT64_C(30000000000);
 static_assert((int)REASON_SIZE == (int)LC_REASON_SIZE, "the library fills the buffer");
 static const char OUTBOX[] = "Outbox";
 
@@ -79,7 +79,6 @@ static void *send_call(const struct session *session, const struct call *call) {
     return err.status == STATUS_OK ? arena_own(response, destroy_message) : NULL;
 }
 
-// Always retries, because nodes are briefly stale after each catalog election.
 static void *send_fresh(const struct session *session, struct call call) {
     const ProtobufCMessageDescriptor *type =
         find_method(call.method, (char[METHOD_SIZE]){0})->input;
@@ -92,27 +91,28 @@ static void *send_fresh(const struct session *session, struct call call) {
     memcpy((char *)request + field->offset, &(protobuf_c_boolean){true},
            sizeof(protobuf_c_boolean));
     call.request = request;
-    if (call.retry_ms < CATCH_UP_MS) { call.retry_ms = CATCH_UP_MS; }
     void *response = send_call(session, &call);
     mem_free(request);
     return response;
 }
 
+// Only the first call of an outage waits and warns.
 static void *send_preferring_fresh(const struct session *session, const struct call *call) {
-    static _Atomic uint64_t stale_until_ns;  // so that an outage does not delay every call
-    ASSERT(session->cli != NULL);
-    if (progress_now_ns() < stale_until_ns) { return send_call(session, call); }
+    struct cli *cli = session->cli;
+    ASSERT(cli != NULL);
+    const bool in_outage = cli->stale_ns != 0 && progress_now_ns() < cli->stale_ns + OUTAGE_NS;
     struct err err;
     struct call brief = *call;
-    brief.retry_ms = 0;
-    brief.timeout_ms = FRESH_TIMEOUT_MS;
+    brief.retry_ms = in_outage ? 0 : CATCH_UP_MS;
+    if (in_outage) { brief.timeout_ms = OUTAGE_TIMEOUT_MS; }
     if (brief.err == NULL) { brief.err = &err; }
     void *response = send_fresh(session, brief);
     if (!is_transient(brief.err->status)) { return response; }
     response = send_call(session, call);
-    if (response != NULL) {
-        stale_until_ns = progress_now_ns() + STALE_NS;
-        cli_warn_always(session->cli,
+    if (response == NULL) { return NULL; }
+    cli->stale_ns = progress_now_ns();
+    if (!in_outage) {
+        cli_warn_always(cli,
                         "warning: the catalog may be out of date, so recent changes to keyspaces, "
                         "topics and access may be missing; see `lightcone cluster status`");
     }
@@ -120,9 +120,11 @@ static void *send_preferring_fresh(const struct session *session, const struct c
 }
 
 void *call_try(const struct session *session, const struct call *call) {
-    if (call->freshness == CALL_NEEDS_FRESH) { return send_fresh(session, *call); }
+    if (call->freshness == CALL_MAY_BE_STALE) { return send_call(session, call); }
     if (call->freshness == CALL_PREFERS_FRESH) { return send_preferring_fresh(session, call); }
-    return send_call(session, call);
+    struct call patient = *call;
+    if (patient.retry_ms < CATCH_UP_MS) { patient.retry_ms = CATCH_UP_MS; }
+    return send_fresh(session, patient);
 }
 
 enum status call_status(const struct session *session, const struct call *call) {

@@ -62,7 +62,7 @@ struct session {
     struct session_notice *notice;  // borrowed; NULL = retries are silent
     const char *home;               // the full name, if the keyspace is a home; the client owns it
     struct session_addresses *addresses;  // for direct calls; cli->session owns them
-    struct cli *cli;                      // for warnings
+    struct cli *cli;                      // for CALL_PREFERS_FRESH
 };
 
 // Finds the addresses of cli->session, once. Direct calls need no more than that.

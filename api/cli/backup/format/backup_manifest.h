@@ -67,6 +67,7 @@ struct backup_manifest {
     json_t *definition;    // see backup_definition.h; NULL = none was saved
     struct backup_records records;
     uint64_t recovered_at;  // not stored: backup_describe finds the latest unsafe recovery
+    uint64_t map_version;   // not stored: of the catalog, at backup_describe
     uint64_t pinned_at;     // not stored: the cluster's time at the last backup_pin
     bool pin_effects;       // not stored: backup_pin also keeps what the records need
     bool of_records;        // not stored: this is the view below
