@@ -26,6 +26,7 @@ lightcone_cc_library(
         "node_grants.c",
         "node_group.c",
         "node_health.c",
+        "node_heard.h",
         "node_home_change.c",
         "node_home_goal.c",
         "node_home_goal.h",

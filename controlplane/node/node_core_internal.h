@@ -9,27 +9,13 @@
 #include "controlplane/node/node_core.h"
 #include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_grants.h"
+#include "controlplane/node/node_heard.h"
 #include "controlplane/node/node_recovery_internal.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
 
 #include <stddef.h>
-
-#define NODE_HEARD_NS UINT64_C(1000000000)  // a change waits for the nodes heard this recently
-
-// What another node said it holds of the catalogue.
-struct node_heard {
-    struct node_id node;
-    uint64_t version;
-    bool settled;            // as new as what its leader had committed
-    uint64_t heard_ns;       // when it last spoke
-    uint64_t delta_version;  // that the latest delta for it leads to
-    uint64_t delta_due_ns;   // until then that delta is on its way
-    uint64_t grants_synced;  // see struct node_grants
-    uint64_t awaited;        // its version at awaited_ns; replaced once this node has caught up
-    uint64_t awaited_ns;
-};
 
 // A shard whose members are changing, and how far its leader, which is here, is.
 struct node_watch {
