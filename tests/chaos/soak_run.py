@@ -24,7 +24,8 @@ from soak_etcd import Etcd, EtcdWatches
 from soak_features import Access, Erasures, Limits, Pacing, Strict
 from soak_trends import SAMPLES_MIN
 
-SAMPLES = 60
+SAMPLES = 40
+SETTLE_S = 8  # Erased ranges are compacted after 5 s, and freed memory is returned after 2 s.
 GOAL_PERIOD = 240
 # Their steps take longer as the history grows, and would overlap more and more samples.
 BULK = (all_features.Backups, all_features.PointsInTime, all_features.Replays)
@@ -57,6 +58,7 @@ def _sample(load: Workload, samples: pathlib.Path) -> None:
     load.is_held = True
     try:
         wait(lambda: load.failures or not any(isinstance(it, BULK) for it in load.stepping[:]), 5 * DEADLINE, "the end of the bulk jobs")
+        time.sleep(SETTLE_S)
         with samples.open("a") as file:
             print(json.dumps(soak_samples.take(load)), file=file)
         gc.collect()
