@@ -18,7 +18,7 @@ import unittest
 
 import grpc
 
-from cluster import LIGHTCONE, ROOT, Cluster, wait
+from cluster import LIGHTCONE, ROOT, Cluster, put, wait
 from stubs import pb
 
 sys.path += [str(ROOT / "tests/libraries"), str(ROOT / "api/clients/python")]
@@ -117,6 +117,7 @@ class LockFaultsTest(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster()).found()
         self.cluster.create(self.keyspace, 2, splits=[b"z"])
+        self.created = put(self.cluster.nodes[0], self.keyspace, b"begin", b"", 60).timestamp
         self.receiver = self.enterContext(contextlib.closing(Receiver()))
 
     def start(self, kind, ttl_ms=TTL_MS):
@@ -150,7 +151,7 @@ class LockFaultsTest(unittest.TestCase):
         """Returns all changes of the keyspace in the order of their commits."""
         with lightcone.connect(f"lightcone://{self.cluster.addresses}/{self.keyspace}", timeout=120) as db:
             db.commit(lightcone.put("end", ""), lightcone.put("zend", ""))
-            return list(itertools.takewhile(lambda change: change.key != b"end", db.watch(after=1)))
+            return list(itertools.takewhile(lambda change: change.key != b"end", db.watch(after=self.created)))
 
     def judge(self):
         """Returns how many commits named an owner."""
