@@ -70,7 +70,7 @@ class DeleteTest(unittest.TestCase):
         self.assertGreater(self.ask("keyspace", "list", "--deleted")["keyspaces"][0]["deletion"]["left_ms"], 86000000)
         self.assertRegex(self.command("op", "list").stdout, "keyspace t, deleted since .*: it is erased in 86")
         self.refused("deleted already", "keyspace", "delete", "t")
-        self.refused('no keyspace "u"', "keyspace", "restore", "u")
+        self.refused('no such keyspace "u"', "keyspace", "restore", "u")
 
         self.cluster.create("t", shards=1)
         put(nodes[0], "t", b"key", b"new")
@@ -102,7 +102,7 @@ class DeleteTest(unittest.TestCase):
             wait(lambda: all(table_megabytes(node) < 8 for node in nodes), 90, "free space")
             load.wait_for_progress()
         load.check(self.cluster, 0)
-        self.refused('no keyspace "big"', "keyspace", "restore", "big")
+        self.refused('no such keyspace "big"', "keyspace", "restore", "big")
         self.assertEqual(self.ask("cluster", "status")["shard_count"], 5)
 
     def test_erase_under_transactions_streams_and_kills(self):

@@ -57,7 +57,7 @@ class OneNodeTest(unittest.TestCase):
                                  ("grant add app admin orders", 2, "whole cluster"), ("grant add app operator --prefix a", 2, "whole cluster"),
                                  ("grant add app reader orders --prefix=", 2, "--prefix is empty"),
                                  ("grant add app reader orders --prefix " + "p" * 257, 1, "at most 256"),
-                                 ("grant add app reader none", 1, 'no keyspace "none"'), ("grant add a/b admin", 1, "letters, digits"),
+                                 ("grant add app reader none", 1, 'no such keyspace "none"'), ("grant add a/b admin", 1, "letters, digits"),
                                  (f"grant add {'u' * 64} admin", 1, "1 to 63"), ("grant add root reader orders", 1, "by its certificate"),
                                  ("token create root", 1, "by its certificate"), ("grant remove app", 1, "no grant and no token"),
                                  ("grant remove app --id 1", 1, "app has no grant 1"), ("token create app --ttl 0s", 2, "--ttl"),

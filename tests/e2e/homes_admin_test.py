@@ -197,7 +197,7 @@ class MembershipTest(HomesCase):
             writer.result()
         self.assertEqual([key for key in written if get(self.node(1), self.home(1), key) is None], [])
         self.arrives(3, written[-1])
-        self.refused("keyspace restore NAME@region2", "no keyspace")
+        self.refused("keyspace restore NAME@region2", "no such keyspace")
         self.run_cli("keyspace alter NAME --homes region1,region2,region3")
         self.assertEqual(self.homes()["region2"]["home"]["number"], 3)
         self.replaced.add(2)

@@ -164,7 +164,7 @@ class MissedDefinitionTest(unittest.TestCase):
         self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
         self.cluster.wait_until_whole()
         self.cli(f"backup restore {self.folder} --into copy --until latest")
-        self.assertIn("newtopic", self.cli("outbox topics list copy"))
+        self.assertEqual([it.name for it in self.first.admin.TopicList(pb.TopicListRequest(keyspace="copy"), 60).topics], ["newtopic"])
 
 
 class MissedCreationTest(unittest.TestCase):
