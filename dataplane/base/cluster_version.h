@@ -114,4 +114,5 @@ enum cluster_version {
     CLUSTER_VERSION_FRAGMENTS = CLUSTER_VERSION_12,     // large peer messages are sent in parts
     CLUSTER_VERSION_PIN_RENEWAL = CLUSTER_VERSION_12,   // a renewal requires the previous pin
     CLUSTER_VERSION_TOMBSTONE_GC = CLUSTER_VERSION_12,  // nodes forget shards that no longer exist
+    CLUSTER_VERSION_FULL_VOTERS = CLUSTER_VERSION_12,   // appends that a full follower must store
 };

@@ -111,6 +111,7 @@ struct raft_message {
     uint64_t transfer_sequence;
     // snapshot offer, never on the wire: a whole replica stays whole, and is offered it again
     bool keeps_state;
+    bool is_needed;  // append, set by the driver: store it even on a full disk
     uint32_t entry_count;
     const struct log_entry *entries;  // append
 };

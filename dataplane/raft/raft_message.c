@@ -11,13 +11,14 @@ enum {
     RAFT_WIRE_TRANSFER = 2,
     RAFT_WIRE_WANTS_SNAPSHOT = 4,
     RAFT_WIRE_DAMAGED = 8,
-    RAFT_WIRE_FLAGS = 15,
+    RAFT_WIRE_NEEDED = 16,
+    RAFT_WIRE_FLAGS = 31,
 };
 
 static int raft_wire_flags(const struct raft_message *m) {
     return (m->reject ? RAFT_WIRE_REJECT : 0) | (m->transfer ? RAFT_WIRE_TRANSFER : 0) |
            (m->wants_snapshot ? RAFT_WIRE_WANTS_SNAPSHOT : 0) |
-           (m->damaged ? RAFT_WIRE_DAMAGED : 0);
+           (m->damaged ? RAFT_WIRE_DAMAGED : 0) | (m->is_needed ? RAFT_WIRE_NEEDED : 0);
 }
 
 void raft_message_encode(struct codec_writer *w, const struct raft_message *self) {
@@ -57,6 +58,7 @@ static void raft_message_decode_fields(struct codec_reader *r, struct raft_messa
     m->transfer = (flags & RAFT_WIRE_TRANSFER) != 0;
     m->wants_snapshot = (flags & RAFT_WIRE_WANTS_SNAPSHOT) != 0;
     m->damaged = (flags & RAFT_WIRE_DAMAGED) != 0;
+    m->is_needed = (flags & RAFT_WIRE_NEEDED) != 0;
     m->from_incarnation = codec_get_varint(r);
     m->to_incarnation = codec_get_varint(r);
     m->term = codec_get_varint(r);

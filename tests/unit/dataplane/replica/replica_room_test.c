@@ -4,6 +4,7 @@
 
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/replica/replica_members.h"
 #include "tests/unit/dataplane/replica/replica_cluster.h"
 
 #include <setjmp.h>
@@ -134,6 +135,31 @@ static void test_replica_room_full_quorum_stores_what_must_continue(void **state
     assert_true(stored);
 }
 
+// Regression: the follower judged by the old membership, so the shard stopped serving reads.
+static void test_replica_room_full_voter_stores_a_change_that_needs_it(void **state) {
+    static uint32_t version = CLUSTER_VERSION_11;  // whose nodes would reject the flag
+    struct cluster *cluster = *state;
+    cluster->nodes[0].env.cluster_version = &version;
+    announce_room(cluster, 3, REPLICA_ROOM_CRITICAL);
+    for (uint32_t i = 0; i < 30; i++) {
+        assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
+        cluster_run(cluster, 10);
+    }
+    assert_true(applied(cluster, 3, 0) < applied(cluster, 1, 0));
+    struct replica *leader = cluster_replica(cluster, 1, 0);
+    const struct raft_change change = {{2}, RAFT_LEAVING};
+    struct raft_membership joint;
+    assert_int_equal(
+        raft_membership_change(replica_members_committed(leader), &change, 1, &joint, NULL),
+        STATUS_OK);
+    assert_int_equal(replica_propose_membership(leader, &joint), STATUS_OK);
+    cluster_run(cluster, 1000);
+    assert_int_not_equal(replica_members_committed(leader)->config_epoch, joint.config_epoch);
+    version = CLUSTER_VERSION_FULL_VOTERS;
+    cluster_run(cluster, 3000);
+    assert_int_equal(replica_members_committed(leader)->config_epoch, joint.config_epoch);
+}
+
 static void test_replica_room_deletes_stop_at_a_low_ballast(void **state) {
     struct cluster *cluster = *state;
     struct replica_table *table = cluster->nodes[0].table;
@@ -168,6 +194,7 @@ int main(void) {
         ROOM_TEST(test_replica_room_reads_and_leases_go_on),
         ROOM_TEST(test_replica_room_follower_falls_behind_and_catches_up),
         ROOM_TEST(test_replica_room_full_quorum_stores_what_must_continue),
+        ROOM_TEST(test_replica_room_full_voter_stores_a_change_that_needs_it),
         ROOM_TEST(test_replica_room_deletes_stop_at_a_low_ballast),
         ROOM_TEST(test_replica_room_takes_no_snapshots_in),
     };
