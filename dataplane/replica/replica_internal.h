@@ -387,7 +387,7 @@ void replica__note_role(struct replica *self);
 
 // replica_room.c: what is refused or dropped for want of room on the disk.
 bool replica__has_room(const struct replica *self, const struct replica_proposal *proposal);
-bool replica__change_needs_full_voter(const struct replica *self);
+bool replica__needs_full_voter(const struct replica *self);
 bool replica__drops(const struct replica *self, const struct raft_message *message);
 bool replica__drops_snapshot(const struct replica_table *table);
 

@@ -47,7 +47,7 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
         if (got == 0) { return; }  // trimmed or unreadable: raft probes again
         out.entries = table->collect;
         out.entry_count = got;
-        out.is_needed = replica__change_needs_full_voter(self);
+        out.is_needed = replica__needs_full_voter(self);
     }
     if (out.type == RAFT_APPEND_REPLY && replica__may_lack_union(self)) {
         out.wants_snapshot = true;

@@ -18,7 +18,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
-#include "dataplane/replica/replica_members.h"
 
 #include <stdio.h>
 
@@ -110,12 +109,10 @@ bool replica__has_room(const struct replica *self, const struct replica_proposal
            replica_space_refusal(self) == NULL;
 }
 
-// Followers cannot tell, because the new membership comes after the commands that they drop.
-bool replica__change_needs_full_voter(const struct replica *self) {
+// A follower cannot always tell, because it drops new memberships along with the commands.
+bool replica__needs_full_voter(const struct replica *self) {
     return self->table->had_full_peer &&
            env_has_version(self->table->config.env, CLUSTER_VERSION_FULL_VOTERS) &&
-           raft_members(self->raft)->config_epoch !=
-               replica_members_committed(self)->config_epoch &&
            needed_voter(self, REPLICA_DISK_FULL).v != 0 && !MUTANT(FULL_VOTER_DROPS_CHANGE);
 }
 
@@ -123,10 +120,8 @@ static bool must_store(const struct replica *self, const struct raft_message *me
     const enum replica_room room = self->table->room;
     if (room == REPLICA_ROOM_BLOCKED || MUTANT(FULL_QUORUM_DROPS)) { return false; }
     if (shard_id_equal(self->descriptor.id, SHARD_CATALOG)) { return true; }
-    const bool may_catch_up =
-        room != REPLICA_ROOM_CRITICAL || (message->is_needed && !self->table->is_ballast_low);
     const bool is_far_behind = message->index + message->entry_count < message->commit;
-    if (is_far_behind && !may_catch_up) { return false; }
+    if (room == REPLICA_ROOM_CRITICAL && is_far_behind) { return false; }
     for (uint32_t i = 0; i < message->entry_count; i++) {
         if (message->entries[i].kind == LOG_ENTRY_COMMAND) {
             return message->is_needed || needed_voter(self, REPLICA_DISK_FULL).v != 0;

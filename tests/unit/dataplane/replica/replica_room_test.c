@@ -140,7 +140,7 @@ static void test_replica_room_full_voter_stores_a_change_that_needs_it(void **st
     static uint32_t version = CLUSTER_VERSION_11;  // whose nodes would reject the flag
     struct cluster *cluster = *state;
     cluster->nodes[0].env.cluster_version = &version;
-    announce_room(cluster, 3, REPLICA_ROOM_CRITICAL);
+    announce_room(cluster, 3, REPLICA_ROOM_NONE);
     for (uint32_t i = 0; i < 30; i++) {
         assert_int_equal(cluster_put(cluster, 0), STATUS_OK);
         cluster_run(cluster, 10);
