@@ -139,15 +139,16 @@ class JavaScriptTest(JobCase):
         self.db.put("old", "")
 
         def lose_history(forward, context):
-            self.db.commit(lightcone.delete("old"), lightcone.put("new", ""))
+            self.db.commit(lightcone.delete("old"), lightcone.delete("loaded"), lightcone.put("new", ""))
             fail_with("SNAPSHOT_TOO_OLD", context)
 
         def deny_on_request(forward, context):
             return fail_with("PERMISSION_DENIED", context) if self.db.get("deny") else forward()
-        until_loaded = itertools.takewhile(lambda _: not relay.calls["Scan"], itertools.repeat(relay.passes))
+        until_loaded = itertools.takewhile(lambda _: not self.db.get("loaded"), itertools.repeat(relay.passes))
         relay.rules["Watch"] = itertools.chain(until_loaded, [lose_history], itertools.repeat(deny_on_request))
         result = self.evaluate(relay, """
             const mirror = await db.mirror();
+            await db.put('loaded', 'yes');
             await until(() => mirror.has('new'));
             const keys = [...mirror.keys()].join();
             await db.put('deny', 'yes');
