@@ -206,6 +206,14 @@ static bool is_current(struct admin_call *call) {
     return node_core_is_current(admin__core(call));
 }
 
+static bool requires_fresh(const ProtobufCMessage *request) {
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(request->descriptor, "require_fresh");
+    protobuf_c_boolean value = false;
+    if (field != NULL) { memcpy(&value, (const char *)request + field->offset, sizeof(value)); }
+    return value;
+}
+
 // An old catalog is better than no answer, but the empty one of a new store denies everything.
 static void run_method(struct admin_call *call) {
     if (call->method->needs == ADMIN_NEEDS_CATALOG &&
@@ -220,6 +228,7 @@ static void run_method(struct admin_call *call) {
         admin__fail(call, STATUS_UNAUTHENTICATED, NULL, ACCESS_REVOKED_TEXT);
         return;
     }
+    if (requires_fresh(call->request) && admin__refuse_stale(call)) { return; }
     call->method->run(call);
 }
 

@@ -44,7 +44,6 @@ Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, 
 
 void admin__grant_list(struct admin_call *call) {
     const Lightcone__V1__GrantListRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     Lightcone__V1__GrantListResponse response = LIGHTCONE__V1__GRANT_LIST_RESPONSE__INIT;
     response.grants = admin__grants(call, request->user, &response.n_grants);
     response.auth_version = catalog_auth_version(node_core_catalog(admin__core(call)));

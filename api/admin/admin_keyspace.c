@@ -264,7 +264,6 @@ void admin__keyspace_create(struct admin_call *call) {
 
 void admin__keyspace_list(struct admin_call *call) {
     const Lightcone__V1__KeyspaceListRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__KeyspaceListResponse response = LIGHTCONE__V1__KEYSPACE_LIST_RESPONSE__INIT;
     const uint32_t count = catalog_keyspace_count(catalog);

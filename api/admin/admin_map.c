@@ -55,7 +55,6 @@ static void fill(struct admin_call *call, const struct access_view *view, uint64
 
 void admin__map_get(struct admin_call *call) {
     const Lightcone__V1__MapGetRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct join_cluster *cluster = node_cluster(call->admin->node);
     Lightcone__V1__MapGetResponse response = LIGHTCONE__V1__MAP_GET_RESPONSE__INIT;

@@ -40,8 +40,6 @@ static Lightcone__V1__Revocation *message_of(struct admin_call *call,
 }
 
 void admin__revocation_list(struct admin_call *call) {
-    const Lightcone__V1__RevocationListRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     const struct catalog_revocations *list =
         catalog_revocations(node_core_catalog(admin__core(call)));
     Lightcone__V1__RevocationListResponse response = LIGHTCONE__V1__REVOCATION_LIST_RESPONSE__INIT;

@@ -59,7 +59,6 @@ static void reply(struct admin_call *call) {
 
 void admin__cluster_settings(struct admin_call *call) {
     const Lightcone__V1__ClusterSettingsRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     call->version = 0;
     if (request->n_set == 0) {
         reply(call);

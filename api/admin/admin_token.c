@@ -32,7 +32,6 @@ Lightcone__V1__Token *admin__token(struct admin_call *call, const struct catalog
 
 void admin__token_list(struct admin_call *call) {
     const Lightcone__V1__TokenListRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     Lightcone__V1__TokenListResponse response = LIGHTCONE__V1__TOKEN_LIST_RESPONSE__INIT;
     response.tokens =

@@ -102,7 +102,6 @@ void admin__topic_create(struct admin_call *call) {
 
 void admin__topic_list(struct admin_call *call) {
     const Lightcone__V1__TopicListRequest *request = (const void *)call->request;
-    if (request->require_fresh && admin__refuse_stale(call)) { return; }
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const uint32_t id = request->keyspace_id;
     const bool all = request->keyspace[0] == '\0' && id == 0;
