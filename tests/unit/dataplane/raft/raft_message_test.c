@@ -72,6 +72,7 @@ static void test_raft_message_round_trip_keeps_every_field(void **state) {
             .transfer = type % 3 == 0,
             .wants_snapshot = type % 2 == 1,
             .damaged = type == RAFT_APPEND_REPLY,
+            .is_needed = type == RAFT_APPEND_REQUEST,
             .wanted_index = type % 2 == 1 ? UINT64_MAX - 2 : 0,
             .entry_count = type == RAFT_APPEND_REQUEST ? 3 : 0,
             .entries = entries,
@@ -87,6 +88,8 @@ static void test_raft_message_round_trip_keeps_every_field(void **state) {
         assert_true(got.read_round == m.read_round && got.support_epoch == m.support_epoch);
         assert_true(got.transfer_sequence == m.transfer_sequence);
         assert_true(got.reject == m.reject && got.transfer == m.transfer);
+        assert_true(got.damaged == m.damaged && got.is_needed == m.is_needed);
+        assert_true(got.wants_snapshot == m.wants_snapshot && got.wanted_index == m.wanted_index);
         assert_int_equal(got.entry_count, m.entry_count);
         for (uint32_t i = 0; i < got.entry_count; i++) {
             assert_int_equal(got.entries[i].index, 12 + i);
