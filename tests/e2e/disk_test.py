@@ -138,7 +138,6 @@ class SlowDiskTest(unittest.TestCase):
 
 
 class FullDiskTest(unittest.TestCase):
-    # Three nodes share it, and each may begin a file of the log, which reserves some 70 MiB, at the same moment.
     SIZE_MB, RESERVE_MB, VALUE = 768, 240, os.urandom(1 << 18)
 
     def skip_loudly(self, why):
@@ -179,8 +178,9 @@ class FullDiskTest(unittest.TestCase):
         return None
 
     def fill(self, keep_mb):
-        """A file of somebody else's that leaves so much."""
+        """Grows or shrinks another program's file, so that `keep_mb` stay free."""
         with open(os.path.join(self.mount, "ballast"), "ab") as file:
+            file.truncate(max(0, file.tell() - (max(0, keep_mb - self.free_mb()) << 20)))
             while self.free_mb() > keep_mb:
                 file.write(bytes(1 << 20))
                 file.flush()
@@ -213,12 +213,13 @@ class FullDiskTest(unittest.TestCase):
         wait(lambda: run().returncode == 0, 60, line)
 
     def test_a_purge_leaves_the_reserve_alone(self) -> None:
-        self.start()
+        reserve_mb = 64  # A node that was briefly full needs an eighth more, which 12 MiB must cover.
+        self.start(reserve_mb)
         node = self.cluster.nodes[0]
         request = pb.NodePurgeRequest(before=max(put(node, "t", b"%d" % i, self.VALUE).timestamp for i in range(96)))
 
         def waits_for_space() -> bool:
-            self.fill(self.RESERVE_MB + 12)
+            self.fill(reserve_mb + 12)
             return "free some space" in node.admin.NodePurge(request, timeout=30).waiting_for and self.refusal(b"a") is None
         wait(waits_for_space)
         os.unlink(os.path.join(self.mount, "ballast"))
@@ -343,16 +344,19 @@ class FullDiskTest(unittest.TestCase):
         self.assertTrue(all(node.alive for node in nodes))
 
     def test_a_full_disk_refuses_writes_and_nothing_else(self):
-        self.start()
+        # Three nodes share the disk, and each needs a reserve for its next log segment and its growing ballasts.
+        reserve_mb = 3 * self.RESERVE_MB
+        subprocess.run(["mount", "-o", f"remount,size={2 * reserve_mb}m", self.mount], check=True)
+        self.start(reserve_mb)
         cluster, node = self.cluster, self.cluster.nodes[0]
         put(node, "t", b"before", b"1")
-        self.fill(self.RESERVE_MB + 24)
+        self.fill(reserve_mb + 24)
         for number in range(1000):  # until the nodes themselves fill what is left
             try:
                 put(node, "t", b"k%d" % (number % 16), self.VALUE)
             except grpc.RpcError as error:
                 self.assertEqual(error.code(), grpc.StatusCode.RESOURCE_EXHAUSTED, error.details())
-                self.assertRegex(error.details(), rf"disk of node \d(: \d+ MiB are free, and {self.RESERVE_MB} MiB \(|, .* quorum.*)disk.reserve_mb")
+                self.assertRegex(error.details(), rf"disk of node \d(: \d+ MiB are free, and {reserve_mb} MiB \(|, .* quorum.*)disk.reserve_mb")
                 break
         else:
             self.fail("nothing was refused")
