@@ -314,6 +314,21 @@ class EventTest(LedgerCase):
         self.assertTrue(sorted(key.encode() for key in self.keys("delete")) == keys)
         self.assertEqual(self.verify()["live_rows"], 0)
 
+    # Regression: a follower that was retrying exited without the last changes.
+    def test_a_deletion_during_a_retry_is_sealed(self) -> None:
+        follower = self.command("--timeout", "3s", "--format", "json", *self.following(), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.assertIn("sealed_until", follower.stdout.readline())
+        self.cluster.nodes[0].kill()
+        wait(lambda: "retrying: " in follower.stderr.readline(), 120, "a failed attempt")
+        follower.send_signal(signal.SIGSTOP)
+        self.cluster.nodes[0].start()
+        self.cluster.wait_until_whole()
+        self.cli("kv", "put", self.name, "last", "v")
+        self.cli("keyspace", "delete", self.name)
+        follower.send_signal(signal.SIGCONT)
+        self.ends(follower, 1, "was deleted or renamed")
+        self.cli("ledger", "prove", self.book, "last")
+
 
 class HomeTest(ActiveCase):
     def test_each_home_has_its_own_ledger_with_concurrent_values(self) -> None:

@@ -221,6 +221,10 @@ static enum status attempt(struct follower *self, struct err *err) {
     self->is_renamed = false;
     enum status st = ledger_cluster_ask(self->session, name, &writer->source, &now, err);
     if (st != STATUS_OK) { return st; }
+    if (now.source.keyspace_id == 0 && self->failures > 0 && !starts && now.gap == NULL) {
+        self->is_renamed = true;  // The failed attempt may have left changes unsealed.
+        now.source = writer->source;
+    }
     if (now.source.keyspace_id == 0) {
         return err_set(err, STATUS_NOT_FOUND, "keyspace %s was deleted or renamed", name);
     }
