@@ -120,6 +120,15 @@ class KeyspaceTest(RestoreCase):
         self.assertRegex(self.cli("grant", "list"), f"ann.*{self.name}")
         self.check_sells_once()
 
+    # Regression: they were dropped silently.
+    def test_messages_without_a_saved_topic_are_reported(self) -> None:
+        self.cli("backup", "create", self.name, "--to", self.folder)
+        for manifest in self.folder.glob("*/MANIFEST"):
+            with definition_in(manifest) as definition:
+                definition["topics"] = []
+        self.erase()
+        self.assertEqual(self.restore().count("skipping 1 message whose topic is not in the backup"), 2)
+
     def test_other_regions_get_each_message_once_and_all_outcomes(self) -> None:
         self.cli("backup", "create", self.name, "--to", self.folder)
         self.name = "x" * 50 + self.name

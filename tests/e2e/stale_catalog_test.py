@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node whose catalog may be out of date hides nothing from clients or backups."""
+import contextlib
 import json
 import pathlib
 import signal
@@ -138,6 +139,29 @@ class MissedDefinitionTest(unittest.TestCase):
                      f"cert revoke {self.cluster.pki.client('lostuser')}/client.crt"):
             self.cli(line)
 
+    def lose_the_quorum(self):
+        self.second.kill()
+        wait_for_code(self.first, grpc.StatusCode.UNAVAILABLE)
+
+    @contextlib.contextmanager
+    def following(self):
+        follower = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup follow --all --to {self.folder} --interval 1s")
+        wait(lambda: is_saving(follower), 60, "the follower's start")
+        yield
+        follower.kill()
+        follower.wait()
+
+    def save_a_write(self):
+        written = put(self.stale, "carts@region3", b"k", b"v").timestamp
+        wait(lambda: saved_until(self.folder) >= written, 60, "a write in the log")
+
+    def restored_topics(self):
+        self.second.start()
+        self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
+        self.cluster.wait_until_whole()
+        self.cli(f"backup restore {self.folder} --into copy --until latest")
+        return [it.name for it in self.first.admin.TopicList(pb.TopicListRequest(keyspace="copy"), 60).topics]
+
     def unsaved(self, *names):
         return [name for name in names if subprocess.run(["grep", "-rqs", name, self.folder], check=False).returncode != 0]
 
@@ -146,25 +170,37 @@ class MissedDefinitionTest(unittest.TestCase):
         self.cli(f"backup create --all --to {self.folder}", self.stale_first)
         self.assertEqual(self.unsaved("newtopic", "newreader", "newbearer", "lostuser"), [])
 
-    def test_a_log_gets_them_and_keeps_them_after_the_quorum_is_lost(self):
-        follower = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup follow --all --to {self.folder} --interval 1s")
-
-        def save_a_write():
-            written = put(self.stale, "carts@region3", b"k", b"v").timestamp
-            wait(lambda: saved_until(self.folder) >= written, 60, "a write in the log")
-        wait(lambda: is_saving(follower), 60, "the follower's start")
+    def test_a_stale_backup_does_not_hide_a_saved_revocation(self):
         self.change_behind_a_partition()
-        save_a_write()
-        wait(lambda: not self.unsaved("newbearer", "lostuser"), 30, "the changes to access")
-        self.second.kill()
-        wait_for_code(self.first, grpc.StatusCode.UNAVAILABLE)
-        save_a_write()
-        follower.kill()
-        self.second.start()
-        self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
-        self.cluster.wait_until_whole()
-        self.cli(f"backup restore {self.folder} --into copy --until latest")
-        self.assertEqual([it.name for it in self.first.admin.TopicList(pb.TopicListRequest(keyspace="copy"), 60).topics], ["newtopic"])
+        self.cli(f"backup create --all --to {self.folder}", self.stale_first)
+        self.lose_the_quorum()
+        self.cli(f"backup create --all --to {self.folder}", self.stale_first)
+        new = self.enterContext(SecureCluster(3)).found()
+        done = cli("--certs", str(new.root), "backup", "restore", "--all", str(self.folder), address=new.addresses)
+        self.assertRegex(done.stderr, "added a revocation of .*lostuser")
+        for name in r"\S*all-\S+", "carts@region3":
+            self.assertRegex(done.stderr, f"warning: {name} was saved without the catalog's quorum")
+
+    def test_a_stale_log_does_not_hide_the_topics_of_its_backup(self):
+        with self.following():
+            self.save_a_write()
+        self.change_behind_a_partition()
+        self.cli(f"backup create --all --to {self.folder}", self.stale_first)
+        self.lose_the_quorum()
+        with self.following():
+            self.save_a_write()
+        self.assertEqual(self.restored_topics(), ["newtopic"])
+
+    def test_a_log_gets_them_and_keeps_them_after_the_quorum_is_lost(self):
+        with self.following():
+            self.change_behind_a_partition()
+            self.save_a_write()
+            wait(lambda: not self.unsaved("newbearer", "lostuser"), 30, "the changes to access")
+            self.lose_the_quorum()
+            self.save_a_write()
+        with self.following():
+            self.save_a_write()
+        self.assertEqual(self.restored_topics(), ["newtopic"])
 
 
 class MissedCreationTest(unittest.TestCase):

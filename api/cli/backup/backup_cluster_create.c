@@ -8,6 +8,7 @@
 #include "api/cli/backup/backup_home_wait.h"
 #include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/backup_origin.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -198,7 +199,12 @@ static enum status begin_anew(struct saving *self) {
     enum status st = describe(self);
     if (st == STATUS_OK) { st = pin_from(self, 0, 0); }
     if (st == STATUS_OK) { st = pin_after_replication(self); }
-    if (st == STATUS_OK && self->only == NULL) { st = read_catalog(self); }
+    if (st == STATUS_OK && self->only == NULL) {
+        const uint64_t stale_ns = self->cli->stale_ns;
+        const uint64_t version = backup_catalog_version(self->order->session, CALL_PREFERS_FRESH);
+        st = read_catalog(self);
+        backup_stale_mark(self->order->session, self->cluster, version, stale_ns);
+    }
     backup_id_make(BACKUP_CLUSTER_PREFIX "all", self->timestamp, self->pin, id);
     cli_json_string(self->cluster, "id", id);
     cli_json_timestamp(self->cluster, "timestamp", self->timestamp);

@@ -9,6 +9,7 @@
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_replay.h"
 #include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/backup_until.h"
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
@@ -298,8 +299,7 @@ static enum status restore_tokens(struct restoring *self) {
 
 static const json_t *newer_of(const json_t *best, const json_t *other) {
     if (json_object_get(other, "revocations") == NULL) { return best; }
-    return backup_json_number(other, "timestamp") > backup_json_number(best, "timestamp") ? other
-                                                                                          : best;
+    return backup_stale_supersedes(other, best) ? other : best;
 }
 
 // A key stays lost when the data goes back in time, so this takes the cluster's newest list.
@@ -318,13 +318,14 @@ static json_t *newest_revocations(const struct restoring *self) {
         cli_warn_always(self->cli, "warning: certificate revocations may be missed: %s",
                         err.message);
     }
-    const json_t *best = newer_of(self->cluster, snapshots.before);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *it = json_array_get(list, i);
+    const json_t *best = self->cluster;
+    for (size_t i = json_array_size(list); i > 0; i--) {  // oldest first
+        const json_t *it = json_array_get(list, i - 1);
         if (strcmp(backup_json_text(it, "cluster_id"), history.cluster_id) == 0) {
             best = newer_of(best, it);
         }
     }
+    best = newer_of(best, snapshots.before);
     json_t *result = json_incref(json_object_get(best, "revocations"));
     backup_snapshots_deinit(&snapshots);
     json_decref(list);
@@ -360,6 +361,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     self->report = json_pack("{s:s,s:[],s:[],s:[],s:O,s:O}", "backup", id, "keyspaces",
                              "keyspaces_skipped", "tokens_skipped", "keyspaces_missing",
                              self->missing, "keyspaces_incomplete", self->incomplete);
+    backup_stale_warn(cli, self->cluster, id);
     if (restore_revocations(self) != STATUS_OK) { return cli_fail_err(cli, &self->err, NULL); }
     for (size_t i = 0; self->members[i] != NULL; i++) {
         const enum cli_exit exit = restore_member(self, i, restore);

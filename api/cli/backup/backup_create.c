@@ -9,6 +9,7 @@
 #include "api/cli/backup/backup_mode.h"
 #include "api/cli/backup/backup_origin.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
@@ -356,10 +357,12 @@ static enum status save_records(struct creating *self) {
     struct backup_records *records = &backup->records;
     if (records->saved || self->order->rows_only) { return STATUS_OK; }
     // A topic that has an effect at the timestamp exists by now, unless it was deleted since.
+    const uint64_t stale_ns = self->cli->stale_ns;
     json_t *earlier = json_incref(backup->definition);
     enum status st = backup_definition_read(self->order->session, &backup->definition, self->err);
     if (st == STATUS_OK) { backup_definition_merge_topics(backup->definition, earlier); }
     (void)json_object_set(backup->definition, "positions", json_object_get(earlier, "positions"));
+    backup_stale_mark(self->order->session, backup->definition, backup->map_version, stale_ns);
     json_decref(earlier);
     struct backup_manifest view = backup_manifest_records(backup);
     bool valid = false;

@@ -7,6 +7,7 @@
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_segment.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -155,16 +156,16 @@ static enum status add_settings(struct segment *self, struct err *err) {
     if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
     }
-    // A stale node must not undo what a fresh one has shown.
-    const bool is_old = follow->cli->stale_ns != stale_ns &&
-                        now.map_version <= follow->settings_version &&
-                        !MUTANT(LOG_SETTINGS_REGRESS);
-    if (st == STATUS_OK && (!is_old || follow->settings == NULL)) {
+    if (st == STATUS_OK) {
+        backup_stale_mark(follow->session, now.definition, now.map_version, stale_ns);
+    }
+    // A restore makes the same choice, but it may start from a backup that is stale itself.
+    if (st == STATUS_OK &&
+        !backup_stale_is_behind(now.definition, json_object_get(follow->settings, "definition"))) {
         json_decref(follow->settings);
         follow->settings =
             json_pack("{s:O,s:I,s:I}", "definition", now.definition, "retention_ms",
                       (json_int_t)now.retention_ms, "ttl_ms", (json_int_t)now.ttl_ms);
-        follow->settings_version = now.map_version;
     }
     if (st == STATUS_OK) {
         json_t *settings = json_copy(follow->settings);

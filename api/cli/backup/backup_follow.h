@@ -27,7 +27,6 @@ struct backup_follow {
     uint64_t foreign_alerts;       // private: for backup_alert_take_over
     uint64_t renewed;              // private: every shard has renewed the pin since; 0 = unknown
     json_t *settings;              // private: of the last segment
-    uint64_t settings_version;     // private: of the catalog that they came from
 };
 void backup_follow_deinit(struct backup_follow *self);
 

@@ -5,6 +5,7 @@
 #include "api/cli/backup/backup_access.h"
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -343,16 +344,6 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
                            : st;
 }
 
-// Other nodes may have changes to access that the watched node has missed.
-static uint64_t newest_version(const struct backup_recorder *self, uint64_t watched) {
-    ARENA_SCOPE;
-    Lightcone__V1__MapGetRequest request = LIGHTCONE__V1__MAP_GET_REQUEST__INIT;
-    request.since_version = watched;
-    const Lightcone__V1__MapGetResponse *map =
-        CALL(self->session, MapGet, &request, NULL, .freshness = CALL_PREFERS_FRESH);
-    return map != NULL ? max_u64(map->version, watched) : watched;
-}
-
 // The calls may wait for a minute, so they do not hold the lock.
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
     struct cli *cli = self->session->cli;
@@ -361,7 +352,9 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     const bool is_stale = watched != 0 && json_object_get(self->names, "stale_since") != NULL;
     (void)pthread_mutex_unlock(&self->lock);
     const uint64_t stale_ns = cli->stale_ns;
-    uint64_t version = is_stale ? newest_version(self, watched) : watched;
+    // Other nodes may have changes to access that the watched node has missed.
+    uint64_t version =
+        max_u64(watched, is_stale ? backup_catalog_version(self->session, CALL_PREFERS_FRESH) : 0);
     (void)pthread_mutex_lock(&self->lock);
     const bool due =
         (version != 0 && version != self->access_version) || is_undone(self, self->access, version);
@@ -369,7 +362,9 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     if (!due) { return STATUS_OK; }
     json_t *now = json_pack("{s:{},s:[],s:[]}", "settings", "grants", "tokens");
     enum status st = read_access(self, now, err);
-    if (cli->stale_ns != stale_ns) { version = watched; }  // that node may have answered
+    json_t *marks = json_object();
+    backup_stale_mark(self->session, marks, version, stale_ns);
+    version = backup_json_number(marks, "version");
     if (version > watched) {
         cli_warn_always(cli, "warning: this follower's node has lost the catalog's leader, so new "
                              "keyspaces are not being saved; see `lightcone cluster status`");
@@ -378,10 +373,11 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     if (st == STATUS_OK && (is_undone(self, self->access, version) ||
                             (version >= backup_json_number(self->access, "version") &&
                              has_changed(self->access, now)))) {
-        (void)json_object_set_new(now, "version", backup_json_from_number(version));
+        (void)json_object_update(now, marks);
         st = save(self, BACKUP_HISTORY_ACCESS, now, &self->access, err);
     }
     if (st == STATUS_OK) { self->access_version = version; }
+    json_decref(marks);
     json_decref(now);
     (void)pthread_mutex_unlock(&self->lock);
     return st;

@@ -5,10 +5,14 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
+#include "dataplane/base/plural.h"
 #include "txn/command/command_records.h"
+
+#include <inttypes.h>
 
 enum { BATCH_SIZE = 2 << 20 };
 
@@ -22,6 +26,7 @@ struct importing {
     struct buf end;    // empty = unbounded
     json_t *saved;     // of->definition, with the deleted topics that were needed so far
     uint32_t topics[COMMAND_TOPICS_MAX];  // the target's ids, by saved slot
+    uint64_t skipped;                     // messages without a topic
     struct cli *cli;
     struct err *err;
 };
@@ -175,7 +180,10 @@ static enum status add(struct importing *self, const struct backup_row *row) {
         const enum status st = add_deleted_topic(self, fact.topic & ~COMMAND_TOPIC_DEAD);
         if (st != STATUS_OK) { return st; }
         const char *name = backup_definition_topic(self->saved, fact.topic & ~COMMAND_TOPIC_DEAD);
-        if (name == NULL) { return STATUS_OK; }  // its topic was deleted, but not yet purged
+        if (name == NULL) {  // deleted but not yet purged, or unknown to a stale node
+            self->skipped++;
+            return STATUS_OK;
+        }
         const uint32_t id = backup_definition_topic_id(self->target.definition, name);
         if (id == 0) {
             return err_set(self->err, STATUS_NOT_FOUND, "the topic of a saved message is missing");
@@ -206,6 +214,12 @@ static enum status import(struct importing *self, struct backup_source *records)
         progress_show(&progress, count, 0);
     }
     progress_end(&progress);
+    if (self->skipped > 0) {
+        cli_warn_always(self->cli,
+                        "warning: skipping %" PRIu64 " message%s whose topic is not in the backup; "
+                        "unless it had been deleted, restore another backup",
+                        self->skipped, plural(self->skipped));
+    }
     return st == STATUS_OK ? send_batch(self) : st;
 }
 
@@ -222,6 +236,7 @@ enum status backup_records_import(struct cli *cli, const struct session *session
         cli_warn(cli, "warning: below cluster version 12, retrying a restored commit fails with "
                       "INVALID_ARGUMENT; `lightcone txn status` shows its outcome");
     }
+    backup_stale_warn(cli, of->definition, of->keyspace);
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);
     }

@@ -4,6 +4,7 @@
 
 #include "api/cli/backup/backup_home_state.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/backup_topics.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log_reader.h"
@@ -93,7 +94,8 @@ static enum status take_settings(struct replaying *self, const struct backup_row
     json_int_t ttl_ms = 0;
     const bool valid = json_unpack(settings, "{s:o,s:I,s:I}", "definition", &definition,
                                    "retention_ms", &retention_ms, "ttl_ms", &ttl_ms) == 0;
-    if (valid && row->version <= state->timestamp) {
+    const bool applies = valid && !backup_stale_is_behind(definition, state->definition);
+    if (applies && row->version <= state->timestamp) {
         json_decref(self->topics.earlier);
         self->topics.earlier = state->definition;
         self->topics.earlier_at = self->topics.current_at;
@@ -101,7 +103,7 @@ static enum status take_settings(struct replaying *self, const struct backup_row
         state->definition = json_incref(definition);
         state->retention_ms = (uint64_t)retention_ms;
         state->ttl_ms = (uint64_t)ttl_ms;
-    } else if (valid) {
+    } else if (applies) {
         json_decref(self->topics.later);
         self->topics.later = json_incref(definition);
     }

@@ -3,6 +3,7 @@
 #include "api/cli/backup/backup_until.h"
 
 #include "api/cli/backup/backup_replay.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_folder.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
@@ -367,7 +368,7 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
         cli_warn(self->cli, "warning: changes of settings, grants and tokens may be missed: %s",
                  snapshots.unreadable.message);
     }
-    if (backup_json_number(access, "timestamp") > backup_json_number(*cluster, "timestamp")) {
+    if (backup_stale_supersedes(access, *cluster)) {
         if (*cluster == NULL) {
             *cluster = json_pack("{s:s,s:s}", "id", backup_json_text(access, "id"), "cluster_id",
                                  history.cluster_id);
