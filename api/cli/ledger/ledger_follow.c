@@ -269,5 +269,8 @@ enum status ledger_follow(const struct ledger_follow *options, struct err *err) 
         ledger_writer_close(&self.writer);
     } while (st == STATUS_OK ? !self.stops : retries(&self, err));
     interrupt_release();
+    if (st == STATUS_NOT_FOUND && self.is_renamed) {
+        err_wrap(err, "keyspace %s was erased", options->keyspace);
+    }
     return st;
 }
