@@ -319,13 +319,18 @@ static json_t *newest_revocations(const struct restoring *self) {
                         err.message);
     }
     const json_t *best = self->cluster;
-    for (size_t i = json_array_size(list); i > 0; i--) {  // oldest first
+    const json_t *snapshot = snapshots.before;
+    for (size_t i = json_array_size(list); i > 0; i--) {  // in time order, because of resets
         const json_t *it = json_array_get(list, i - 1);
+        if (backup_json_number(snapshot, "timestamp") < backup_json_number(it, "timestamp")) {
+            best = newer_of(best, snapshot);
+            snapshot = NULL;
+        }
         if (strcmp(backup_json_text(it, "cluster_id"), history.cluster_id) == 0) {
             best = newer_of(best, it);
         }
     }
-    best = newer_of(best, snapshots.before);
+    best = newer_of(best, snapshot);
     json_t *result = json_incref(json_object_get(best, "revocations"));
     backup_snapshots_deinit(&snapshots);
     json_decref(list);

@@ -164,6 +164,7 @@ static enum status resume(struct creating *self) {
     if (st == STATUS_OK) { st = backup_manifest_read(&backup, self->err); }
     struct err why;
     backup.recovered_at = self->backup->recovered_at;
+    backup.map_version = self->backup->map_version;
     if (st == STATUS_OK && check_resumable(&backup, &why) != STATUS_OK) {
         backup_manifest_deinit(&backup);
         return discard(self, found, why.message, found->pin == self->order->pin);
@@ -200,7 +201,10 @@ static enum status begin(struct creating *self) {
                        order->shelf->store->object_size_max);
     }
     enum status st = backup_origin_ask(order->session, self->backup->cluster_id, self->err);
+    const uint64_t stale_ns = self->cli->stale_ns;
     if (st == STATUS_OK) { st = backup_describe(order->session, self->backup, self->err); }
+    backup_stale_mark(order->session, self->backup->definition, self->backup->map_version,
+                      stale_ns);
     home_warn_if_incomplete(self->cli, order->session->client, self->backup->keyspace);
     if (st == STATUS_OK && order->resume) { st = resume(self); }
     if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_anew(self); }

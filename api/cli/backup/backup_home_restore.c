@@ -13,6 +13,7 @@
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_report.h"
 #include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
@@ -150,6 +151,7 @@ static struct backup_plan plan_of(const struct restoring *self) {
 
 static enum status add_definition(struct restoring *self) {
     const json_t *saved = self->order->of->definition;
+    backup_stale_warn(self->cli, saved, self->order->of->keyspace);
     enum status st = backup_definition_add_topics(&self->session, saved, true, &self->err);
     if (st != STATUS_OK) { return st; }
     // A swap moves the target's grants.

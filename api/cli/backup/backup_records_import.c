@@ -5,7 +5,6 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -236,7 +235,6 @@ enum status backup_records_import(struct cli *cli, const struct session *session
         cli_warn(cli, "warning: below cluster version 12, retrying a restored commit fails with "
                       "INVALID_ARGUMENT; `lightcone txn status` shows its outcome");
     }
-    backup_stale_warn(cli, of->definition, of->keyspace);
     if (of->records.inexact) {
         cli_warn(cli, "warning: backup %s: " BACKUP_RECORDS_INEXACT, of->id);
     }

@@ -18,6 +18,7 @@
 #include "api/cli/backup/backup_replace.h"
 #include "api/cli/backup/backup_report.h"
 #include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -390,6 +391,7 @@ static enum status merge_homes(struct restoring *self) {
 // A keyspace that is replaced keeps its own grants and topic settings.
 static enum status add_contents(struct restoring *self) {
     const struct backup_restore *order = self->order;
+    backup_stale_warn(self->cli, order->of->definition, order->of->keyspace);
     enum status st =
         backup_definition_add_topics(&self->session, order->of->definition, true, &self->err);
     if (st == STATUS_OK) {

@@ -18,7 +18,8 @@ void backup_stale_mark(const struct session *session, json_t *part, uint64_t ver
                        uint64_t stale_ns) {
     if (session->cli->stale_ns != stale_ns) {
         // The quorum may have been lost after a fresh node reported the version.
-        version = min_u64(version, backup_catalog_version(session, CALL_MAY_BE_STALE));
+        const uint64_t fallback = backup_catalog_version(session, CALL_MAY_BE_STALE);
+        if (fallback != 0) { version = min_u64(version, fallback); }
         cli_json_bool(part, "stale", true);
     }
     (void)json_object_set_new(part, "version", backup_json_from_number(version));
@@ -29,8 +30,8 @@ static bool is_stale(const json_t *part) {
 }
 
 bool backup_stale_is_behind(const json_t *part, const json_t *earlier) {
-    const uint64_t version = backup_json_number(earlier, "version");
-    return is_stale(part) && version != 0 && backup_json_number(part, "version") <= version &&
+    const uint64_t version = backup_json_number(part, "version");  // 0 = unknown
+    return is_stale(part) && version != 0 && version <= backup_json_number(earlier, "version") &&
            !MUTANT(LOG_SETTINGS_REGRESS);
 }
 

@@ -369,6 +369,7 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
                  snapshots.unreadable.message);
     }
     if (backup_stale_supersedes(access, *cluster)) {
+        backup_stale_warn(self->cli, access, backup_json_text(access, "id"));
         if (*cluster == NULL) {
             *cluster = json_pack("{s:s,s:s}", "id", backup_json_text(access, "id"), "cluster_id",
                                  history.cluster_id);
