@@ -268,14 +268,15 @@ class FullDisk(Nemesis):
     def round(self, cluster, loads):
         node = self.chance.choice(cluster.nodes)
         key = b"\x20-full-%016x" % self.chance.getrandbits(64)
-        put(node, "t", key, b"before")
+        # The shard's leader may not have heard yet that the last round's space is back.
+        wait(lambda: self.refusal(node, key) is None, 10, "an accepted write")
         fill_disk(self.ballast, self.chance.choice((0, 0, self.RESERVE_MB - 8)))
         wait(lambda: self.refusal(node, b"\x20-full") is not None, 10, "a refused write")
         error = self.refusal(node, b"\x20-full")
         assert error is not None and error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED, f"refused by {error}"
         # Reads, elections, and the nodes go on.
         for item in cluster.nodes:
-            assert get(item, "t", key) == b"before", "a read on a full disk"
+            assert get(item, "t", key) == b"small", "a read on a full disk"
         shard = Cluster.shards("t", node)[0]
         target = next(number for number in cluster.node_ids() if number != shard.leader)
         transfer(cluster, shard.id, target)
