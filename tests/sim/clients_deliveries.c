@@ -13,7 +13,8 @@
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
 enum { DELIVERIES_MAX = 3, MAILS_BEFORE_DELETION = 40 };
 enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
-#define DRAIN_NS UINT64_C(200000000000)
+#define DRAIN_NS   UINT64_C(200000000000)
+#define RESOLVE_NS UINT64_C(5000000000)
 
 static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
     struct sim_mail *mail = &world->deliveries.mails[row->emit.payload.data[0]];
@@ -332,6 +333,17 @@ static bool is_drained(struct sim_world *world) {
     return drained;
 }
 
+// The checker reads the stores directly, where a committed write may still await its resolution.
+static bool is_resolved(struct sim_world *world) {
+    bool resolved = is_drained(world);
+    for (uint16_t i = 0; i < world->deliveries.count && resolved; i++) {
+        const struct sim_mail *mail = &world->deliveries.mails[i];
+        struct mvcc_version version;
+        resolved = mail->deliveries == 0 || sim_load_find(world, mail->put_shard, 'O', i, &version);
+    }
+    return resolved;
+}
+
 void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
@@ -345,6 +357,7 @@ void sim_deliveries_finish(struct sim_world *world) {
     if (!sim_world_until(world, DRAIN_NS, is_drained)) {
         sim_fail(world, "deliveries: effects wait for ever");
     }
+    (void)sim_world_until(world, RESOLVE_NS, is_resolved);
     load->keeper.outlasts = false;
     deleter->outlasts = false;
     for (uint16_t i = 0; i < load->count && !world->failed; i++) {
