@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The last phases of a run with homes. They use client calls and the reported replication status.
 #include "controlplane/catalog/catalog_homes.h"
+#include "dataplane/base/minmax.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 #include "txn/command/command_merge.h"
@@ -54,7 +55,9 @@ static bool all_have_committed(struct sim_world *world) {
 static void isolate(struct sim_world *world) {
     struct prng *prng = &world->homes.prng;
     sim_homes_cut(world, SIM_CUT_ALL, 3600 * SECOND);
-    (void)sim_world_until(world, prng_between(prng, SECOND, 4 * SECOND), never);
+    // Only the real schedule flushes because the catalog has changed. Otherwise a timer does.
+    const uint64_t timer_ns = world->plan.real_schedule ? 0 : world->plan.flush_ns + SECOND / 10;
+    (void)sim_world_until(world, max_u64(prng_between(prng, SECOND, 4 * SECOND), timer_ns), never);
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
         if (!node->up || !prng_chance(prng, 1, 3)) { continue; }
