@@ -55,7 +55,10 @@ void node_room_update(struct node_core *core, const struct node_room_report *rep
     char text[160];
     node_room_text(report->node, report->free_size, report->reserve_size, text, sizeof(text));
     if (room > before) { LOG_WARN("node.disk.full", LOG_STR("what", text)); }
-    if (room < before) { LOG_INFO("node.disk.room", LOG_STR("what", text)); }
+    if (room < before) {
+        LOG_INFO("node.disk.room",
+                 LOG_STR("what", room == REPLICA_ROOM_ENOUGH ? "enough space is free" : text));
+    }
     replica_table_set_room(table, room, text);
     replica_table_set_ballast_low(table, report->ballast_is_low);
     update_peers(core);
