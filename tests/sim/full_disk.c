@@ -27,11 +27,14 @@ enum sim_fullness sim_full_disk_level(const struct sim_node *node) {
 }
 
 bool sim_full_disk_is_recent(const struct sim_world *world) {
-    enum { NEWS_NS = 2000000000 };
+    enum { NEWS_NS = 2000000000, DETOUR_NS = 1000000000 };
+    // A leader keeps a peer's last report until a heartbeat can reach it again.
+    const uint64_t connected_ns = world->healed_ns + (world->link_ends != 0 ? DETOUR_NS : 0);
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         const struct sim_node *node = &world->nodes[i];
         const uint64_t freed_ns = max_u64(node->full_disk.until_ns, node->paused_until_ns);
-        if (node->full_disk.until_ns != 0 && world->now_ns < freed_ns + NEWS_NS) { return true; }
+        const uint64_t heard_ns = max_u64(freed_ns, connected_ns) + NEWS_NS;
+        if (node->full_disk.until_ns != 0 && world->now_ns < heard_ns) { return true; }
     }
     return false;
 }

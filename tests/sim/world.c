@@ -551,6 +551,7 @@ static bool settle_majority(struct sim_world *self) {
     end_changes(self);
     self->broken = draw_broken(self);
     sim_faults_heal_but(&self->faults, self->broken);
+    self->healed_ns = self->now_ns;
     if (self->actors_go_on && self->broken != 0) {
         (void)sim_world_until(self, self->plan.degraded_ns, never);
     }

@@ -95,6 +95,7 @@ struct sim_world {
     uint32_t link_ends;      // of the link that stays broken; bit = position
     uint32_t early_leavers;  // left before the link's failure could be detected
     uint32_t broken;         // nodes that stay broken while the others must do
+    uint64_t healed_ns;      // when all but the lasting faults ended
     uint32_t touched;        // nodes whose turn is due at the end of this event
     uint64_t restarts;
     struct sim_node *acting;  // whose code runs; it may stop itself
