@@ -243,9 +243,19 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
     return STATUS_OK;
 }
 
+// Returns 0 if the request has no keyspace ID, or is for a specific node.
+static uint32_t lc_keyspace_of(const struct lc_admin_call *call) {
+    if (call->request == NULL || call->node != 0) { return 0; }
+    const ProtobufCFieldDescriptor *field =
+        protobuf_c_message_descriptor_get_field_by_name(call->request->descriptor, "keyspace_id");
+    uint32_t id = 0;
+    if (field != NULL) { memcpy(&id, (const char *)call->request + field->offset, sizeof(id)); }
+    return id;
+}
+
 // The nodes to try, in order: those that are connected first, since waiting for one that hangs
 // takes a part of the time. Nodes live as long as the client.
-static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
+static uint32_t lc_admin_nodes(struct lc_client *self, const struct lc_admin_call *call,
                                struct lc_node *out[LC_NODES_MAX]) {
     struct lc_node *others[LC_NODES_MAX];
     uint32_t count = 0;
@@ -253,7 +263,7 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
     (void)pthread_mutex_lock(&self->mu);
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct lc_node *node = self->nodes[i];
-        if (wanted != 0 && node->id != wanted) { continue; }
+        if (call->node != 0 && node->id != call->node) { continue; }
         if (!node->liveness.frozen && !lc__standby_replaces(node) &&
             lc__link_state(node->link, false) == GRPC_CHANNEL_READY) {
             out[count++] = node;
@@ -261,9 +271,15 @@ static uint32_t lc_admin_nodes(struct lc_client *self, uint32_t wanted,
             others[other_count++] = node;
         }
     }
-    (void)pthread_mutex_unlock(&self->mu);
     for (uint32_t i = 0; i < other_count; i++) {
         out[count++] = others[i];
+    }
+    struct lc_node *first = count > 0 ? lc__standby_for(out[0], lc_keyspace_of(call)) : NULL;
+    (void)pthread_mutex_unlock(&self->mu);
+    for (uint32_t i = count; i > 1; i--) {
+        if (out[i - 1] != first) { continue; }
+        out[i - 1] = out[i - 2];
+        out[i - 2] = first;
     }
     return count;
 }
@@ -299,7 +315,7 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
                             struct err *err) {
     ASSERT(!lc__is_own_thread(self));
     struct lc_node *nodes[LC_NODES_MAX + 1];
-    const uint32_t listed = lc_admin_nodes(self, call->node, nodes);
+    const uint32_t listed = lc_admin_nodes(self, call, nodes);
     uint32_t count = listed;
     uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
@@ -332,7 +348,11 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
                                            .node = repeatable && may_move ? nodes[i] : NULL,
                                            .request = request,
                                            .deadline_ns = until_ns};
+            const uint64_t sent_ns = lc__now_ns();
             st = lc_admin_at(&blocking, call, out_response, err);
+            if (st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNAVAILABLE) {
+                lc__standby_timed_out(nodes[i], lc_keyspace_of(call), sent_ns);
+            }
             if (!lc_may_resend(call, st)) { break; }
         }
         // The nodes that seem to serve may be on the far side of a partition.

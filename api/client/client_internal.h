@@ -121,6 +121,8 @@ struct lc_pending {
     uint32_t generation;
 };
 
+enum { LC_STALL_SLOTS = 61 };
+
 struct lc_node {
     struct lc_client *client;
     uint32_t id;  // 0 = not known yet
@@ -151,6 +153,7 @@ struct lc_node {
     uint64_t check_at_ns;       // of the next health check, at the earliest
     struct lc_lookup *lookup;   // in progress, or NULL
     uint64_t lookup_at_ns;
+    uint64_t stalled_until_ns[LC_STALL_SLOTS];  // by keyspace; see lc__standby_for
     uint64_t listed_in;  // the latest map with this address, as map_count; 0 = the caller named it
 };
 

@@ -4,6 +4,7 @@
 #include "api/client/failover.h"
 #include "api/client/stale.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 #include <grpc/slice.h>
@@ -14,6 +15,7 @@ enum {
     PAUSE_NS = 20000000,
     PAUSES_MAX = 25,
     GOOD_CALL_MS = 3000,
+    RETURN_INTERVAL_MS = 60000,
 };
 
 static uint64_t patience_ns(const struct lc_follow *self) {
@@ -156,9 +158,12 @@ static struct lc_node *next_node(struct lc_follow *self) {
     struct lc_client *client = self->client;
     (void)pthread_mutex_lock(&client->mu);
     const uint64_t now_ns = lc__now_ns();
-    // Nodes end old streams, which must not push a stream away from the nearest node.
+    // Nodes end old streams, which must not push a stream away from the nearest node. They also
+    // end a stream whose shards they cannot reach, so it does not return twice in a row.
     const bool was_good = self->failures == 1 && now_ns < self->silent_ns &&
+                          (now_ns >= self->return_ns || MUTANT(STREAM_RETURNS_ALWAYS)) &&
                           now_ns - self->dialled_ns > GOOD_CALL_MS * UINT64_C(1000000);
+    if (self->calls > 0) { self->return_ns = now_ns + RETURN_INTERVAL_MS * UINT64_C(1000000); }
     const bool starts_over = self->calls == 0 || was_good;
     if (starts_over) { self->place = 0; }
     for (uint32_t i = 0; starts_over && !client->via_gateway && i < client->node_count; i++) {

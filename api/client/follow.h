@@ -41,6 +41,7 @@ struct lc_follow {
     struct lc_ending ending;
     uint32_t place;       // of the next node to try, among the client's
     uint64_t silent_ns;   // the node counts as failed from then on
+    uint64_t return_ns;   // no call returns to the nearest node earlier
     uint64_t retry_ns;    // no call begins earlier
     uint64_t failing_ns;  // since when calls fail; 0 = they do not
     uint32_t failures;

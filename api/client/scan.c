@@ -113,6 +113,9 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
         event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
     }
     ASSERT(event.type == GRPC_OP_COMPLETE);
+    if (tag == LC_SCAN_READ && self->in == NULL) {
+        lc__standby_timed_out(self->node, self->options.keyspace, awaited.since_ns);
+    }
 }
 
 static void lc_scan_start(struct lc_scan *self, struct slice request) {
@@ -141,6 +144,7 @@ static struct lc_node *lc_scan_route(void *ctx) {
     struct lc_node *node = lc__is_strong(self->options.consistency)
                                ? lc__map_route(client, route, lc__now_ns())
                                : lc__map_route_any(client, route, self->failures, lc__now_ns());
+    node = lc__standby_for(node, self->options.keyspace);
     if (self->declined && node == self->node) { node = lc__standby_next(node, lc__now_ns()); }
     (void)pthread_mutex_unlock(&client->mu);
     return node;

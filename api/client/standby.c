@@ -8,6 +8,8 @@
 enum { CONNECTS_PER_TICK = 3 };
 static const uint64_t CHECK_INTERVAL_NS = UINT64_C(1000000000);
 static const uint64_t LOOKUP_INTERVAL_NS = UINT64_C(2000000000);
+static const uint64_t STALL_NS = UINT64_C(3000000000);  // a shorter timeout says little
+static const uint64_t AVOID_STALLED_NS = UINT64_C(300000000000);
 
 static bool may_stand_in(const struct lc_node *other, const struct lc_node *node) {
     return other != node && (!node->client->via_gateway || other->named || !node->named);
@@ -55,6 +57,34 @@ struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns) {
             lc__node_is_usable(other, now_ns)) {
             best = other;
             best_rank = rank;
+        }
+    }
+    return best;
+}
+
+void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace, uint64_t since_ns) {
+    const uint64_t now_ns = lc__now_ns();
+    if (keyspace == 0 || now_ns - since_ns < STALL_NS || MUTANT(CLIENT_REPEATS_TIMEOUT)) { return; }
+    (void)pthread_mutex_lock(&node->client->mu);
+    node->stalled_until_ns[keyspace % LC_STALL_SLOTS] = now_ns + AVOID_STALLED_NS;
+    (void)pthread_mutex_unlock(&node->client->mu);
+}
+
+// Nodes that have stalled rank last, oldest first, so every node gets its turn.
+static uint64_t stall_rank(const struct lc_node *node, uint32_t keyspace, uint64_t now_ns) {
+    const uint64_t until_ns = node->stalled_until_ns[keyspace % LC_STALL_SLOTS];
+    return until_ns > now_ns ? until_ns : node->distance;
+}
+
+struct lc_node *lc__standby_for(struct lc_node *node, uint32_t keyspace) {
+    const uint64_t now_ns = lc__now_ns();
+    if (keyspace == 0 || stall_rank(node, keyspace, now_ns) <= now_ns) { return node; }
+    struct lc_node *best = node;
+    for (uint32_t i = 0; i < node->client->node_count; i++) {
+        struct lc_node *other = node->client->nodes[i];
+        if (stall_rank(other, keyspace, now_ns) < stall_rank(best, keyspace, now_ns) &&
+            may_stand_in(other, node) && lc__node_is_usable(other, now_ns)) {
+            best = other;
         }
     }
     return best;

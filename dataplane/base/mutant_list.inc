@@ -749,6 +749,8 @@ X(BURDENED_TAKES, 10, "a slow disk hands its leaderships to a node that is burde
 X(CLIENT_STAYS, 64, "a client waits for a frozen node until the deadline")
 X(CLIENT_ANY_CLUSTER, 64, "liblightcone does not compare the cluster IDs of its nodes")
 X(CLIENT_NAMES_NO_CLUSTER, 64, "liblightcone sends no cluster ID with its calls")
+X(CLIENT_REPEATS_TIMEOUT, 64, "liblightcone retries a keyspace on the node where it timed out")
+X(STREAM_RETURNS_ALWAYS, 64, "a stream keeps returning to a node that cannot reach its shards")
 X(CLIENT_STAYS_ISOLATED, 64, "liblightcone stays with a node that is not serving")
 X(CLIENT_TAKES_FIRST_PART, 64, "liblightcone takes the first part of a reply for all of it")
 X(CLIENT_KEEPS_FULL_STREAM, 64, "liblightcone uses a shared stream until a proxy cuts it")

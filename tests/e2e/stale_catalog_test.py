@@ -239,3 +239,42 @@ class MissedCreationTest(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         stale_first = ",".join(node.rpc for node in reversed(self.cluster.nodes))
         self.assertIn("2 keyspaces", cli("--certs", str(self.cluster.root), "backup", "create", "--all", "--to", folder, address=stale_first).stdout)
+
+
+class PartitionedGatewayTest(unittest.TestCase):
+    """The CLI's first address is partitioned. It passes health checks, because it still serves a home."""
+
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(3)).found()
+        self.first, _, self.alone = self.cluster.nodes
+        self.addresses = ",".join(node.rpc for node in reversed(self.cluster.nodes))
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+        cli(*"keyspace create carts --everywhere --homes region3 --replicas 1 --shards 1".split(), address=self.first.rpc)
+        self.cluster.create("orders", shards=2)
+
+    def write_behind_a_partition(self):
+        isolate(self.cluster, self.alone)
+        wait_for_code(self.alone, grpc.StatusCode.UNAVAILABLE)
+        return put(self.first, "orders", b"k", b"v").timestamp
+
+    def test_a_watch_moves_to_another_node(self):
+        put(self.first, "orders", b"early", b"v")
+        line = f"timeout 60 {LIGHTCONE} --address {self.addresses} watch orders --after 0"
+        with subprocess.Popen(line.split(), stdout=subprocess.PIPE, text=True) as watch:
+            self.assertIn("early", watch.stdout.readline())
+            self.write_behind_a_partition()
+            change = watch.stdout.readline()
+            watch.terminate()
+        self.assertEqual(change.split()[1:], ["put", "k", "v"])
+
+    def test_a_backup_moves_to_another_node(self):
+        self.write_behind_a_partition()
+        done = cli("--timeout", "5s", "backup", "create", "orders", "--to", self.folder, address=self.addresses, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("1 row", done.stdout)
+
+    def test_a_log_moves_to_another_node(self):
+        follower = start(self, f"--timeout 5s --address {self.addresses} backup follow orders --to {self.folder} --interval 1s")
+        wait(lambda: is_saving(follower), 60, "the follower's start")
+        written = self.write_behind_a_partition()
+        wait(lambda: saved_until(self.folder) >= written, 90, "the write in the log")
