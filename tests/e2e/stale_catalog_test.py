@@ -3,6 +3,7 @@
 import contextlib
 import json
 import pathlib
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -162,6 +163,31 @@ class MissedDefinitionTest(unittest.TestCase):
         self.cli(f"backup restore {self.folder} --into copy --until latest")
         return [it.name for it in self.first.admin.TopicList(pb.TopicListRequest(keyspace="copy"), 60).topics]
 
+    def restore_elsewhere(self, *options):
+        """Restores everything into a new cluster, and returns the warnings."""
+        for node in self.cluster.nodes:
+            node.close()
+        new = self.enterContext(SecureCluster(3)).found()
+        return cli("--certs", str(new.root), "backup", "restore", "--all", str(self.folder), *options, address=new.addresses).stderr
+
+    def assert_stale(self, warnings, *names):
+        for name in names:
+            self.assertRegex(warnings, f"warning: {name} was saved without the catalog's quorum")
+
+    def save_access(self):
+        with self.following():
+            self.save_a_write()
+            wait(lambda: list(self.folder.glob("catalog.*/access-" + "?" * 16)), 60, "a snapshot of access")
+
+    @contextlib.contextmanager
+    def stopped(self):
+        for node in self.cluster.nodes:
+            node.close()
+        yield self.cluster.nodes
+        for node in self.cluster.nodes:
+            node.start()
+        self.cluster.wait_until_whole()
+
     def unsaved(self, *names):
         return [name for name in names if subprocess.run(["grep", "-rqs", name, self.folder], check=False).returncode != 0]
 
@@ -175,17 +201,50 @@ class MissedDefinitionTest(unittest.TestCase):
         self.cli(f"backup create --all --to {self.folder}", self.stale_first)
         self.lose_the_quorum()
         self.cli(f"backup create --all --to {self.folder}", self.stale_first)
-        new = self.enterContext(SecureCluster(3)).found()
-        done = cli("--certs", str(new.root), "backup", "restore", "--all", str(self.folder), address=new.addresses)
-        self.assertRegex(done.stderr, "added a revocation of .*lostuser")
-        for name in r"\S*all-\S+", "carts@region3":
-            self.assertRegex(done.stderr, f"warning: {name} was saved without the catalog's quorum")
+        warnings = self.restore_elsewhere()
+        self.assertRegex(warnings, "added a revocation of .*lostuser")
+        self.assert_stale(warnings, r"\S*all-\S+", "carts@region3")
 
-    def test_a_stale_log_does_not_hide_the_topics_of_its_backup(self):
+    def test_a_snapshot_from_before_a_reset_does_not_hide_a_revocation(self):
+        with self.stopped() as nodes:
+            for node in nodes:
+                shutil.copytree(node.data, f"{node.data}.copy")
+        for number in range(30):  # gives the snapshot the highest catalog version
+            self.cli(f"grant add user{number} reader carts")
+        self.save_access()
+        with self.stopped() as nodes:
+            for node in nodes:
+                shutil.rmtree(node.data)
+                shutil.move(f"{node.data}.copy", node.data)
+        wait_for_code(self.first, grpc.StatusCode.NOT_FOUND)
+        self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
+        self.cli(f"backup create --all --to {self.folder}")
+        self.cli(f"cert revoke {self.cluster.pki.client('lostuser')}/client.crt")
+        wait(lambda: "lostuser" in self.cli("cert revoked", self.stale.rpc), 60, "the revocation on the third node")
+        self.first.kill()
+        self.second.kill()
+        wait_for_code(self.stale, grpc.StatusCode.UNAVAILABLE)
+        self.cli(f"backup create --all --rows-only --to {self.folder}", self.stale.rpc)
+        warnings = self.restore_elsewhere("--rows-only")
+        self.assertRegex(warnings, "added a revocation of .*lostuser")
+        self.assert_stale(warnings, "local", "carts@region3")
+
+    def test_restoring_a_stale_log_warns(self):
+        self.change_behind_a_partition()
+        self.lose_the_quorum()
+        self.save_access()
+        self.assert_stale(self.restore_elsewhere("--until", "latest"), r"catalog\.\S+", "carts@region3")
+
+    def test_a_stale_log_does_not_hide_the_topics_of_its_resumed_backup(self):
         with self.following():
             self.save_a_write()
         self.change_behind_a_partition()
-        self.cli(f"backup create --all --to {self.folder}", self.stale_first)
+        # At this rate, saving the transaction outcomes takes about a minute.
+        slow = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup create --all --to {self.folder} --rate 1")
+        wait(lambda: list(self.folder.glob("carts*/progress")), 60, "an unfinished backup")
+        slow.kill()
+        slow.wait()
+        self.cli(f"backup create --all --to {self.folder} --resume", self.stale_first)
         self.lose_the_quorum()
         with self.following():
             self.save_a_write()

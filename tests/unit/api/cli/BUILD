@@ -49,6 +49,7 @@ lightcone_cc_test(
     "backup_format_test",
     "backup_names_test",
     "backup_sort_test",
+    "backup_stale_test",
     "backup_replace_test",
     "breaker_test",
     "cli_test",

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which of two saved parts of the catalog a restore uses.
+#include "api/cli/backup/backup_stale.h"
+
+#include "api/cli/backup/format/backup_json.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+enum { UNKNOWN = 0 };
+
+static json_t *fresh(uint64_t version) {
+    return json_pack("{s:o}", "version", backup_json_from_number(version));
+}
+
+static json_t *stale(uint64_t version) {
+    return json_pack("{s:o,s:b}", "version", backup_json_from_number(version), "stale", true);
+}
+
+// Checks that all comparisons of the two parts agree, and frees both.
+static bool later_wins(json_t *earlier, json_t *later) {
+    cli_json_timestamp(earlier, "timestamp", 1);
+    cli_json_timestamp(later, "timestamp", 2);
+    const bool wins = backup_stale_supersedes(later, earlier);
+    assert_int_equal(backup_stale_supersedes(earlier, later), !wins);
+    assert_int_equal(backup_stale_is_behind(later, earlier), !wins);
+    assert_true(backup_stale_supersedes(later, NULL));
+    assert_false(backup_stale_supersedes(NULL, later));
+    json_decref(earlier);
+    json_decref(later);
+    return wins;
+}
+
+static void test_a_stale_part_needs_a_higher_version(void **state) {
+    (void)state;
+    assert_false(later_wins(fresh(5), stale(4)));
+    assert_false(later_wins(fresh(5), stale(5)));
+    assert_true(later_wins(fresh(5), stale(6)));
+    assert_false(later_wins(stale(5), stale(4)));
+    assert_true(later_wins(stale(5), stale(6)));
+}
+
+static void test_a_fresh_part_wins_after_a_reset(void **state) {
+    (void)state;
+    assert_true(later_wins(fresh(5), fresh(4)));
+    assert_true(later_wins(stale(5), fresh(4)));
+}
+
+static void test_time_decides_if_a_version_is_unknown(void **state) {
+    (void)state;
+    assert_true(later_wins(fresh(5), stale(UNKNOWN)));
+    assert_true(later_wins(fresh(UNKNOWN), stale(5)));
+    assert_true(later_wins(json_object(), stale(UNKNOWN)));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_stale_part_needs_a_higher_version),
+        cmocka_unit_test(test_a_fresh_part_wins_after_a_reset),
+        cmocka_unit_test(test_time_decides_if_a_version_is_unknown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
