@@ -47,6 +47,10 @@ def saved_until(folder):
     return int(backups[-1]["restorable_until"] or 0)
 
 
+def ttl_hours(node, keyspace):
+    return next(it.ttl_ms for it in node.admin.KeyspaceList(pb.KeyspaceListRequest(), 60).keyspaces if it.name == keyspace) / 3_600_000
+
+
 class StaleCatalogTest(unittest.TestCase):
     def setUp(self):
         self.cluster = self.enterContext(Cluster(3)).found()
@@ -156,10 +160,25 @@ class MissedDefinitionTest(unittest.TestCase):
         written = put(self.stale, "carts@region3", b"k", b"v").timestamp
         wait(lambda: saved_until(self.folder) >= written, 60, "a write in the log")
 
-    def restored_topics(self):
+    def create_local(self):
+        self.cluster.create("local", shards=1, replicas=1, policy={"regions": "region3"})
+        self.cli("keyspace alter local --ttl 1h", self.stale.rpc)
+        put(self.stale, "local", b"k", b"v")
+
+    def interrupt_backup(self, what, keyspace):
+        # At this rate, saving the transaction outcomes takes about a minute.
+        slow = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup create {what} --to {self.folder} --rate 1")
+        wait(lambda: list(self.folder.glob(f"{keyspace}*/progress")), 60, "an unfinished backup")
+        slow.kill()
+        slow.wait()
+
+    def heal(self):
         self.second.start()
         self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
         self.cluster.wait_until_whole()
+
+    def restored_topics(self):
+        self.heal()
         self.cli(f"backup restore {self.folder} --into copy --until latest")
         return [it.name for it in self.first.admin.TopicList(pb.TopicListRequest(keyspace="copy"), 60).topics]
 
@@ -205,6 +224,53 @@ class MissedDefinitionTest(unittest.TestCase):
         self.assertRegex(warnings, "added a revocation of .*lostuser")
         self.assert_stale(warnings, r"\S*all-\S+", "carts@region3")
 
+    def test_a_stale_backup_keeps_what_the_previous_one_knew(self):
+        self.cli("grant add fired writer carts")
+        self.create_local()
+        self.change_behind_a_partition()
+        create_new(self.first)
+        for line in ("grant remove fired", "keyspace alter local --ttl 1000h", f"backup create new --to {self.folder}"):
+            self.cli(line)
+        create = f"--certs {self.cluster.root} backup create --all --to {self.folder}".split()
+        cli(*create, address=self.stale_first, check=False)
+        self.lose_the_quorum()
+        self.assertEqual(cli(*create, address=self.stale_first, check=False).returncode, 4)
+        self.cli(f"backup prune {self.folder} --keep 1")
+        other = self.enterContext(SecureCluster(3)).found()
+
+        def run(line):
+            return cli("--certs", str(other.root), *line.split(), address=other.addresses, check=False)
+        done = run(f"backup restore --all {self.folder}")
+        self.assertEqual(done.returncode, 4, done.stderr)
+        self.assertRegex(done.stderr, r"restore with --backup \S+ --into new")
+        self.assertRegex(done.stderr, "added a revocation of .*lostuser")
+        self.assertEqual([user in run("grant list").stdout for user in ("fired", "newreader")], [False, True])
+        self.assertIn("newtopic", run("outbox topics list carts").stdout)
+        self.assertEqual(ttl_hours(other.nodes[0], "local"), 1000)
+
+    def test_a_backup_lists_the_keyspaces_again_if_the_quorum_returns(self):
+        self.cluster.create("wide", shards=1)
+        self.change_behind_a_partition()
+        create_new(self.first)
+        self.lose_the_quorum()
+        backup = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup create --all --to {self.folder}")
+        self.assertIn("may be out of date", backup.stdout.readline())
+        backup.send_signal(signal.SIGSTOP)
+        self.heal()
+        backup.send_signal(signal.SIGCONT)
+        self.assertIn("3 keyspaces", backup.stdout.read())
+
+    def test_a_resumed_backup_corrects_a_stale_ttl(self):
+        self.create_local()
+        self.change_behind_a_partition()
+        self.cli("keyspace alter local --ttl 1000h")
+        self.lose_the_quorum()
+        self.interrupt_backup("local", "local")
+        self.heal()
+        self.cli(f"backup create local --to {self.folder} --resume")
+        self.cli(f"backup restore {self.folder} --into copy")
+        self.assertEqual(ttl_hours(self.first, "copy"), 1000)
+
     def test_a_snapshot_from_before_a_reset_does_not_hide_a_revocation(self):
         with self.stopped() as nodes:
             for node in nodes:
@@ -233,17 +299,13 @@ class MissedDefinitionTest(unittest.TestCase):
         self.change_behind_a_partition()
         self.lose_the_quorum()
         self.save_access()
-        self.assert_stale(self.restore_elsewhere("--until", "latest"), r"catalog\.\S+", "carts@region3")
+        self.assert_stale(self.restore_elsewhere("--until", "latest"), r"catalog\.\S+", "carts@region3", "the log")
 
     def test_a_stale_log_does_not_hide_the_topics_of_its_resumed_backup(self):
         with self.following():
             self.save_a_write()
         self.change_behind_a_partition()
-        # At this rate, saving the transaction outcomes takes about a minute.
-        slow = start(self, f"--certs {self.cluster.root} --address {self.stale_first} backup create --all --to {self.folder} --rate 1")
-        wait(lambda: list(self.folder.glob("carts*/progress")), 60, "an unfinished backup")
-        slow.kill()
-        slow.wait()
+        self.interrupt_backup("--all", "carts")
         self.cli(f"backup create --all --to {self.folder} --resume", self.stale_first)
         self.lose_the_quorum()
         with self.following():

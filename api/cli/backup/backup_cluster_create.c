@@ -194,16 +194,43 @@ static enum status describe(struct saving *self) {
     return list_keyspaces(self);
 }
 
-static enum status begin_anew(struct saving *self) {
-    char id[BACKUP_ID_SIZE];
+static void inherit_catalog(struct saving *self) {
+    json_t *list = json_array();
+    (void)!backup_cluster_list(self->order->shelf, list, &(struct err){0});
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *it = json_array_get(list, i);
+        if (strcmp(backup_json_text(it, "cluster_id"), self->cluster_id) != 0) { continue; }
+        backup_stale_inherit_cluster(self->cluster, it);
+        break;
+    }
+    json_decref(list);
+}
+
+// Sets *should_repeat if the quorum returned after the keyspaces were listed without it.
+static enum status survey(struct saving *self, bool *should_repeat) {
+    const uint64_t stale_ns = self->cli->stale_ns;
     enum status st = describe(self);
     if (st == STATUS_OK) { st = pin_from(self, 0, 0); }
     if (st == STATUS_OK) { st = pin_after_replication(self); }
-    if (st == STATUS_OK && self->only == NULL) {
-        const uint64_t stale_ns = self->cli->stale_ns;
-        const uint64_t version = backup_catalog_version(self->order->session, CALL_PREFERS_FRESH);
-        st = read_catalog(self);
-        backup_stale_mark(self->order->session, self->cluster, version, stale_ns);
+    if (st != STATUS_OK || self->only != NULL) { return st; }
+    const uint64_t pinned_stale_ns = self->cli->stale_ns;
+    const uint64_t version = backup_catalog_version(self->order->session, CALL_PREFERS_FRESH);
+    st = read_catalog(self);
+    backup_stale_mark(self->order->session, self->cluster, version, stale_ns);
+    if (self->cli->stale_ns != stale_ns) {
+        *should_repeat = self->cli->stale_ns == pinned_stale_ns;
+        inherit_catalog(self);
+    }
+    return st;
+}
+
+static enum status begin_anew(struct saving *self) {
+    char id[BACKUP_ID_SIZE];
+    bool should_repeat = false;
+    enum status st = survey(self, &should_repeat);
+    if (st == STATUS_OK && should_repeat) {
+        give_up(self);
+        st = survey(self, &should_repeat);
     }
     backup_id_make(BACKUP_CLUSTER_PREFIX "all", self->timestamp, self->pin, id);
     cli_json_string(self->cluster, "id", id);

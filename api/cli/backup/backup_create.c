@@ -164,7 +164,6 @@ static enum status resume(struct creating *self) {
     if (st == STATUS_OK) { st = backup_manifest_read(&backup, self->err); }
     struct err why;
     backup.recovered_at = self->backup->recovered_at;
-    backup.map_version = self->backup->map_version;
     if (st == STATUS_OK && check_resumable(&backup, &why) != STATUS_OK) {
         backup_manifest_deinit(&backup);
         return discard(self, found, why.message, found->pin == self->order->pin);
@@ -193,6 +192,13 @@ static enum status confirm_parent(struct creating *self) {
     return backup_manifest_write(backup, self->err);
 }
 
+static enum status describe(struct creating *self, struct backup_manifest *out) {
+    const uint64_t stale_ns = self->cli->stale_ns;
+    const enum status st = backup_describe(self->order->session, out, self->err);
+    backup_stale_mark(self->order->session, out->definition, out->map_version, stale_ns);
+    return st;
+}
+
 static enum status begin(struct creating *self) {
     const struct backup_create *order = self->order;
     if (order->object_size > order->shelf->store->object_size_max) {
@@ -201,10 +207,9 @@ static enum status begin(struct creating *self) {
                        order->shelf->store->object_size_max);
     }
     enum status st = backup_origin_ask(order->session, self->backup->cluster_id, self->err);
-    const uint64_t stale_ns = self->cli->stale_ns;
-    if (st == STATUS_OK) { st = backup_describe(order->session, self->backup, self->err); }
-    backup_stale_mark(order->session, self->backup->definition, self->backup->map_version,
-                      stale_ns);
+    if (st == STATUS_OK) { st = describe(self, self->backup); }
+    backup_stale_inherit(self->backup, backup_shelf_newest(order->shelf, self->backup->cluster_id,
+                                                           self->backup->keyspace_id, UINT64_MAX));
     home_warn_if_incomplete(self->cli, order->session->client, self->backup->keyspace);
     if (st == STATUS_OK && order->resume) { st = resume(self); }
     if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_anew(self); }
@@ -355,19 +360,33 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
     return st;
 }
 
+// A topic that has an effect at the timestamp exists by now, unless it was deleted since.
+static enum status refresh_definition(struct creating *self) {
+    struct backup_manifest *backup = self->backup;
+    struct backup_manifest now = {0};
+    const enum status st = describe(self, &now);
+    if (st == STATUS_OK) {
+        backup_stale_inherit(&now, backup);
+        if (backup_is_stale(backup->definition)) {
+            backup->ttl_ms = now.ttl_ms;
+            backup->retention_ms = now.retention_ms;
+        }
+        backup_definition_merge_topics(now.definition, backup->definition);
+        (void)json_object_set(now.definition, "positions",
+                              json_object_get(backup->definition, "positions"));
+        json_decref(backup->definition);
+        backup->definition = json_incref(now.definition);
+    }
+    backup_manifest_deinit(&now);
+    return st;
+}
+
 // They are saved before the rows, so that the shards need their journals only briefly.
 static enum status save_records(struct creating *self) {
     struct backup_manifest *backup = self->backup;
     struct backup_records *records = &backup->records;
     if (records->saved || self->order->rows_only) { return STATUS_OK; }
-    // A topic that has an effect at the timestamp exists by now, unless it was deleted since.
-    const uint64_t stale_ns = self->cli->stale_ns;
-    json_t *earlier = json_incref(backup->definition);
-    enum status st = backup_definition_read(self->order->session, &backup->definition, self->err);
-    if (st == STATUS_OK) { backup_definition_merge_topics(backup->definition, earlier); }
-    (void)json_object_set(backup->definition, "positions", json_object_get(earlier, "positions"));
-    backup_stale_mark(self->order->session, backup->definition, backup->map_version, stale_ns);
-    json_decref(earlier);
+    enum status st = refresh_definition(self);
     struct backup_manifest view = backup_manifest_records(backup);
     bool valid = false;
     if (st == STATUS_OK) { st = copy_records(self, &view, last_inherited(self), &valid); }

@@ -7,6 +7,7 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/backup_stale.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
@@ -64,6 +65,7 @@ static enum status open_saved(struct cli *cli, const struct backup_restore *orde
     if (st != STATUS_OK) { return st; }
     peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup;
     peer->base = backup;
+    backup_stale_warn(cli, peer->of->definition, backup->keyspace);
     struct backup_source *rows = NULL;
     st = backup_source_open(order->shelf, backup, &rows, err);
     return st == STATUS_OK ? backup_source_drain(cli, rows, &(struct digest){0}, err) : st;

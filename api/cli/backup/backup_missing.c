@@ -48,6 +48,25 @@ void backup_missing_add(json_t *cluster, size_t place, const struct err *why) {
     (void)json_array_remove(keyspaces, place);
 }
 
+static bool has_id(const json_t *list, uint64_t id) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (backup_json_number(json_array_get(list, i), "id") == id) { return true; }
+    }
+    return false;
+}
+
+void backup_missing_add_unknown(json_t *cluster, const json_t *others) {
+    const struct err why = {.message = "the keyspace is unknown without the catalog's quorum"};
+    json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        json_t *it = json_array_get(others, i);
+        const uint64_t id = backup_json_number(it, "id");
+        if (has_id(keyspaces, id) || has_id(json_object_get(cluster, "missing"), id)) { continue; }
+        (void)json_array_append_new(keyspaces, json_copy(it));
+        backup_missing_add(cluster, json_array_size(keyspaces) - 1, &why);
+    }
+}
+
 json_t *backup_missing_names(const json_t *cluster) {
     const json_t *missing = json_object_get(cluster, "missing");
     json_t *names = json_array();

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/backup_stale.h"
 
+#include "api/cli/backup/backup_definition.h"
+#include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+
+#include <string.h>
 
 uint64_t backup_catalog_version(const struct session *session, enum call_freshness freshness) {
     ARENA_SCOPE;
@@ -25,14 +29,14 @@ void backup_stale_mark(const struct session *session, json_t *part, uint64_t ver
     (void)json_object_set_new(part, "version", backup_json_from_number(version));
 }
 
-static bool is_stale(const json_t *part) {
+bool backup_is_stale(const json_t *part) {
     return json_is_true(json_object_get(part, "stale"));
 }
 
 bool backup_stale_is_behind(const json_t *part, const json_t *earlier) {
     const uint64_t version = backup_json_number(part, "version");  // 0 = unknown
-    return is_stale(part) && version != 0 && version <= backup_json_number(earlier, "version") &&
-           !MUTANT(LOG_SETTINGS_REGRESS);
+    return backup_is_stale(part) && version != 0 &&
+           version <= backup_json_number(earlier, "version") && !MUTANT(LOG_SETTINGS_REGRESS);
 }
 
 bool backup_stale_supersedes(const json_t *a, const json_t *b) {
@@ -41,8 +45,41 @@ bool backup_stale_supersedes(const json_t *a, const json_t *b) {
                : backup_stale_is_behind(b, a);
 }
 
+static bool inherit(json_t *part, const json_t *earlier) {
+    static const char *const fields[] = {"version", "policy", "options",    "settings",
+                                         "grants",  "tokens", "revocations"};
+    if (!backup_stale_is_behind(part, earlier) || MUTANT(STALE_BACKUP_FORGETS) ||
+        backup_json_number(part, "version") == backup_json_number(earlier, "version")) {
+        return false;
+    }
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+        (void)json_object_del(part, fields[i]);
+        (void)json_object_set(part, fields[i], json_object_get(earlier, fields[i]));
+    }
+    return true;
+}
+
+void backup_stale_inherit(struct backup_manifest *backup, const struct backup_manifest *earlier) {
+    // A reset of all nodes can give the id to another keyspace.
+    if (earlier == NULL || strcmp(earlier->keyspace, backup->keyspace) != 0) { return; }
+    if (!inherit(backup->definition, earlier->definition)) { return; }
+    json_t *own = json_copy(backup->definition);
+    (void)json_object_set(backup->definition, "topics",
+                          json_object_get(earlier->definition, "topics"));
+    backup_definition_merge_topics(backup->definition, own);
+    json_decref(own);
+    backup->ttl_ms = earlier->ttl_ms;
+    backup->retention_ms = earlier->retention_ms;
+}
+
+void backup_stale_inherit_cluster(json_t *cluster, const json_t *earlier) {
+    if (!inherit(cluster, earlier)) { return; }
+    backup_missing_add_unknown(cluster, json_object_get(earlier, "keyspaces"));
+    backup_missing_add_unknown(cluster, json_object_get(earlier, "missing"));
+}
+
 void backup_stale_warn(struct cli *cli, const json_t *part, const char *name) {
-    if (!is_stale(part)) { return; }
+    if (!backup_is_stale(part)) { return; }
     cli_warn_always(cli,
                     "warning: %s was saved without the catalog's quorum, so recent changes to "
                     "keyspaces, topics and access may be missing",

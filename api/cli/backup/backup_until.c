@@ -94,6 +94,11 @@ static void warn_if_uncertain(const struct backup_until *self, const struct back
 // Followers of release 0.3 write no catalog history, and continue a log across a rename. So does
 // one whose node has lost contact with the catalog.
 static void warn_if_unrecorded(const struct backup_until *self, const struct view *view) {
+    if (view->is_stale) {
+        cli_warn_always(
+            self->cli,
+            "warning: the log was saved without the catalog's quorum at that time, so recent changes to keyspaces, topics and access may be missing");
+    }
     bool has_several = false;
     for (size_t i = 1; i < view->names.count; i++) {
         has_several |= !are_siblings(view->names.items[0].id, view->names.items[i].id);
