@@ -95,9 +95,10 @@ static void warn_if_uncertain(const struct backup_until *self, const struct back
 // one whose node has lost contact with the catalog.
 static void warn_if_unrecorded(const struct backup_until *self, const struct view *view) {
     if (view->is_stale) {
-        cli_warn_always(
-            self->cli,
-            "warning: the log was saved without the catalog's quorum at that time, so recent changes to keyspaces, topics and access may be missing");
+        cli_warn_always(self->cli,
+                        "warning: the log was saved without the catalog's quorum at "
+                        "that time, so recent changes to keyspaces, topics and access may be "
+                        "missing");
     }
     bool has_several = false;
     for (size_t i = 1; i < view->names.count; i++) {
