@@ -33,6 +33,7 @@ struct lc_admin_call {
     // Optional. Runs every 100 ms while the response is awaited. False cancels the call.
     bool (*keeps_waiting)(void *ctx);
     void *ctx;
+    uint32_t keyspace;  // helps to choose a node; lc_admin takes it from the request
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

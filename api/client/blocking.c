@@ -245,7 +245,7 @@ static enum status lc_admin_at(struct lc_blocking *blocking, const struct lc_adm
 
 // Returns 0 if the request has no keyspace ID, or is for a specific node.
 static uint32_t lc_keyspace_of(const struct lc_admin_call *call) {
-    if (call->request == NULL || call->node != 0) { return 0; }
+    if (call->node != 0) { return 0; }
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(call->request->descriptor, "keyspace_id");
     uint32_t id = 0;
@@ -274,7 +274,7 @@ static uint32_t lc_admin_nodes(struct lc_client *self, const struct lc_admin_cal
     for (uint32_t i = 0; i < other_count; i++) {
         out[count++] = others[i];
     }
-    struct lc_node *first = count > 0 ? lc__standby_for(out[0], lc_keyspace_of(call)) : NULL;
+    struct lc_node *first = count > 0 ? lc__standby_for(out[0], call->keyspace) : NULL;
     (void)pthread_mutex_unlock(&self->mu);
     for (uint32_t i = count; i > 1; i--) {
         if (out[i - 1] != first) { continue; }
@@ -350,8 +350,9 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
                                            .deadline_ns = until_ns};
             const uint64_t sent_ns = lc__now_ns();
             st = lc_admin_at(&blocking, call, out_response, err);
-            if (st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNAVAILABLE) {
-                lc__standby_timed_out(nodes[i], lc_keyspace_of(call), sent_ns);
+            if ((st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNAVAILABLE) &&
+                lc__now_ns() - sent_ns > timeout_ms * LC_MS / 2) {
+                lc__standby_timed_out(nodes[i], call->keyspace);
             }
             if (!lc_may_resend(call, st)) { break; }
         }
@@ -372,6 +373,7 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
     const struct slice request = lc_pack(call->request, &memory);
     char reason[LC_REASON_SIZE] = "";
     struct lc_admin_call attempt = *call;
+    attempt.keyspace = lc_keyspace_of(call);
     if (attempt.out_reason == NULL) { attempt.out_reason = reason; }
     if (attempt.timeout_ms == 0) { attempt.timeout_ms = self->timeout_ms; }
     const uint64_t until_ns = lc__now_ns() + attempt.timeout_ms * LC_MS;

@@ -121,7 +121,7 @@ struct lc_pending {
     uint32_t generation;
 };
 
-enum { LC_STALL_SLOTS = 61 };
+enum { LC_STALLS_MAX = 256 };
 
 struct lc_node {
     struct lc_client *client;
@@ -153,7 +153,9 @@ struct lc_node {
     uint64_t check_at_ns;       // of the next health check, at the earliest
     struct lc_lookup *lookup;   // in progress, or NULL
     uint64_t lookup_at_ns;
-    uint64_t stalled_until_ns[LC_STALL_SLOTS];  // by keyspace; see lc__standby_for
+    uint32_t stall_count;  // keyspaces that have timed out here; see lc__standby_for
+    uint32_t stalled[LC_STALLS_MAX];
+    uint64_t stalled_until_ns[LC_STALLS_MAX];
     uint64_t listed_in;  // the latest map with this address, as map_count; 0 = the caller named it
 };
 

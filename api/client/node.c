@@ -49,7 +49,7 @@ static struct lc_node *lc_node_reuse(struct lc_client *self, const char *address
     if (oldest == NULL) { return NULL; }
     (void)snprintf(oldest->address, sizeof(oldest->address), "%s", address);
     lc__link_move(oldest->link, address);
-    oldest->id = oldest->failures = 0;
+    oldest->id = oldest->failures = oldest->stall_count = 0;
     oldest->usable_at_ns = oldest->shares_at_ns = 0;
     oldest->named = oldest->resolved = false;
     oldest->liveness = (struct lc_liveness){0};

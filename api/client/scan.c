@@ -113,9 +113,6 @@ static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
         event = lc__failover_pluck(&awaited, &self->tags[tag], UINT64_MAX);
     }
     ASSERT(event.type == GRPC_OP_COMPLETE);
-    if (tag == LC_SCAN_READ && self->in == NULL) {
-        lc__standby_timed_out(self->node, self->options.keyspace, awaited.since_ns);
-    }
 }
 
 static void lc_scan_start(struct lc_scan *self, struct slice request) {
@@ -128,6 +125,11 @@ static void lc_scan_start(struct lc_scan *self, struct slice request) {
                            LC_OP_HEADERS(&self->ending)};
     lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
     lc_scan_batch(self, ops, 4, LC_SCAN_SENT);
+}
+
+// Returns the keyspace for lc__standby_for, or 0 if even a partitioned replica can answer.
+static uint32_t lc_quorum_keyspace(const struct lc_scan_options *options) {
+    return options->consistency != LC_ANY ? options->keyspace : 0;
 }
 
 // Returns the node that leads the first key, or one that holds it.
@@ -144,7 +146,7 @@ static struct lc_node *lc_scan_route(void *ctx) {
     struct lc_node *node = lc__is_strong(self->options.consistency)
                                ? lc__map_route(client, route, lc__now_ns())
                                : lc__map_route_any(client, route, self->failures, lc__now_ns());
-    node = lc__standby_for(node, self->options.keyspace);
+    node = lc__standby_for(node, lc_quorum_keyspace(&self->options));
     if (self->declined && node == self->node) { node = lc__standby_next(node, lc__now_ns()); }
     (void)pthread_mutex_unlock(&client->mu);
     return node;
@@ -315,6 +317,9 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
     const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
     const bool is_limited = slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_RATE_LIMITED));
+    if (st == STATUS_DEADLINE_EXCEEDED && !self->seen) {
+        lc__standby_timed_out(self->node, lc_quorum_keyspace(&self->options));
+    }
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
@@ -505,10 +510,11 @@ static enum status lc_take_count(struct lc_client *self,
 }
 
 // Retries while the node is overloaded, and there is time for an answer.
-static enum status lc_ask_count(struct lc_client *self, uint32_t timeout_ms, struct slice request,
-                                ProtobufCMessage **out_response, struct err *err) {
-    struct lc_admin_call call = {"Data/Count",
-                                 .timeout_ms = timeout_ms != 0 ? timeout_ms : self->timeout_ms};
+static enum status lc_ask_count(struct lc_client *self, const struct lc_scan_options *options,
+                                struct slice request, ProtobufCMessage **out_response,
+                                struct err *err) {
+    struct lc_admin_call call = {"Data/Count", .keyspace = lc_quorum_keyspace(options)};
+    call.timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : self->timeout_ms;
     const uint64_t until_ns = lc__now_ns() + call.timeout_ms * UINT64_C(1000000);
     for (;;) {
         const enum status st = lc__call_packed(self, &call, request, out_response, err);
@@ -540,7 +546,7 @@ enum status lc_count(struct lc_client *self, const struct lc_scan_options *optio
     (void)pthread_mutex_unlock(&self->mu);
     ASSERT(w.status == STATUS_OK);
     ProtobufCMessage *response = NULL;
-    st = lc_ask_count(self, options->timeout_ms, buf_slice(&request), &response, err);
+    st = lc_ask_count(self, options, buf_slice(&request), &response, err);
     buf_deinit(&request);
     if (st != STATUS_OK) { return st; }
     st = lc_take_count(self, (const void *)response, out_count, out_certificate);

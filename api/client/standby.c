@@ -8,7 +8,6 @@
 enum { CONNECTS_PER_TICK = 3 };
 static const uint64_t CHECK_INTERVAL_NS = UINT64_C(1000000000);
 static const uint64_t LOOKUP_INTERVAL_NS = UINT64_C(2000000000);
-static const uint64_t STALL_NS = UINT64_C(3000000000);  // a shorter timeout says little
 static const uint64_t AVOID_STALLED_NS = UINT64_C(300000000000);
 
 static bool may_stand_in(const struct lc_node *other, const struct lc_node *node) {
@@ -62,23 +61,37 @@ struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns) {
     return best;
 }
 
-void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace, uint64_t since_ns) {
-    const uint64_t now_ns = lc__now_ns();
-    if (keyspace == 0 || now_ns - since_ns < STALL_NS || MUTANT(CLIENT_REPEATS_TIMEOUT)) { return; }
+// Returns the keyspace's slot, or else a new one, or else the oldest.
+static uint32_t stall_slot(struct lc_node *node, uint32_t keyspace) {
+    uint32_t oldest = 0;
+    for (uint32_t i = 0; i < node->stall_count; i++) {
+        if (node->stalled[i] == keyspace) { return i; }
+        if (node->stalled_until_ns[i] < node->stalled_until_ns[oldest]) { oldest = i; }
+    }
+    return node->stall_count < LC_STALLS_MAX ? node->stall_count++ : oldest;
+}
+
+void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace) {
+    if (keyspace == 0 || MUTANT(CLIENT_REPEATS_TIMEOUT)) { return; }
     (void)pthread_mutex_lock(&node->client->mu);
-    node->stalled_until_ns[keyspace % LC_STALL_SLOTS] = now_ns + AVOID_STALLED_NS;
+    const uint32_t slot = stall_slot(node, keyspace);
+    node->stalled[slot] = keyspace;
+    node->stalled_until_ns[slot] = lc__now_ns() + AVOID_STALLED_NS;
     (void)pthread_mutex_unlock(&node->client->mu);
 }
 
 // Nodes that have stalled rank last, oldest first, so every node gets its turn.
 static uint64_t stall_rank(const struct lc_node *node, uint32_t keyspace, uint64_t now_ns) {
-    const uint64_t until_ns = node->stalled_until_ns[keyspace % LC_STALL_SLOTS];
-    return until_ns > now_ns ? until_ns : node->distance;
+    for (uint32_t i = 0; i < node->stall_count; i++) {
+        const uint64_t until_ns = node->stalled_until_ns[i];
+        if (node->stalled[i] == keyspace && until_ns > now_ns) { return until_ns; }
+    }
+    return node->distance;
 }
 
 struct lc_node *lc__standby_for(struct lc_node *node, uint32_t keyspace) {
     const uint64_t now_ns = lc__now_ns();
-    if (keyspace == 0 || stall_rank(node, keyspace, now_ns) <= now_ns) { return node; }
+    if (stall_rank(node, keyspace, now_ns) <= now_ns) { return node; }
     struct lc_node *best = node;
     for (uint32_t i = 0; i < node->client->node_count; i++) {
         struct lc_node *other = node->client->nodes[i];

@@ -17,8 +17,8 @@ void lc__standby_checked(struct lc_node *node, bool serving);
 // Returns the node to try after this one has declined a request: the nearest, preferably one that
 // is known to serve. It is the same node if there is no other.
 struct lc_node *lc__standby_next(struct lc_node *node, uint64_t now_ns);
-// Records that a call for this keyspace timed out after waiting since then. Takes the mutex.
-void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace, uint64_t since_ns);
+// Records that a call for this keyspace timed out. Takes the mutex.
+void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace);
 // Returns the node, or another if the keyspace recently timed out there. A partitioned node passes
 // health checks while it serves any shard, and may be the only one that reaches another keyspace.
 struct lc_node *lc__standby_for(struct lc_node *node, uint32_t keyspace);

@@ -3,6 +3,7 @@
 // ten per second.
 #include "api/client/client_internal.h"
 #include "api/client/stale.h"
+#include "api/client/standby.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/rpc/cluster.h"
 #include "tests/unit/api/client/world.h"
@@ -48,6 +49,26 @@ static void test_a_new_address_replaces_one_that_left_the_map(void **state) {
     assert_int_equal(fake_node_applied(successor), 1);
     assert_string_equal(world->client->nodes[0]->address, fake_node_address(world->node));
     fake_node_destroy(successor);
+}
+
+static struct lc_node *node_for(struct lc_client *client, uint32_t keyspace) {
+    (void)pthread_mutex_lock(&client->mu);
+    struct lc_node *node = lc__standby_for(client->nodes[0], keyspace);
+    (void)pthread_mutex_unlock(&client->mu);
+    return node;
+}
+
+static void test_a_timeout_moves_only_its_own_keyspace(void **state) {
+    struct world *world = *state;
+    struct lc_client *client = world->client;
+    list_alias(world, 2);
+    for (uint32_t keyspace = 1; keyspace <= 2 * LC_STALLS_MAX; keyspace++) {
+        assert_ptr_equal(node_for(client, keyspace), client->nodes[0]);
+        lc__standby_timed_out(client->nodes[0], keyspace);
+        assert_ptr_equal(node_for(client, keyspace), client->nodes[1]);
+    }
+    lc__standby_timed_out(client->nodes[1], 2 * LC_STALLS_MAX);
+    assert_ptr_equal(node_for(client, 2 * LC_STALLS_MAX), client->nodes[0]);
 }
 
 static enum status take_map_of(struct lc_client *client, uint8_t cluster) {
@@ -167,6 +188,7 @@ int main(void) {
         WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
         WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
         WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
+        WORLD_UNARY(test_a_timeout_moves_only_its_own_keyspace),
         WORLD_BATCH(test_messages_grow_on_a_fast_link),
         WORLD_BATCH(test_old_keyspace_names_are_fetched_again),
         cmocka_unit_test(test_keyspace_names_outlast_an_outage),
