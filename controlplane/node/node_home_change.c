@@ -79,6 +79,19 @@ static void refuse_unreachable(struct node_home_change *self) {
     refuse(self, "it is unreachable; retry once it is back");
 }
 
+// Each shard costs three round trips, so a large, distant home can outlast the deadline.
+static void refuse_unanswered(struct node_home_change *self) {
+    if (self->responsive_until_ns < self->order.deadline_ns) {
+        refuse_unreachable(self);
+        return;
+    }
+    (void)err_set(&self->err, STATUS_FAILED_PRECONDITION,
+                  "removing the home in %s needs more time: retry with a longer --timeout, or "
+                  "through a node in that region",
+                  region_of(self, leaving(self)));
+    give_up(self);
+}
+
 // --- The decision
 
 // Bases the command on the current catalog. Returns false after a refusal.
@@ -395,7 +408,9 @@ void node_home_change_on_result(struct node_home_change *self, const struct rout
     } else if (result->status != STATUS_OK ||
                (self->phase == NODE_HOME_SEAL ? on_sealed(self, result)
                                               : on_counted(self, result->payload)) != STATUS_OK) {
-        refuse_unreachable(self);
+        refuse_unanswered(self);
+    } else {
+        self->responsive_until_ns = now_ns(self) + SHORT_NS;
     }
 }
 

@@ -43,6 +43,7 @@ struct node_home_change {
     // Private.
     struct node_core *core;
     uint64_t asked_ns;
+    uint64_t responsive_until_ns;  // by the latest answer from a shard
     uint64_t wait_end_ns;
     uint32_t drained;      // how many of `removed` are ready
     struct hlc_ts sealed;  // at or after the last commit of the next one

@@ -6,9 +6,10 @@
 #include "tests/sim/world.h"
 
 #include <stddef.h>
+#include <string.h>
 
 #define MS UINT64_C(1000000)
-enum { POLL_MS = 5, CHANGE_MS = 6000 };
+enum { POLL_MS = 5, CHANGE_MS = 6000, LONG_CHANGE_MS = 20000 };
 
 static void send_request(struct sim_home_operator *self) {
     struct codec_writer w = sim_call_set(&self->call, COMMAND_CATALOG, SLICE_EMPTY);
@@ -61,7 +62,10 @@ void sim_home_operator_start(struct sim_home_operator *self, struct sim_node *no
     self->node_boot = node->boot;
     self->has_forced |= order.force;
     self->has_named_heir |= order.command.frozen_heir != 0;
-    order.deadline_ns = sim_node_mono_ns(node) + CHANGE_MS * MS;
+    // During the final checks, the operator follows the advice of the last refusal.
+    const bool needs_time =
+        node->world->clients_stop && strstr(self->change.err.message, "--timeout") != NULL;
+    order.deadline_ns = sim_node_mono_ns(node) + (needs_time ? LONG_CHANGE_MS : CHANGE_MS) * MS;
     node_home_change_init(&self->change, node->core, &order);
     sim_world_put(node->world, &self->step, node->world->now_ns);
 }
