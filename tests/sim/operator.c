@@ -11,6 +11,7 @@
 
 #define STEP_NS   UINT64_C(100000000)
 #define BUDGET_NS UINT64_C(2000000000)
+enum { HASTY_CANCELS_MAX = 50 };
 
 static struct sim_node *some_gateway(struct sim_operator *self) {
     struct sim_world *world = self->world;
@@ -127,7 +128,10 @@ static bool repair(struct sim_operator *self, struct sim_node *gateway,
         return false;
     }
     if (is_stuck(self->world, shard)) {  // also where no member is gone: the target was lost alone
-        cancel(self, gateway, shard->id);
+        // A cancel that crosses a change of voters reverses it, so steady ones can do that forever.
+        const bool waits = self->world->clients_stop && self->cancelled >= HASTY_CANCELS_MAX &&
+                           prng_chance(&self->prng, 3, 4);
+        if (!waits) { cancel(self, gateway, shard->id); }
         return true;
     }
     struct catalog_place_shard command = {.shard = shard->id, .config_epoch = shard->config_epoch};
