@@ -569,6 +569,7 @@ static void random_step(struct sim_client *self) {
 // (v5 seed 6675).
 static bool final_retry(struct sim_client *self) {
     if (self->found_full && sim_full_disk_is_recent(self->world)) { return true; }
+    if (sim_wall_clocks_trust(self->world)) { return true; }
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool again = self->world->plan.clock_hours || hangs || self->turned_away ||
                  sim_losses_has_outcast(self->world) ||

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/wall_clocks.h"
 
+#include "controlplane/node/node_clock.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/world.h"
 
@@ -26,6 +27,20 @@ bool sim_wall_clocks_break(struct sim_node *node, struct prng *prng) {
     node->wall_offset_us = prng_chance(prng, 2, 3) ? error_us : -error_us;
     SIM_NOTE(world, node, SIM_TRACE_FAULT, "clock_large", node->wall_offset_us, 0, 0);
     return true;
+}
+
+bool sim_wall_clocks_trust(struct sim_world *world) {
+    if (2 * (uint32_t)__builtin_popcount(world->broken) < world->plan.node_count) { return false; }
+    bool any = false;
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        struct sim_node *node = &world->nodes[i];
+        if (!node->up || (world->broken >> i & 1) != 0 || !node_core_hlc(node->core)->in_doubt) {
+            continue;
+        }
+        any |= node_core_clock_trust(node->core);
+        sim_node_touch(node);
+    }
+    return any;
 }
 
 void sim_wall_clocks_outage(struct sim_world *world, struct prng *prng) {

@@ -19,6 +19,9 @@ struct sim_wall_clocks {
 bool sim_wall_clocks_break(struct sim_node *node, struct prng *prng);
 // Lets 15 to 45 minutes pass, once per run. All nodes must be down.
 void sim_wall_clocks_outage(struct sim_world *world, struct prng *prng);
+// If too few nodes are left to confirm the time, trusts the clocks in doubt, as an operator would.
+// Returns whether there were any.
+bool sim_wall_clocks_trust(struct sim_world *world);
 // Called when a node is the first to apply an entry.
 void sim_wall_clocks_entry(const struct sim_node *node, struct shard_id shard,
                            const struct log_entry *entry);
