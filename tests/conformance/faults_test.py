@@ -199,6 +199,13 @@ class Calls(Sweeps, Outcomes):
             self.fails("UNKNOWN_OUTCOME", call)
             self.assertEqual(self.stored.get(b"x"), b"%d" % count)
 
+    def test_a_commit_that_times_out_keeps_the_nodes_explanation(self):
+        def time_out(message):
+            settles = any(commit.settle for commit in message.commits())
+            (Message.forward if settles else refusal("UNKNOWN_OUTCOME", "RESOLVE", retry_after_ms=LONG))(message)
+        db = self.connect(self.relay(on_commits(time_out)))
+        self.assertIn("refused by the relay", self.fails("DEADLINE_EXCEEDED UNKNOWN_OUTCOME", db.commit, add(b"x")).message)
+
     def test_the_callers_own_id_is_not_spent(self):
         db, txn_id = self.connect(self.relay(on_commits(Message.lose)), timeout_ms=SHORT), os.urandom(16)
         self.assertEqual(self.fails("UNKNOWN_OUTCOME", db.commit, add(b"x"), txn_id=txn_id).txn_id, txn_id)

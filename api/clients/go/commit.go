@@ -216,7 +216,7 @@ func (c *call) unknown(id TxnID, key string, failure *Error) *Error {
 // withoutDoubt returns the error to report for a commit that was settled as aborted.
 func withoutDoubt(err *Error) *Error {
 	if err.Status == ErrUnknownOutcome {
-		return nodeError(ErrDeadlineExceeded, err.Address, "the commit timed out and was aborted")
+		return nodeError(ErrDeadlineExceeded, err.Address, "the commit timed out and was aborted; last error: %s", err.Message)
 	}
 	return err
 }

@@ -52,7 +52,9 @@ async function resolve(call, txnId, key, request) {
 
 // Returns the error to tell of a commit that was settled as aborted.
 function withoutDoubt(error) {
-  return error instanceof UnknownOutcome ? new DeadlineExceeded('the commit timed out and was aborted', { address: error.address }) : error;
+  if (!(error instanceof UnknownOutcome)) return error;
+  const aborted = new DeadlineExceeded(`the commit timed out and was aborted; last error: ${error.message}`);
+  return Object.assign(aborted, { address: error.address }); // The message already names it.
 }
 
 function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = 0n }, { conditions = [], mutations = [] } = {}) {

@@ -68,7 +68,7 @@ async def resolve(call: Call, txn_id: bytes, key: bytes, request: pb.CommitReque
 def without_doubt(error: LightconeError) -> LightconeError:
     """Returns the error to tell of a commit that was settled as aborted."""
     if isinstance(error, UnknownOutcome):
-        return DeadlineExceeded("the commit timed out and was aborted", address=error.address)
+        return DeadlineExceeded(f"the commit timed out and was aborted; last error: {error.message}", address=error.address)
     return error
 
 
