@@ -627,14 +627,18 @@ void sim_faults_heal(struct sim_faults *self) {
 
 bool sim_faults_is_throttling(const struct sim_faults *self) {
     const struct sim_world *world = self->world;
-    if (world->plan.snapshot_bytes_per_s == 0) { return false; }
+    enum { CHUNKS_PER_S = 2000 };  // see replica__chunk_due
+    const uint64_t chunked = (uint64_t)CHUNKS_PER_S * world->plan.snapshot_chunk_size;
+    uint64_t rate = world->plan.snapshot_bytes_per_s;
+    if (rate == 0 || (chunked != 0 && chunked < rate)) { rate = chunked; }
+    if (rate == 0) { return false; }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (!world->nodes[i].up || (world->broken >> i & 1) != 0) { continue; }
         const struct replica_table *table = node_core_table(world->nodes[i].core);
         for (uint32_t position = 0; position < replica_table_count(table); position++) {
             struct replica_frontiers frontiers;
             replica_frontiers(replica_table_at(table, position), &frontiers);
-            if (frontiers.snapshot_out_bytes >= world->plan.snapshot_bytes_per_s) { return true; }
+            if (frontiers.snapshot_out_bytes >= rate) { return true; }
         }
     }
     return false;

@@ -56,6 +56,6 @@ void sim_faults_stop(struct sim_faults *self);
 void sim_faults_heal_but(struct sim_faults *self, uint32_t broken);
 // Ends everything.
 void sim_faults_heal(struct sim_faults *self);
-// Tells whether the plan's rate limit, which never heals, has cost a running snapshot a second or
-// more. A quorum may wait for it beyond one call's deadline.
+// Tells whether the plan's rate limit or tiny chunks, which never heal, have cost a running
+// snapshot a second or more. A quorum may wait for it beyond one call's deadline.
 bool sim_faults_is_throttling(const struct sim_faults *self);
