@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:defs.bzl", "cluster_test", "waiting_test")
 
 filegroup(
     name = "fixtures",
@@ -17,6 +17,16 @@ filegroup(
 cluster_test(
     name = "wait_test",
     data = [":fixtures"],
+)
+
+waiting_test(
+    name = "sandbox_test",
+    src = "sandbox_test.py",
+    data = [
+        "programs.py",
+        "//deploy:kubernetes_files",
+        "//deploy:units",
+    ],
 )
 
 KUBERNETES = [
