@@ -5,6 +5,7 @@ import sys
 from typing import Callable, Iterable
 
 import lightcone
+import lightcone.aio
 
 import abi
 import c_header
@@ -27,6 +28,10 @@ def table_sources() -> str:
     return "".join((ROOT / path).read_text() for path in tables.SOURCES)
 
 
+def go_sources() -> str:
+    return "".join(path.read_text() for path in sorted(ROOT.glob("api/clients/go/*.go")))
+
+
 INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
     "protobuf": lambda: schema.facts(ROOT / "api/proto"),
     "header": lambda: c_header.facts(HEADER.read_text()),
@@ -34,13 +39,15 @@ INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
     "daemon": lambda: commands.daemon_facts(DAEMON),
     "tables": lambda: tables.facts(table_sources()),
     "python": lambda: clients.python_facts(lightcone),
+    "asyncio": lambda: clients.python_facts(lightcone.aio),
+    "go": lambda: clients.go_facts(go_sources()),
     "javascript": lambda: clients.javascript_facts(TYPINGS.read_text()),
 }
 
 
 def released(name: str) -> list[str]:
     """Returns the facts of all releases."""
-    return [fact for release in FOLDER.iterdir() for fact in (release / f"{name}.txt").read_text().splitlines()]
+    return [fact for path in FOLDER.glob(f"*/{name}.txt") for fact in path.read_text().splitlines()]
 
 
 def lost(before: Iterable[str], now: Iterable[str]) -> str:

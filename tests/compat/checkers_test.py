@@ -12,7 +12,7 @@ import clients
 import commands
 import schema
 import tables
-from baselines import ABIS, CLI, DAEMON, HEADER, ROOT, TYPINGS, lost, released, table_sources
+from baselines import ABIS, CLI, DAEMON, HEADER, ROOT, TYPINGS, go_sources, lost, released, table_sources
 
 PASSES = None
 PUBLIC = """enum status { STATUS_OK, STATUS_IO, STATUS_COUNT };
@@ -167,6 +167,17 @@ class CheckersTest(unittest.TestCase):
             ("def get", "def read", "Database.get"),
             (', "Busy"', "", "Busy"),
             ("ValueError", "Exception", "extends ValueError"),
+        ])
+
+    def test_go(self):
+        self.check(lambda text: lost(released("go"), clients.go_facts(text)), go_sources(), [
+            ("type Row struct {", "func Added() {}\ntype Row struct {\n\tAdded bool", PASSES),
+            ("(s *socket) Read(", "(s *socket) Take(", PASSES),
+            ("(db *DB) Ping(", "(db *DB) ping(", "DB.Ping"),
+            ("func Limit(n int)", "func Limit(n int64)", "Limit"),
+            ("\tPrefetch uint32", "\tPrefetch int", "ConsumeOptions Prefetch"),
+            ("type Timestamp uint64", "type Timestamp int64", "Timestamp"),
+            ('= "LOCK_BUSY"', '= "BUSY"', "ErrLockBusy"),
         ])
 
     def test_javascript(self):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The public names and arguments of the Python and JavaScript clients. Types are not compared."""
+"""The public names and arguments of the Python, JavaScript and Go clients. Types are compared only in Go."""
 import dis
 import inspect
 import re
@@ -26,9 +26,9 @@ def attributes(kind: type) -> set[str]:
 
 def class_facts(name: str, kind: type, package: ModuleType) -> Iterator[str]:
     yield from (f"{name} extends {base.__name__}" for base in kind.__mro__[1:-1] if base.__name__ in package.__all__ or base.__module__ == "builtins")
-    for base in (base for base in kind.__mro__ if base.__module__.split(".")[0] == package.__name__ and not hasattr(base, "DESCRIPTOR")):
+    for base in (base for base in kind.__mro__ if base.__module__.split(".")[0] == package.__name__.split(".")[0] and not hasattr(base, "DESCRIPTOR")):
         for member in attributes(base):
-            if not member.startswith("_") or member in ("__enter__", "__iter__", "__next__"):
+            if not member.startswith("_") or member in ("__enter__", "__iter__", "__next__", "__aenter__", "__aiter__", "__anext__", "__await__"):
                 yield f"{name}.{member}"
                 if inspect.isfunction(getattr(kind, member, None)):
                     yield from function_facts(f"{name}.{member}", getattr(kind, member))
@@ -69,3 +69,20 @@ def javascript_facts(typings: str) -> Iterator[str]:
             yield from signature_facts(f"{scope}.{found[1]}", found[2])
         elif line.startswith("  |"):
             yield from signature_facts(scope, line)
+
+
+def go_facts(source: str) -> Iterator[str]:
+    """Reads the output of gofmt, because the default tier has no Go."""
+    scope = ""
+    for line in re.sub(r"[ \t]*//.*", "", source).splitlines():
+        text = " ".join(line.split())
+        if found := re.match(r"func (?:\((?:\w+ )?(\*?[A-Z]\S*)\) )?([A-Z].*?)(?: \{.*)?$", line):
+            scope = ""
+            yield f"func {found[1] + '.' if found[1] else ''}{found[2]}"
+        elif re.match(r"(type|const|var) [A-Z]", line):
+            scope = text.split()[1]
+            yield text.split("{")[0].strip()
+        elif re.match(r"\S", line):
+            scope = text.split()[0] if re.match(r"(const|var) \($", line) else ""
+        elif scope and re.match(r"\t[A-Z]", line):
+            yield f"{scope} {text}"
