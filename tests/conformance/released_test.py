@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Today's clients with the nodes of releases 0.2 and 0.3."""
+"""Today's clients with the nodes of each release since 0.2."""
 import subprocess
 
 import calls_test
@@ -19,7 +19,7 @@ class Refusal:
         self.assertEqual(self.stored.rows(), {})
 
 
-for suffix, release in (("Release2", "1cc20c6"), ("Release3", "db2454d")):
+for suffix, release, go_cases in (("Release2", "1cc20c6", Refusal), ("Release3", "db2454d", Refusal), ("Release4", "74287c2", Cases)):
     program = subprocess.check_output([ROOT / "tests/upgrade/former", release], text=True).strip() + "/lightconed"
     for_clients(globals(), Cases, ("C", "Python", "JavaScript"), suffix, program=program)
-    for_clients(globals(), Refusal, ("Go",), suffix, program=program)
+    for_clients(globals(), go_cases, ("Go",), suffix, program=program)

@@ -39,6 +39,7 @@ cluster_test(
     data = VERSIONS + glob(["data/*.tar.xz"]) + [
         "stored.py",
         ":clock_shim.so",
+        "//tests/etcd:support",
     ],
     slow = ["StoredTest.test_the_cluster_of_a_release_opens_upgrades_and_restarts_with_all_its_data"],
 )
@@ -53,6 +54,7 @@ cluster_test(
         "//:docs/how-to/upgrade.md",
         "//dataplane/base:release_header",
         "//tests/chaos:fixtures",
+        "//tests/etcd:support",
         "//tests/package:fixtures",
     ],
     tags = [
@@ -64,6 +66,7 @@ cluster_test(
 ) for commit in [
     "1cc20c6",
     "db2454d",
+    "74287c2",
 ]]
 
 cluster_test(

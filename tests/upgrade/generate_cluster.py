@@ -16,19 +16,12 @@ from typing import Any
 
 from cluster import Cluster, get, put, wait
 from generate_data import Writer, pack, write
-from stored import DAY_MS, HOMES, TIMEOUT, admin, archive_of, clock_at, command, observe, rows
+from stored import DAY_MS, HOMES, TIMEOUT, admin, archive_of, cluster_at, observe, rows
 from stubs import pb
 from versions import RELEASES, Former
 
 
 class ClusterWriter(Writer):
-    def __init__(self, cluster: Cluster, former: Former) -> None:
-        super().__init__(cluster, former.version)
-        self.cli, self.folder = former.built("lightcone"), self.node.data.parent
-
-    def command(self, line: str) -> None:
-        command(self.cli, self.node, f"--timeout {1000 * TIMEOUT} {line}")
-
     def move(self) -> None:
         """Leaves a replica that began with a snapshot. It ends on the first node, and its read replica is on the second."""
         self.cluster.create("moved", 1, replicas=1)
@@ -76,6 +69,12 @@ class ClusterWriter(Writer):
             self.command(f"kv incr {home} stock 10 --min 0")
         wait(lambda: all(get(self.node, home, b"stock") == b"20" for home in HOMES), 120, "replication")
 
+    def remove_home(self) -> None:
+        self.command("keyspace create tickets --everywhere --homes region1,region2")
+        self.command("kv incr tickets@region2 stock 5 --min 0")
+        wait(lambda: get(self.node, "tickets@region1", b"stock") == b"5", 120, "replication")
+        self.command("keyspace alter tickets --homes region1 --heir region1 --force")
+
     def diverge(self) -> None:
         """Leaves a commit in each home that the other lacks."""
         admin(self.node, "DevBlock", nodes=[number for number, node in self.cluster.node_ids().items() if node is not self.node])
@@ -91,6 +90,9 @@ class ClusterWriter(Writer):
         self.move()
         self.catalogue()
         inputs = {"past": self.data(b"flushed"), "commits": self.commits}
+        if self.version >= 12:
+            inputs["copied"] = self.copy()
+            self.remove_home()
         if self.version >= 11:
             self.restore_in_place()
             self.create_homes()
@@ -107,9 +109,9 @@ class ClusterWriter(Writer):
 
 
 def generate(former: Former) -> None:
-    cluster, environment = Cluster(3), clock_at(0)
+    cluster = cluster_at(former, 0, 3)
     for node in cluster.nodes:
-        node.program, node.environment = former.built("lightconed"), environment
+        node.program = former.built("lightconed")
     with cluster, tempfile.TemporaryDirectory() as scratch:
         writer = ClusterWriter(cluster.found(), former)
         assert admin(writer.node, "ClusterStatus").cluster_version == former.version
@@ -121,7 +123,7 @@ def generate(former: Former) -> None:
             node.start()
         cluster.wait_until_whole()
         writer.command("cluster status --wait-healthy")
-        seen = observe(writer.node, former.version, inputs)
+        seen = observe(cluster, former.version, inputs)
         assert all(seen.values()), f"a query found nothing: {[name for name in seen if not seen[name]]}"
         (copy / "expected.json").write_text(json.dumps({"inputs": inputs, "seen": seen}, indent=1))
         pack(copy, archive_of(former, 3))

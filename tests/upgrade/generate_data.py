@@ -11,13 +11,14 @@ import io
 import json
 import pathlib
 import queue
+import shutil
 import socket
 import tarfile
 import time
 from typing import Any
 
 from cluster import Cluster, put, wait
-from stored import DAY_MS, TIMEOUT, admin, archive_of, clock_at, command, messages, observe, rows
+from stored import DAY_MS, TIMEOUT, admin, archive_of, cluster_at, command, etcd, messages, observe, outcomes, rows
 from stubs import pb, rpc
 from versions import TABLE, Former
 
@@ -29,9 +30,13 @@ def write(key: bytes, value: bytes) -> dict[str, Any]:
 
 
 class Writer:
-    def __init__(self, cluster: Cluster, version: int) -> None:
-        self.cluster, self.node, self.version = cluster, cluster.nodes[0], version
+    def __init__(self, cluster: Cluster, former: Former) -> None:
+        self.cluster, self.node, self.version = cluster, cluster.nodes[0], former.version
+        self.cli, self.folder = former.built("lightcone"), self.node.data.parent
         self.commits: list[str] = []
+
+    def command(self, line: str) -> None:
+        command(self.cli, self.node, f"--timeout {1000 * TIMEOUT} {line}")
 
     def commit(self, *mutations: dict[str, Any], result: int = pb.COMMIT_RESULT_COMMITTED, **more: Any) -> int:
         request = pb.CommitRequest(keyspace="main", txn_id=b"%016d" % len(self.commits), mutations=mutations, **more)
@@ -77,6 +82,21 @@ class Writer:
             admin(node, "TopicAlter", keyspace="main", name="paused", deliveries_max=9)
             admin(node, "TopicCreate", keyspace="main", name="deleted")
             admin(node, "TopicDelete", keyspace="main", name="deleted")
+        if self.version >= 12:
+            self.keyspace("etcd", etcd=True)
+            self.keyspace("books", strict=True, options={"provenance": True, "max_size": 1 << 30, "max_ops": 50000, "max_bandwidth": 1 << 28})
+            admin(node, "CertRevoke", add={"subject": "user/app", "key_sha256": "ab" * 32})
+            admin(node, "CertRevoke", add={"subject": "node/lost", "key_sha256": "cd" * 32, "older_than_s": 1700000000})
+            self.command("ledger keygen example.com/books --out books")
+
+    def copy(self) -> list[str]:
+        """Restores `main` under another keyspace ID. Returns the successful commits, whose outcomes a backup keeps."""
+        self.command("backup create main --to copied")
+        self.command("backup restore copied --into copy")
+        shutil.rmtree(self.folder / "copied")
+        kept = [text for text, it in zip(self.commits, outcomes(self.node, "main", self.commits)) if it["result"] == pb.COMMIT_RESULT_COMMITTED]
+        assert outcomes(self.node, "copy", kept) == outcomes(self.node, "main", kept)
+        return kept
 
     def collected_keyspace(self) -> None:
         """Leaves a renamed keyspace whose GC threshold has passed an old version and moves no further."""
@@ -115,6 +135,13 @@ class Writer:
             self.commit({"put_expiring": {"key": b"expired-" + tag, "value": tag, "ttl_ms": 1}})
             self.commit({"put_expiring": {"key": b"day-" + tag, "value": tag, "ttl_ms": DAY_MS}},
                         {"put_expiring": {"key": b"years-" + tag, "value": tag, "expires_at": past + (3000 * DAY_MS * 1000 << 12)}})
+        if self.version >= 12:
+            client = etcd(self.cluster)
+            client.Put(key=b"key", value=tag)
+            client.Put(key=tag, value=tag, lease=client.LeaseGrant(TTL=3000 * DAY_MS // 1000).ID)
+            put(self.node, "books", b"key", tag, note=tag.decode())
+            self.command("ledger follow books --to ledger --signing-key books.key --once")
+            self.command("backup create --all --to all --since last --alert-after 26h")
         return past
 
     def outbox(self, tag: bytes, now: int) -> None:
@@ -151,11 +178,11 @@ class Writer:
 
 
 def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
-    """Archives the files without owners, dates, or RocksDB's informational files."""
+    """Archives the files without owners, dates, locks, or RocksDB's informational files."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:xz") as archive:
         for path in sorted(folder.rglob("*")):
-            if path.is_file() and not path.name.startswith(("LOCK", "LOG", "OPTIONS-", "ballast", "node")):
+            if path.is_file() and not path.name.startswith(("LOCK", "lock", "LOG", "OPTIONS-", "ballast", "node")):
                 content = path.read_bytes()
                 assert folder.name.encode() not in content and socket.gethostname().encode() not in content, f"{path} names this machine"
                 entry = tarfile.TarInfo(str(path.relative_to(folder)))
@@ -165,25 +192,27 @@ def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
 
 
 def generate(former: Former) -> None:
-    cluster, version = Cluster(1), former.version
+    cluster, version = cluster_at(former, 0), former.version
     node = cluster.nodes[0]
-    node.program, node.environment = former.built("lightconed"), clock_at(0)
+    node.program = former.built("lightconed")
     with cluster:
-        writer = Writer(cluster.found(), version)
+        writer = Writer(cluster.found(), former)
         assert max(admin(node, "ClusterStatus").cluster_version, 1) == version
         writer.catalogue()
         inputs = {"past": writer.data(b"flushed"), "commits": writer.commits}
         if version >= 6:
             admin(node, "ShardSplit", shard=Cluster.shards("main", node)[0].id, key=b"d")
         if version >= 8:
-            command(former.built("lightcone"), node, "backup create main --to backups")
+            writer.command("backup create main --to backups")
+        if version >= 12:
+            inputs["copied"] = writer.copy()
         writer.flush()
         flushed = writer.tables()
         writer.data(b"unflushed")
         if version >= 8:
-            command(former.built("lightcone"), node, "backup create main --to backups --since last")
+            writer.command("backup create main --to backups --since last")
         written = rows(node, version, "main")
-        seen = observe(node, version, inputs)
+        seen = observe(cluster, version, inputs)
         node.kill()
         assert writer.tables() == flushed, "the second half was flushed too"
         assert seen["rows"]["main"] == written, "a retried commit was applied again"

@@ -5,16 +5,20 @@ import hashlib
 import os
 import pathlib
 import subprocess
+import sys
 import time
 from typing import Any, Iterable
 
 from google.protobuf.json_format import MessageToDict  # type: ignore[import]
 
-from cluster import Node, get, wait
+from cluster import Cluster, Node, get, wait
 from stubs import pb, rpc
 from versions import HERE, Former
 
-WRITTEN_AT_S = 1704067200  # 2024-01-01
+sys.path.append(str(HERE.parent / "etcd"))
+from etcd_client import EVERYTHING  # noqa: E402
+from etcd_servers import EtcdCluster  # noqa: E402
+
 DAY_MS = 86400000
 TIMEOUT = 30
 HOMES = "carts@region1", "carts@region2"
@@ -24,10 +28,25 @@ def archive_of(former: Former, nodes: int = 1) -> pathlib.Path:
     return HERE / "data" / f"{former.version:02}-{former.commit}{'-cluster' * (nodes > 1)}.tar.xz"
 
 
-def clock_at(age_s: int) -> dict[str, str]:
-    """Returns the environment of a process for which the directories were written so many seconds ago."""
+def written_at_s(former: Former) -> int:
+    """Returns the start of 2024, or of 2027 for versions with etcd keyspaces, whose revisions need a later date."""
+    return 1798761600 if former.version >= 12 else 1704067200
+
+
+def cluster_at(former: Former, age_s: int, nodes: int = 1) -> Cluster:
+    """Returns a cluster for which this version's directories were written so many seconds ago."""
     shim = (HERE.parents[1] / "bazel-bin/tests/upgrade/clock_shim.so").resolve(strict=True)
-    return {"LD_PRELOAD": str(shim), "CLOCK_SHIM_OFFSET_S": str(WRITTEN_AT_S + age_s - int(time.time()))}
+    environment = {"LD_PRELOAD": str(shim), "CLOCK_SHIM_OFFSET_S": str(written_at_s(former) + age_s - int(time.time()))}
+    cluster = EtcdCluster(nodes) if former.version >= 12 else Cluster(nodes)
+    for node in cluster.nodes:
+        node.environment = environment
+    return cluster
+
+
+def etcd(cluster: Cluster) -> Any:
+    assert isinstance(cluster, EtcdCluster)
+    cluster.wait_until_served()
+    return cluster.clients[0]
 
 
 def command(program: str, node: Node, line: str) -> None:
@@ -68,18 +87,38 @@ def admin(node: Node, method: str, **fields: Any) -> Any:
     return getattr(node.admin, method)(getattr(pb, request)(**fields), timeout=TIMEOUT)
 
 
-def observe(node: Node, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
+def outcomes(node: Node, keyspace: str, commits: list[str]) -> list[dict[str, Any]]:
+    requests = [pb.CommitRequest.FromString(base64.b64decode(text)) for text in commits]
+    for request in requests:
+        request.keyspace = keyspace
+    return pick((node.data_service.Commit(request, timeout=TIMEOUT) for request in requests), "txn_id result timestamp failed_condition")
+
+
+def restorable(cluster: Cluster) -> dict[str, Any]:
+    """Reads the records of version 12 that a cluster backup preserves."""
+    node, client = cluster.nodes[0], etcd(cluster)
+    leases = sorted(it.ID for it in client.LeaseLeases().leases)
+    return {
+        "modes": {it.name: pick([it], "strict etcd") + pick([it.options], "provenance max_size max_ops max_bandwidth")
+                  for it in admin(node, "KeyspaceList").keyspaces},
+        "revocations": pick(admin(node, "RevocationList").revocations, "subject key_sha256 older_than_s"),
+        "etcd keys": pick(client.Range(**EVERYTHING).kvs, "key value version lease"),
+        "leases": [[it.ID, it.grantedTTL, *map(plain, it.keys)] for it in (client.LeaseTimeToLive(ID=lease, keys=True) for lease in leases)],
+    }
+
+
+def observe(cluster: Cluster, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
     """Reads everything that a directory of this version holds. `inputs` has the commits to retry and the timestamp of a past snapshot."""
+    node = cluster.nodes[0]
     if "followed" in inputs:
         wait(lambda: all(get(node, home, other.encode(), TIMEOUT) for home in HOMES for other in HOMES), 120, "replication between the homes")
     keyspaces = admin(node, "KeyspaceList").keyspaces
     ids = {keyspace.name: keyspace.id for keyspace in keyspaces}
-    retried = [node.data_service.Commit(pb.CommitRequest.FromString(base64.b64decode(text)), timeout=TIMEOUT) for text in inputs["commits"]]
     seen = {
         "cluster": plain(admin(node, "ClusterStatus").cluster_id),
         "keyspaces": pick(keyspaces, "id name replicas retention_ms ttl_ms" + (" policy" if version >= 6 else "")),
         "shards": pick(admin(node, "ShardList").shards, "id start end epoch"),
-        "outcomes": pick(retried, "txn_id result timestamp failed_condition"),
+        "outcomes": outcomes(node, "main", inputs["commits"]),
         "rows": {name: rows(node, version, name) for name in ids},
         "past rows": rows(node, version, "main", consistency=pb.CONSISTENCY_AT, at=inputs["past"]),
         "history": [pick(admin(node, "KeyHistory", keyspace="main", key=key).versions, "kind timestamp size") for key in (b"both", b"counter")],
@@ -99,6 +138,14 @@ def observe(node: Node, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
     if version >= 9:
         seen["grants"] = pick(admin(node, "GrantList").grants, "id user role keyspace prefix by at")
         seen["tokens"] = pick(admin(node, "TokenList").tokens, "id user expires expired by at")
+    if version >= 12:
+        seen.update(restorable(cluster))
+        seen["revisions"] = pick(etcd(cluster).Range(**EVERYTHING).kvs, "create_revision mod_revision")
+        seen["name times"] = pick(keyspaces, "named_at previously_named_at")
+        seen["writers"] = pick((writer for it in admin(node, "KeyHistory", keyspace="books", key=b"key").versions for writer in it.writers),
+                               "txn_id user note")
+        seen["backup status"] = pick(admin(node, "ShardRetain", keyspace_id=ids["main"]).backups, "id saved due")
+        seen["restored outcomes"] = outcomes(node, "copy", inputs["copied"])
     if "followed" in inputs:
         reads = [node.data_service.Read(pb.ReadRequest(keyspace=home, keys=[b"conflict"]), timeout=TIMEOUT) for home in HOMES]
         seen["concurrent values"] = pick((other for read in reads for other in read.rows[0].others), "value")
