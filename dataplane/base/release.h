@@ -6,4 +6,4 @@
 // See:        docs/how-to/upgrade.md "Upgrades"
 #pragma once
 
-#define RELEASE_VERSION "0.4"
+#define RELEASE_VERSION "0.5"

@@ -18,7 +18,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: admin
-      image: lightcone:0.4
+      image: lightcone:0.5
       command: [sleep, infinity]
       workingDir: /tmp
       env:

@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: follow
-          image: lightcone:0.4
+          image: lightcone:0.5
           command: [lightcone, backup, follow, shop]
           args:
             - --to=s3://backups/prod
