@@ -127,8 +127,11 @@ char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_ke
     const struct operations_listener listener = listener_of(call);
     struct answer *answer = listener.ctx;
     if (operations != NULL) { operations_check_voters(operations, keyspace, &listener); }
-    if (operations != NULL && with_policy) {
+    const bool is_unreplicated = catalog_keyspace_voters(keyspace) == 1 &&
+                                 catalog_node_count(node_core_catalog(admin__core(call))) >= 3;
+    if (operations != NULL && (with_policy || is_unreplicated)) {
         operations_check_policy(operations, keyspace, &listener);
+        operations_check_goal(operations, keyspace, call->previous_goal, &listener);
     }
     if (shard_is_strict(keyspace->id) &&
         may_lead_in_several_regions(node_core_catalog(admin__core(call)), &keyspace->policy)) {

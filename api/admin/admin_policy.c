@@ -189,5 +189,6 @@ void admin__keyspace_alter(struct admin_call *call) {
         st = catalog_alter_keyspace_check(node_core_catalog(admin__core(call)), &command, &err);
     }
     if (admin__failed(call, st, &err)) { return; }
+    if (!shard_is_home(keyspace->id)) { call->previous_goal = keyspace->policy.survive; }
     admin__alter(call, &command, reply);
 }

@@ -262,6 +262,23 @@ static void check_policy(struct node_verdict *self, const struct catalog *catalo
            plural(found->count), option, keyspace != NULL ? keyspace->name : "?");
 }
 
+// Only a notice, because a lower goal may be deliberate.
+static void check_region_loss(struct node_verdict *self, const struct operations_audit *audit) {
+    if (audit->at_risk.count == 0) { return; }
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(self->catalog, audit->at_risk.keyspace);
+    const struct catalog_node *node = catalog_node(self->catalog, audit->at_risk_in);
+    if (keyspace == NULL || node == NULL) { return; }
+    const char *fix = keyspace->policy.survive != CATALOG_SURVIVE_AUTO ? " --survive auto" : "";
+    if (catalog_keyspace_voters(keyspace) == 1) { fix = " --voters 3"; }
+    report(self, NODE_CHECK_REGIONS, NODE_NOTICE,
+           "the loss of region %s would stop keyspace %s; run `%s %s%s` (%" PRIu32
+           " shard%s at risk in the cluster)",
+           node->region[0] != '\0' ? node->region : "(unnamed)", keyspace->name,
+           fix[0] != '\0' ? "keyspace alter" : "op why keyspace", keyspace->name, fix,
+           audit->at_risk.count, plural(audit->at_risk.count));
+}
+
 static void check_shards(struct node_verdict *self, const struct catalog *catalog,
                          const struct node_survey *survey) {
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
@@ -278,6 +295,7 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     check_policy(self, catalog, &survey->placement.survival, "--survive");
     check_policy(self, catalog, &survey->placement.regions, "--regions");
     check_policy(self, catalog, &survey->placement.readers, "--read-regions");
+    check_region_loss(self, &survey->placement);
     if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
         report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,
                "the catalog would not survive the loss of a %s",

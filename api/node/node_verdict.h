@@ -34,7 +34,7 @@ enum node_check {
 enum node_severity { NODE_NOTICE, NODE_WARNING, NODE_CRITICAL, NODE_SEVERITY_COUNT };
 
 // Four for each node, and a few for the rest.
-enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + 25 };
+enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + 26 };
 
 struct node_finding {
     const char *check;

@@ -33,9 +33,14 @@ void operations_audit(const struct operations *self, uint32_t begin, uint32_t en
         const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
         if (shard_id_equal(shard->id, SHARD_CATALOG)) { audit_catalog(survey, shard, audit); }
         if (keyspace == NULL || catalog_keyspace_is_deleted(keyspace)) { continue; }
+        const struct catalog_node *critical = operations__critical_region(survey, shard);
         if (operations__violates_goal(survey, shard)) {
             audit->survival.count++;
             audit->survival.keyspace = keyspace->id;
+        } else if (critical != NULL) {
+            audit->at_risk.count++;
+            audit->at_risk.keyspace = keyspace->id;
+            audit->at_risk_in = critical->id;
         }
         if (violates_regions(survey, shard)) {
             audit->regions.count++;

@@ -17,6 +17,8 @@ struct operations_audit {
     struct operations_violations survival;
     struct operations_violations regions;
     struct operations_violations readers;  // a read region has no replica
+    struct operations_violations at_risk;  // needlessly depends on one region, but violates no goal
+    struct node_id at_risk_in;             // a node of that region, for the last one
     enum catalog_survive catalog;  // a goal of a keyspace that the catalogue misses; AUTO = none
 };
 

@@ -37,6 +37,15 @@ uint32_t operations__domain_count(const struct operations_survey *survey, uint64
     return operations__count(domains);
 }
 
+enum catalog_survive operations__widest_goal(const struct operations_survey *survey,
+                                             uint64_t nodes) {
+    if (operations__domain_count(survey, nodes, CATALOG_SURVIVE_REGION) >= OPERATIONS_DOMAINS_MIN) {
+        return CATALOG_SURVIVE_REGION;
+    }
+    const uint32_t zones = operations__domain_count(survey, nodes, CATALOG_SURVIVE_ZONE);
+    return zones >= OPERATIONS_DOMAINS_MIN ? CATALOG_SURVIVE_ZONE : CATALOG_SURVIVE_NODE;
+}
+
 // --- Shards ---
 
 // The failure domain that holds the most voters of a shard.
@@ -63,6 +72,23 @@ bool operations__is_exposed(const struct operations_survey *survey,
                             const struct shard_descriptor *shard, enum catalog_survive survive) {
     struct exposure exposure;
     return is_exposed(survey, shard, survive, &exposure);
+}
+
+const struct catalog_node *operations__critical_region(const struct operations_survey *survey,
+                                                       const struct shard_descriptor *shard) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);
+    struct exposure exposure;
+    if (keyspace == NULL || !is_exposed(survey, shard, CATALOG_SURVIVE_REGION, &exposure)) {
+        return NULL;
+    }
+    uint64_t nodes = operations__nodes_in(survey, keyspace->policy.allowed);
+    for (uint32_t i = 0; i < survey->count; i++) {
+        if (survey->places[i].state == CATALOG_NODE_DEAD ||
+            survey->places[i].state == CATALOG_NODE_LEAVING) {
+            nodes &= ~operations__bit(i);
+        }
+    }
+    return operations__widest_goal(survey, nodes) == CATALOG_SURVIVE_REGION ? exposure.node : NULL;
 }
 
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog) {
@@ -157,6 +183,32 @@ void operations_check_voters(const struct operations *self, const struct catalog
         const struct node_id node = survey->places[operations__first(used)].node->id;
         operations__say(listener->fact, listener->ctx, "node %" PRIu32 " holds voters and %s",
                         node.v, voter_problem(self, node));
+    }
+    mem_free(survey);
+}
+
+// Dead nodes count, because a goal that is lowered during an outage outlasts it.
+void operations_check_goal(const struct operations *self, const struct catalog_keyspace *keyspace,
+                           enum catalog_survive previous,
+                           const struct operations_listener *listener) {
+    struct operations_survey *survey = operations__survey_nodes(self);
+    const struct catalog_policy *policy = &keyspace->policy;
+    const uint64_t nodes = operations__nodes_in(survey, policy->allowed);
+    const enum catalog_survive allowed = operations__widest_goal(survey, nodes);
+    const enum catalog_survive usual =
+        shard_is_home(keyspace->id)
+            ? allowed
+            : operations__widest_goal(survey, operations__nodes_in(survey, ""));
+    const enum catalog_survive goal =
+        policy->survive != CATALOG_SURVIVE_AUTO ? policy->survive : allowed;
+    const enum catalog_survive higher = previous > usual ? previous : usual;
+    if (goal < higher && nodes != 0 && catalog_keyspace_voters(keyspace) > 1) {
+        const char *name = catalog_survive_name(higher);
+        operations__say(listener->fact, listener->ctx,
+                        "the survival goal is %s instead of %s, so losing one %s can stop "
+                        "the keyspace; to raise it, run `keyspace alter %s --survive %s%s`",
+                        catalog_survive_name(goal), name, name, keyspace->name, name,
+                        allowed < usual ? " --regions any" : "");
     }
     mem_free(survey);
 }

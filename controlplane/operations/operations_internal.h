@@ -266,6 +266,13 @@ uint32_t operations__domain_count(const struct operations_survey *survey, uint64
 // Tells whether the loss of one such domain would cost the shard its quorum.
 bool operations__is_exposed(const struct operations_survey *survey,
                             const struct shard_descriptor *shard, enum catalog_survive survive);
+// Returns what `auto` means on these nodes.
+enum catalog_survive operations__widest_goal(const struct operations_survey *survey,
+                                             uint64_t nodes);
+// Returns a node of the region whose loss would stop the shard, if the keyspace may use enough
+// regions to avoid that; otherwise NULL.
+const struct catalog_node *operations__critical_region(const struct operations_survey *survey,
+                                                       const struct shard_descriptor *shard);
 // Returns the keyspace with the widest explicit survival goal, which the catalogue has to meet
 // too; NULL if there is none.
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);

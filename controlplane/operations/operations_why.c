@@ -244,14 +244,19 @@ static void tell_keyspace_facts(const struct operations_survey *survey,
     if (catalog_keyspace_is_deleted(keyspace)) { return; }
     operations_check_voters(self, keyspace, to);
     uint32_t exposed = 0;
+    const struct catalog_node *critical = NULL;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         char text[OPERATIONS_TEXT_SIZE];
-        if (operations__keyspace(self, shard) != keyspace ||
-            !operations__describe_exposure(survey, shard, text)) {
-            continue;
+        if (operations__keyspace(self, shard) != keyspace) { continue; }
+        if (critical == NULL) { critical = operations__critical_region(survey, shard); }
+        if (operations__describe_exposure(survey, shard, text) && exposed++ == 0) {
+            to->fact(to->ctx, text);
         }
-        if (exposed++ == 0) { to->fact(to->ctx, text); }
+    }
+    if (exposed == 0 && critical != NULL && catalog_keyspace_voters(keyspace) > 1) {
+        operations__say(to->fact, to->ctx, "the loss of region %s would stop the keyspace",
+                        critical->region[0] != '\0' ? critical->region : "(unnamed)");
     }
     if (exposed > 1) {
         operations__say(to->fact, to->ctx, "%" PRIu32 " %s the survival goal", exposed,

@@ -40,6 +40,10 @@ void operations_remark(const struct operations *self, const struct operations_li
 // Reports as facts what a keyspace's policy needs and the cluster lacks: regions, zones or nodes.
 void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *listener);
+// Reports as a fact that the survival goal is below the cluster's default, or below `previous`.
+void operations_check_goal(const struct operations *self, const struct catalog_keyspace *keyspace,
+                           enum catalog_survive previous,
+                           const struct operations_listener *listener);
 // Reports as facts the keyspace's shards without a quorum, and its voters on nodes that are
 // unreachable or have a bad disk.
 void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,

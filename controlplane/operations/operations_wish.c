@@ -23,12 +23,7 @@ static enum catalog_survive widest_domain(const struct operations_survey *survey
     for (uint32_t i = 0; i < survey->count; i++) {
         if (wish->unfit[i] == OPERATIONS_CAUSE_NONE) { nodes |= operations__bit(i); }
     }
-    nodes &= ~wish->outside;
-    if (operations__domain_count(survey, nodes, CATALOG_SURVIVE_REGION) >= OPERATIONS_DOMAINS_MIN) {
-        return CATALOG_SURVIVE_REGION;
-    }
-    const uint32_t zones = operations__domain_count(survey, nodes, CATALOG_SURVIVE_ZONE);
-    return zones >= OPERATIONS_DOMAINS_MIN ? CATALOG_SURVIVE_ZONE : CATALOG_SURVIVE_NODE;
+    return operations__widest_goal(survey, nodes & ~wish->outside);
 }
 
 // --- The catalogue's own group ------------------------------------------------------------------

@@ -138,3 +138,42 @@ class FullDiskTest(KeyspaceCase):
         self.assertIn("has a full disk", self.command("keyspace show t").stdout)
         self.command("keyspace create u --shards 8")
         self.assertNotIn(full, self.holders("u"))
+
+
+class SurvivalTest(KeyspaceCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(4)
+        config = cls.cluster.nodes[3].config
+        config.write_text(config.read_text().replace("region4", "region1"))
+        cls.enterClassContext(cls.cluster).found()
+        cls.command("cluster settings disks.low_percent=0 disks.full_percent=0")
+
+    def test_a_lower_goal_gets_a_warning(self):
+        for line, text in (("create a", None), ("alter a --survive zone", "is zone instead of region.*alter a --survive region`"),
+                           ("alter a --retention 1d", None), ("alter a --survive region", None), ("alter a --survive auto", None),
+                           ("alter a --regions region1,region2", "is zone instead of region.*--regions any`"),
+                           ("create b --survive node --format json", r"^\{.*is node instead of region"), ("create c --replicas 1", "with 1 voter")):
+            with self.subTest(line):
+                self.assertRegex(self.command(f"keyspace {line}").stderr, text or "^$")
+        for name in "abc":
+            self.command(f"keyspace delete {name}")
+
+    def test_a_goal_that_the_cluster_cannot_meet_yet_is_not_lowered_silently(self):
+        with Cluster(1) as cluster:
+            cli(*"keyspace create t --survive region".split(), address=cluster.found().addresses)
+            self.assertIn("is zone instead of region", cli(*"keyspace alter t --survive zone".split(), address=cluster.addresses).stderr)
+
+    # Regression: with `--survive zone`, a quorum in one of three regions went unreported.
+    def test_health_names_a_region_that_would_stop_a_keyspace(self):
+        def risks():
+            return [it["text"] for it in self.ask("cluster status --wait-healthy --check")["findings"] if "would stop" in it["text"]]
+        self.command("keyspace create shop --survive zone --regions region1,region2 --wait")
+        self.assertEqual(risks(), [])
+        self.command("cluster settings repair=off balance=off")
+        for options, advice in ("--regions any", "`keyspace alter shop --survive auto`"), ("--survive auto", "`op why keyspace shop`"):
+            self.command(f"keyspace alter shop {options}")
+            wait(lambda: any("region region1 would stop keyspace shop" in it and advice in it for it in risks()), 60, advice)
+            self.assertIn("region region1", " ".join(self.ask("keyspace show shop")["placement_problems"]))
+        self.command("cluster settings repair=on")
+        wait(lambda: not risks(), 60, "the repair")
