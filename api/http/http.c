@@ -180,6 +180,11 @@ enum status http_open(const char *text, int *out_fd, char out_address[TRANSPORT_
     }
     transport_address_set_port(found->ai_addr, address.port);
     *out_fd = http_listen(found->ai_addr, found->ai_addrlen);
+    if (*out_fd < 0 && errno == EAFNOSUPPORT && transport_address_is_any(found->ai_addr)) {
+        // The kernel has no IPv6.
+        const struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(address.port)};
+        *out_fd = http_listen(memcpy(found->ai_addr, &any, sizeof(any)), sizeof(any));
+    }
     if (*out_fd >= 0) { transport_address_format(found->ai_addr, out_address); }
     const enum status st = *out_fd >= 0
                                ? STATUS_OK

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -16,6 +17,9 @@ static inline int http_listen(struct sockaddr *address, socklen_t size) {
     if (fd < 0) { return -1; }
     const int yes = 1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+    if (address->sa_family == AF_INET6) {
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+    }
     if (bind(fd, address, size) != 0 || listen(fd, SOMAXCONN) != 0 ||
         getsockname(fd, address, &size) != 0) {
         const int error = errno;

@@ -144,6 +144,11 @@ static int listen_at(struct transport *self, const struct sockaddr *address) {
     self->listener_count++;
     self->handles++;
     rc = uv_tcp_bind(listener, address, 0);
+    if (rc == UV_EAFNOSUPPORT && transport_address_is_any(address)) {  // a kernel without IPv6
+        const struct sockaddr_in any = {.sin_family = AF_INET,
+                                        .sin_port = htons(transport_address_port(address))};
+        rc = uv_tcp_bind(listener, (const struct sockaddr *)&any, 0);
+    }
     if (rc == 0) { rc = uv_listen((uv_stream_t *)listener, BACKLOG, on_connection); }
     return rc;
 }

@@ -13,6 +13,10 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: lightcone, app.kubernetes.io/component: backup-shop}
     spec:
+      # By default, the pod would stay on a dead host for five minutes.
+      tolerations:
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 30}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

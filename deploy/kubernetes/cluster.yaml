@@ -90,9 +90,10 @@ spec:
           args:
             - --set=data_dir=/var/lib/lightcone
             - --set=tls.dir=/etc/lightcone/tls
-            - --set=listen.peer=0.0.0.0:7400
-            - --set=listen.rpc=0.0.0.0:7401
-            - --set=listen.http=0.0.0.0:7399
+            # [::] accepts IPv4 too, even on a host without IPv6.
+            - --set=listen.peer=[::]:7400
+            - --set=listen.rpc=[::]:7401
+            - --set=listen.http=[::]:7399
             - --set=advertise.peer=$(POD).lightcone-peers.$(NAMESPACE).svc:7400
             - --set=advertise.rpc=$(POD).lightcone-peers.$(NAMESPACE).svc:7401
             - --set=join=lightcone-peers.$(NAMESPACE).svc:7400

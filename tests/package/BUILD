@@ -71,6 +71,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "families_test",
+    data = KUBERNETES,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "manifests_test",
     data = KUBERNETES,
     tags = ["full"],

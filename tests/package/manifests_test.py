@@ -32,7 +32,7 @@ class Manifests(unittest.TestCase):
         ports = {each["name"]: each["containerPort"] for each in CONTAINER["ports"]}
         settings = dict(each.removeprefix("--set=").split("=") for each in CONTAINER["args"])
         self.assertEqual([settings[f"listen.{key}"] for key in ("peer", "rpc", "http")],
-                         [f"0.0.0.0:{ports[name]}" for name in ("peer", "rpc", "metrics")])
+                         [f"[::]:{ports[name]}" for name in ("peer", "rpc", "metrics")])
         for name in ("lightcone", SET["serviceName"]):
             for port in MANIFESTS["Service", name]["spec"]["ports"]:
                 self.assertEqual(port["port"], ports[port["targetPort"]])
@@ -52,6 +52,12 @@ class Manifests(unittest.TestCase):
         scratch = {volume["name"] for volume in ADMIN["spec"]["volumes"] if "emptyDir" in volume}
         writable = {mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] in scratch and not mount.get("readOnly")}
         self.assertLessEqual({next(it["value"] for it in container["env"] if it["name"] == "TMPDIR"), container["workingDir"]}, writable)
+
+    def test_the_administrators_pod_has_the_files_of_the_backup(self):
+        def secrets(pod):
+            names = {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
+            return {it["mountPath"]: names[it["name"]] for it in pod["containers"][0]["volumeMounts"] if it["name"] in names}
+        self.assertEqual(secrets(ADMIN["spec"]), secrets(BACKUP["spec"]["template"]["spec"]))
 
     # Regression: a rolling update deleted one pod while another was down.
     def test_kubernetes_restarts_no_pod_for_an_update(self):

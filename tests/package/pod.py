@@ -82,8 +82,8 @@ class Pod:
                 (self.folder / volume["name"]).mkdir(exist_ok=True)
                 (self.folder / volume["name"]).chmod(0o777)
             elif source := volume.get("secret"):
-                project_secret(self.folder / volume["name"], secrets[source["secretName"]], source["defaultMode"],
-                               self.spec["securityContext"]["fsGroup"])
+                files = secrets.get(source["secretName"], {}) if source.get("optional") else secrets[source["secretName"]]
+                project_secret(self.folder / volume["name"], files, source["defaultMode"], self.spec["securityContext"]["fsGroup"])
 
     def start(self, image: Image, claims: dict[str, pathlib.Path]) -> None:
         mounts = [f"{self.folder / name}:/etc/{name}:ro" for name in ("hosts", "resolv.conf")]
