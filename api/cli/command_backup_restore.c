@@ -424,7 +424,7 @@ const struct cli_command commands_backup_restore = {
         "is restored as a new one with the merged rows and the outboxes of all homes; --replace "
         "swaps it in.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
-                "  lightcone backup restore /srv/backups --all --tokens --until latest\n"
+                "  lightcone backup restore /srv/backups --all --until latest\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"
                 "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,

@@ -81,7 +81,7 @@ const struct cli_command commands_cluster_settings = {
                "A bare number is in the unit that the name gives. `auth` is `on` or `log`.\n"
                "Changes are atomic, take effect immediately and persist across restarts.",
     .examples = "  lightcone cluster settings\n"
-                "  lightcone cluster settings ranges.size_max_mb=64MiB nodes.dead_after_ms=10m\n",
+                "  lightcone cluster settings ranges.size_max_mb=64MiB keyspaces.keep_ms=7d\n",
     .operand_max = SETTINGS_MAX,
     .run = run_settings,
 };

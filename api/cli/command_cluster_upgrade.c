@@ -50,7 +50,7 @@ const struct cli_command commands_cluster_upgrade = {
         "can be restarted with the previous release. Nothing changes if a node does not support "
         "the new version. `cluster status` shows which version each node supports.",
     .examples = "  lightcone cluster upgrade\n"
-                "  lightcone cluster upgrade --without 3\n",
+                "  lightcone cluster upgrade --without 3  # node 3 is permanently lost\n",
     .options = {upgrade_options, 1},
     .run = run_upgrade,
 };

@@ -158,7 +158,7 @@ const struct cli_command commands_keyspace_alter = {
         "--replace can be restored. Its replacement inherits its topics and options, "
         "and loses its own history. Changing the TTL does not affect existing keys.",
     .examples = "  lightcone keyspace alter users --voters 5 --survive region --wait\n"
-                "  lightcone keyspace alter users --regions eu-west,eu-north --leaders eu-west\n"
+                "  lightcone keyspace alter users --regions eu-west,eu-north,us-east\n"
                 "  lightcone keyspace alter users --read-regions ap-south --max-read-age 10s\n"
                 "  lightcone keyspace alter users --retention 7d\n"
                 "  lightcone keyspace alter sessions --ttl 1h\n"

@@ -338,7 +338,7 @@ const struct cli_command commands_keyspace_create = {
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"
         "  lightcone keyspace create sessions --ttl 30m\n"
-        "  lightcone keyspace create orders --regions eu-west --survive zone --wait\n"
+        "  lightcone keyspace create orders --leaders eu-west --wait\n"
         "  lightcone keyspace create carts --everywhere\n"
         "  lightcone keyspace create ledger --strict\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",

@@ -60,8 +60,7 @@ static const char USAGE[] =
     "  --http HOST:PORT  listen address for metrics and health probes\n\n"
     "Examples:\n"
     "  lightconed --config /etc/lightcone/node.yaml\n"
-    "  lightconed dev --data ./data        # keeps the data\n"
-    "  lightconed dev --rpc 0.0.0.0:7401 --set insecure=true   # in a container\n";
+    "  lightconed dev --data ./data        # keeps the data\n";
 
 static int usage(const char *what, const char *argument) {
     (void)fprintf(stderr, "lightconed: %s%s%s\n%s", what, argument != NULL ? ": " : "",

@@ -19,8 +19,6 @@ listen:
 # Install the certificates with: install -m 640 -g lightcone certs/n1/* /etc/lightcone/tls
 #tls:
 #  dir: /etc/lightcone/tls
-# On a trusted network you can run without TLS. Nothing is encrypted, and every client is an administrator.
-#insecure: true
 
 # Audit events go to the systemd journal unless you set a file.
 #audit:

@@ -50,8 +50,10 @@ setting until then. If the file is invalid, the node keeps its settings and logs
 ## Listen addresses
 
 At startup the node logs each socket's bound address: `daemon.rpc.listening` for `listen.rpc`, and so on.
-Where IPv6 is available, a `listen.rpc` of `0.0.0.0` binds `[::]`, which accepts both IPv4 and
-IPv6. `lightcone node list` shows the advertised addresses instead.
+`lightcone node list` shows the advertised addresses instead.
+
+To listen on all interfaces, use `"[::]:PORT"`. It accepts IPv4 and IPv6, and also works on a host without IPv6.
+`0.0.0.0` accepts only IPv4, except on the gRPC ports.
 """
 CLUSTER_INTRO = """
 Cluster settings are stored in the catalog and apply to all nodes. Each node also has its own
@@ -59,8 +61,8 @@ Cluster settings are stored in the catalog and apply to all nodes. Each node als
 
 ```sh
 lightcone cluster settings                                      # list
-lightcone cluster settings nodes.dead_after_ms=10m balance=off  # change
-lightcone cluster settings balance=default                      # reset
+lightcone cluster settings keyspaces.keep_ms=7d       # change
+lightcone cluster settings keyspaces.keep_ms=default  # reset
 ```
 
 Changes take effect immediately, without a restart. If any value is invalid, nothing changes. After upgrading from

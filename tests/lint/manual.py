@@ -26,6 +26,9 @@ TERMS = {
     "whole copy": "complete replica",
 }
 AVOIDED = re.compile(r"(?i)(?<![\w./%-])(?:" + "|".join(f"({term})" for term in TERMS) + r")(?![\w=-]|\.\w)")
+# Readers paste commands. Prose may describe these options, together with their cost.
+WEAKENS = re.compile(r"^\s*(?:\$ |kubectl .*)?lightconed? [^#]*?(--survive[ =](?:node|zone)|--(?:voters|replicas)[ =]1(?!\S)|--ignore-policy"
+                     r"|keyspace .*--regions[ =](?!any)[\w-]+(?:,[\w-]+)?(?!\S)|token create .*--ttl[ =]never|\w+=off|auth=log|insecure=true)")
 
 
 def wording(line: int, text: str) -> Iterator[Finding]:
@@ -39,6 +42,8 @@ def wording_of_page(path: str, text: str) -> Iterator[Finding]:
     if path.startswith(("docs/", "README.md")):
         for number, line in enumerate(text.splitlines(), 1):
             yield from wording(number, line)
+            if found := WEAKENS.search(line):
+                yield number, f'"{found[1]}": an example must not weaken a default'
 
 
 def wording_of_messages(code: str) -> Iterator[Finding]:

@@ -114,6 +114,7 @@ BAD = [
     ("file_table_differs", {"dataplane/base/README.md": "| file | what |\n|---|---|\n| `{mark,gone}.h` | all but mem.c |\n"},
      [("dataplane/base/README.md", 1, "signpost")] * 2),
     ("unusual_word_in_a_page", {"README.md": "`hollow`\nA hollow replica.\n"}, [("README.md", 2, "wording")]),
+    ("weak_example", {"README.md": "`--survive zone`\n$ lightcone keyspace alter a --survive zone\n"}, [("README.md", 2, "wording")]),
     ("unusual_word_in_a_message", added('static const char *text = "gone for good";'), [(RAFT_C, 2, "wording")]),
     ("long_page", {"docs/README.md": "word\n" * 2300}, [("docs/README.md", 1, "manual")]),
     ("page_in_no_index", {"docs/README.md": "[a](a.md)", "docs/a.md": "", "docs/b.md": ""}, [("docs/b.md", 1, "manual")]),
