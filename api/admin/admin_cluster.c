@@ -396,7 +396,8 @@ void admin__dev_block(struct admin_call *call) {
     admin->blocked_count = 0;
     enum status st = STATUS_OK;
     for (size_t i = 0; i < request->n_nodes && st == STATUS_OK; i++) {
-        st = transport_block(transport, (struct node_id){request->nodes[i]}, true, true);
+        st = transport_block(transport, (struct node_id){request->nodes[i]},
+                             !request->allow_inbound, !request->allow_outbound);
         admin->blocked[admin->blocked_count++] = request->nodes[i];
     }
     if (st != STATUS_OK) {

@@ -8,11 +8,12 @@
 
 struct sides {
     bool named[DEV_NODES_MAX];  // by place in the cluster
+    bool one_way;
 };
 
 static enum cli_exit read_sides(struct cli *cli, struct dev_cluster *cluster, struct sides *out) {
     uint32_t count = 0;
-    *out = (struct sides){{false}};
+    *out = (struct sides){.one_way = args_flag(&cli->args, "one-way")};
     for (size_t i = 0; i < cli->args.operand_count; i++) {
         struct dev_node *node = NULL;
         enum cli_exit exit = dev_ask_operand(cli, cluster, i, &node);
@@ -30,14 +31,16 @@ static enum cli_exit read_sides(struct cli *cli, struct dev_cluster *cluster, st
 // Blocks for node `place` everything on the other side; without sides, nothing.
 static enum status tell(const struct dev_cluster *cluster, uint32_t place,
                         const struct sides *sides, struct err *err) {
-    uint32_t ids[DEV_NODES_MAX];
-    uint32_t count = 0;
+    struct dev_block block = {0};
+    if (sides != NULL && sides->one_way) {
+        block.dropped = sides->named[place] ? DEV_OUTBOUND : DEV_INBOUND;
+    }
     for (uint32_t i = 0; sides != NULL && i < cluster->node_count; i++) {
         if (sides->named[i] != sides->named[place]) {
-            ids[count++] = dev_cluster_name(&cluster->nodes[i]);
+            block.ids[block.count++] = dev_cluster_name(&cluster->nodes[i]);
         }
     }
-    return dev_ask_block(cluster, &cluster->nodes[place], ids, count, err);
+    return dev_ask_block(cluster, &cluster->nodes[place], &block, err);
 }
 
 static enum cli_exit tell_all(struct cli *cli, const struct dev_cluster *cluster,
@@ -88,6 +91,12 @@ static enum cli_exit run_heal(struct cli *cli) {
 }
 
 static const struct args_option options[] = {DEV_OPTION_DIR};
+static const struct args_option partition_options[] = {
+    DEV_OPTION_DIR,
+    {.name = "one-way",
+     .kind = ARGS_FLAG,
+     .help = "drop only the messages from the given nodes to the others"},
+};
 
 const struct cli_command commands_dev_partition = {
     .noun = "dev",
@@ -99,10 +108,11 @@ const struct cli_command commands_dev_partition = {
         "can still communicate, and clients can reach all nodes. Replaces any earlier partition. A "
         "restarted node no longer enforces its side of the partition.",
     .examples = "  lightcone dev partition 3\n"
+                "  lightcone dev partition --one-way 3   # node 3 receives, but cannot send\n"
                 "  lightcone dev partition 1 2 && lightcone dev heal\n",
     .operand_min = 1,
     .operand_max = DEV_NODES_MAX,
-    .options = {options, 1},
+    .options = {partition_options, 2},
     .run = run_partition,
 };
 

@@ -40,10 +40,12 @@ Lightcone__V1__NodeShowResponse *dev_ask_show(const struct dev_cluster *cluster,
 }
 
 enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
-                          const uint32_t *ids, uint32_t count, struct err *err) {
+                          const struct dev_block *block, struct err *err) {
     Lightcone__V1__DevBlockRequest request = LIGHTCONE__V1__DEV_BLOCK_REQUEST__INIT;
-    request.nodes = (uint32_t *)ids;
-    request.n_nodes = count;
+    request.nodes = (uint32_t *)block->ids;
+    request.n_nodes = block->count;
+    request.allow_inbound = block->dropped == DEV_OUTBOUND;
+    request.allow_outbound = block->dropped == DEV_INBOUND;
     (void)ask(cluster, node, CALL_OF(DevBlock, &request, err, .timeout_ms = DEV_ASK_MS));
     return err->status;
 }

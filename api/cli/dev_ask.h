@@ -17,9 +17,15 @@ Lightcone__V1__NodeShowResponse *dev_ask_show(const struct dev_cluster *cluster,
 // Founds the cluster at this node. OK, too, when it was founded before.
 NODISCARD enum status dev_ask_init(const struct dev_cluster *cluster, const struct dev_node *node,
                                    uint32_t replicas, struct err *err);
+enum dev_direction { DEV_BOTH_WAYS, DEV_INBOUND, DEV_OUTBOUND };
+struct dev_block {
+    uint32_t ids[DEV_NODES_MAX];
+    uint32_t count;
+    enum dev_direction dropped;
+};
 // Cuts the node off from those in `ids`, and from nobody else.
 NODISCARD enum status dev_ask_block(const struct dev_cluster *cluster, const struct dev_node *node,
-                                    const uint32_t *ids, uint32_t count, struct err *err);
+                                    const struct dev_block *block, struct err *err);
 // Shifts the clock that the node sees.
 NODISCARD enum status dev_ask_clock(const struct dev_cluster *cluster, const struct dev_node *node,
                                     int64_t offset_ms, struct err *err);

@@ -13,11 +13,13 @@ import re
 import subprocess
 import tempfile
 import time
+import types
 import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, wait
 from ports import dev_port
 from procfs import is_running
+from scrape import series
 
 OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 
@@ -394,6 +396,24 @@ class CommandTest(unittest.TestCase):
             self.cli("dev", "heal")
         self.wait_until_running()
         self.assertEqual(self.cli("--address", self.nodes()[3]["rpc_address"], "kv", "get", keyspace, "k").stdout, b"v")
+
+    def test_a_node_behind_a_one_way_partition_receives_but_cannot_send(self):
+        one, _, three = (types.SimpleNamespace(http=node["http_address"]) for _, node in sorted(self.nodes().items()))
+
+        def only_receives():
+            before = series(three)
+            time.sleep(1.2)
+            return [name for name, value in series(three).items() if name.startswith("peer_bytes") and value > before[name] + 500] == \
+                ['peer_bytes_total{direction="in"}']
+        self.cli("dev", "partition", "--one-way", "3")
+        try:
+            wait(lambda: series(one).get('peer_up{peer="3"}') == 0, 30, "a link that is down")
+            wait(only_receives, 30, "traffic in one direction")
+            self.assertIn("peer=1 inbound=false outbound=true", pathlib.Path(self.nodes()[3]["log"]).read_text())
+        finally:
+            self.cli("dev", "heal")
+        wait(lambda: series(one)['peer_up{peer="3"}'] == 1, 30, "a healed link")
+        self.wait_until_running()
 
     def test_a_leadership_is_moved(self):
         keyspace = self.keyspace("moved")

@@ -1866,6 +1866,8 @@ message WhoAmIResponse {
 }
 message DevBlockRequest {
   repeated uint32 nodes = 1;
+  bool allow_inbound = 2;
+  bool allow_outbound = 3;
 }
 message DevBlockResponse {}
 message DevClockRequest {

@@ -649,10 +649,14 @@ class Deletion(_message.Message):
     def __init__(self, since: _Optional[int] = ..., by: _Optional[str] = ..., left_ms: _Optional[int] = ...) -> None: ...
 
 class DevBlockRequest(_message.Message):
-    __slots__ = ["nodes"]
+    __slots__ = ["allow_inbound", "allow_outbound", "nodes"]
+    ALLOW_INBOUND_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_OUTBOUND_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
+    allow_inbound: bool
+    allow_outbound: bool
     nodes: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, nodes: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, nodes: _Optional[_Iterable[int]] = ..., allow_inbound: bool = ..., allow_outbound: bool = ...) -> None: ...
 
 class DevBlockResponse(_message.Message):
     __slots__ = []
