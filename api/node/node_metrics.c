@@ -38,12 +38,15 @@ static void set_transport(const struct node *node) {
     }
 }
 
+static struct metric *acquire(struct node_peer_series *out, enum metric_name name,
+                              const char *label) {
+    ASSERT(out->count < sizeof(out->acquired) / sizeof(out->acquired[0]));
+    return out->acquired[out->count++] = metric_acquire(name, label, NULL);
+}
+
 static void add_series(struct node_peer_series *out, enum metric_name name, const char *label,
                        uint64_t value) {
-    ASSERT(out->count < sizeof(out->acquired) / sizeof(out->acquired[0]));
-    struct metric *series = metric_acquire(name, label, NULL);
-    metric_set(series, (int64_t)value);
-    out->acquired[out->count++] = series;
+    metric_set(acquire(out, name, label), (int64_t)value);
 }
 
 static void set_peer(struct node_peer_series *out, const struct node *node, struct node_id id) {
@@ -58,28 +61,41 @@ static void set_peer(struct node_peer_series *out, const struct node *node, stru
     const struct support_peer *peer = support_find(node_core_support(node->core), id);
     if (peer != NULL) {
         add_series(out, METRIC_peer_round_trip_seconds, label, peer->round_trip_ns);
+        (void)acquire(out, METRIC_peer_round_trip_duration_seconds, label);  // fed by node_skew.c
     }
 }
 
-static int by_offset(const void *a, const void *b) {
+static int by_value(const void *a, const void *b) {
     const int64_t left = *(const int64_t *)a;
     const int64_t right = *(const int64_t *)b;
     return (left > right) - (left < right);
 }
 
+static int64_t median(int64_t *values, size_t count) {
+    qsort(values, count, sizeof(values[0]), by_value);
+    return values[count / 2];
+}
+
 // Against the median, one wrong clock shows at its own node alone.
-static void set_clock(const struct node *node, uint64_t now_ns) {
+static void set_clock(struct node_metrics *self, const struct node *node, uint64_t now_ns) {
     const struct hlc_skew *skew = node_core_skew(node->core);
     int64_t offsets_us[HLC_SKEW_PEERS_MAX + 1] = {0};
+    int64_t drifts_ppm[HLC_SKEW_PEERS_MAX + 1] = {0};
     size_t count = 1;
+    size_t drift_count = 1;
     for (uint32_t i = 0; i < skew->peer_count; i++) {
         struct hlc_skew_sample sample;
         if (skew->peers[i].counts && hlc_skew_best(skew, &skew->peers[i], now_ns, &sample)) {
             offsets_us[count++] = sample.offset_us;
+            drift_count += hlc_drift_update(&self->drifts[i], skew->peers[i].node, sample,
+                                            &drifts_ppm[drift_count]);
         }
     }
-    qsort(offsets_us, count, sizeof(offsets_us[0]), by_offset);
-    metrics_set(METRIC_clock_offset_seconds, NULL, -offsets_us[count / 2] * 1000);
+    metrics_set(METRIC_clock_offset_seconds, NULL, -median(offsets_us, count) * 1000);
+    metrics_set(METRIC_clock_drift_ppm, NULL, -median(drifts_ppm, drift_count));
+    const uint64_t time_us = node_core_wall_us(node->core);
+    const uint64_t hlc_us = hlc_wall_us(node_core_hlc(node->core)->last);
+    set(METRIC_clock_hlc_lead_seconds, NULL, hlc_us > time_us ? (hlc_us - time_us) * 1000 : 0);
     set(METRIC_clock_synced, NULL, skew->state == HLC_SKEW_SYNCED);
 }
 
@@ -137,7 +153,7 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     if (now_ns < self->due_ns) { return; }
     self->due_ns = now_ns + GAUGES_NS;
     set_transport(node);
-    set_clock(node, now_ns);
+    set_clock(self, node, now_ns);
     set_core(node);
     node_memory_publish(node->core);
     set_peers(self, node);

@@ -9,10 +9,11 @@
 #include "api/node/node.h"
 #include "controlplane/node/node_backlog.h"
 #include "controlplane/node/node_survey.h"
+#include "dataplane/hlc/hlc_drift.h"
 
 struct node_peer_series {
     uint32_t count;
-    struct metric *acquired[3 * CATALOG_NODES_MAX];
+    struct metric *acquired[4 * CATALOG_NODES_MAX];
 };
 
 struct node_metrics {
@@ -20,6 +21,7 @@ struct node_metrics {
     struct node_survey survey;
     struct node_backlog backlog;
     struct node_peer_series peers;
+    struct hlc_drift drifts[HLC_SKEW_PEERS_MAX];
 };
 
 // The shard loop, at the end of each turn.

@@ -23,6 +23,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 
 #define IDLE_MARK_US UINT64_C(60000000)
 enum { MARK_PART = 4, MARK_OF = 5, LEADING_MARGIN_DIVISOR = 8, STAMP_NEAR_US = 16 };
@@ -42,6 +43,7 @@ static uint64_t core_random(void *ctx) {
 
 static void note_step(struct node_core *self, uint64_t now_ns) {
     MARK("node.clock.stepped");
+    metrics_count(METRIC_clock_jumps_total, NULL);
     hlc_skew_forget(&self->skew, now_ns);
     self->skew_dirty = true;
     if (self->support.next_request_ns > now_ns) { self->support.next_request_ns = now_ns; }

@@ -21,6 +21,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_resign.h"
 
 #include <inttypes.h>
@@ -29,6 +30,15 @@
 
 #define OFFER_NS UINT64_C(5000000000)
 enum { WITNESSES_MIN = 6 };
+
+// The series persists only while api/node/node_metrics.c holds it.
+static void record_round_trip(struct node_id peer, uint64_t ns) {
+    char label[16];
+    (void)snprintf(label, sizeof(label), "%" PRIu32, peer.v);
+    struct metric *series = metric_acquire(METRIC_peer_round_trip_duration_seconds, label, NULL);
+    metric_observe(series, ns);
+    metric_release(series);
+}
 
 static void on_measured(void *ctx, struct node_id peer, const struct support_exchange *exchange) {
     struct node_core *self = ctx;
@@ -41,6 +51,7 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
         .arrived_ns = exchange->arrived_ns,
         .distance_us = support_distance_ns(&self->support, peer) / 1000,
     };
+    record_round_trip(peer, support_find(&self->support, peer)->round_trip_ns);
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 

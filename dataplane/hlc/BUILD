@@ -5,11 +5,13 @@ lightcone_cc_library(
     name = "hlc",
     srcs = [
         "hlc.c",
+        "hlc_drift.c",
         "hlc_skew.c",
         "hlc_time.c",
     ],
     hdrs = [
         "hlc.h",
+        "hlc_drift.h",
         "hlc_skew.h",
         "hlc_time.h",
     ],

@@ -46,10 +46,14 @@ X(GAUGE, replication_lag_entries, "Largest log lag of a live follower.", NULL)  
 X(GAUGE, apply_lag_entries, "Largest backlog of committed but unapplied entries.", NULL)           \
 X(GAUGE, closed_timestamp_age_seconds, "Largest closed timestamp lag of an active shard.", NULL)   \
 X(GAUGE, clock_offset_seconds, "This node's clock minus the cluster median.", NULL)                \
+X(GAUGE, clock_drift_ppm, "Microseconds per second that the clock gains on the median.", NULL)     \
+X(COUNTER, clock_jumps_total, "Steps of this node's clock by more than 250 ms.", NULL)             \
+X(GAUGE, clock_hlc_lead_seconds, "How far the HLC is ahead of this node's time.", NULL)            \
 X(GAUGE, clock_synced, "1 if the clock agrees with a majority of nodes.", NULL)                    \
 X(COUNTER, clock_refused_total, "Requests and timestamps rejected for clock skew.", NULL)          \
 X(GAUGE, peer_up, "1 if the direct link is up.", "peer")                                           \
 X(GAUGE, peer_round_trip_seconds, "Latest round-trip time to the peer.", "peer")                   \
+X(HISTOGRAM, peer_round_trip_duration_seconds, "Round-trip times of heartbeats.", "peer")          \
 X(GAUGE, peer_queue_bytes, "Bytes queued for the peer.", "peer")                                   \
 X(COUNTER, peer_bytes_total, "Bytes exchanged with peers.", "direction")                           \
 X(COUNTER, peer_dropped_messages_total, "Messages to peers that were dropped or lost.", NULL)      \

@@ -26,7 +26,10 @@ Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are c
     "replicas": ("Shards", """
 Leaders report missing voters and replication lag, so aggregate these across nodes. Every node counts the whole cluster
 in `shards_without_leader`, so take its maximum."""),
-    "clock_offset_seconds": ("Clocks and peers", "A peer's series are removed when it is decommissioned."),
+    "clock_offset_seconds": ("Clocks and peers", """
+Drift is averaged over up to two minutes. It is noisy at first, and includes steps too small to count as jumps. The
+hybrid logical clock (HLC) leads after a clock was set back, or while a peer's clock is ahead. A peer's series are
+removed when it is decommissioned."""),
     "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are sampled in one turn of 16."),
     "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
     "backup_lag_seconds": ("Backups and active-active keyspaces", """

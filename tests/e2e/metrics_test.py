@@ -6,6 +6,7 @@ import os
 import pathlib
 import queue
 import subprocess
+import time
 import unittest
 
 import grpc
@@ -156,6 +157,45 @@ class CountTest(unittest.TestCase):
         self.assertAlmostEqual(found["process_open_fds"], len(os.listdir(process / "fd")), delta=5)
         resident = int((process / "statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE")
         self.assertAlmostEqual(found["process_resident_memory_bytes"] / resident, 1, delta=0.3)
+
+
+class LinksAndClocksTest(unittest.TestCase):
+    def test_a_stalled_peer_shows_in_the_tail_of_its_round_trips(self):
+        node, *_, stalled = (cluster := self.enterContext(Cluster(3, http=True)).found()).nodes
+        peer = next(number for number, it in cluster.node_ids().items() if it is stalled)
+
+        def fast_and_slow():
+            found = series(node)
+            fast, every = (found.get(f'peer_round_trip_duration_seconds_bucket{{peer="{peer}",le="{le}"}}', 0) for le in ("0.262144", "+Inf"))
+            return fast, every - fast
+
+        def counts_a_stall():
+            _, before = fast_and_slow()
+            stalled.pause()
+            time.sleep(0.8)
+            stalled.resume()
+            time.sleep(0.3)
+            return fast_and_slow()[1] >= before + 3
+        wait(lambda: fast_and_slow()[0] > 0, 30, "fast round trips")
+        wait(counts_a_stall, 30, "slow round trips")
+
+    def test_drift_shows_only_at_the_node_that_drifts(self):
+        nodes = self.enterContext(Cluster(3, http=True)).found().nodes
+        start = time.monotonic()
+
+        def shows():
+            nodes[0].admin.DevClock(pb.DevClockRequest(offset_ms=round(-5 * (time.monotonic() - start))), timeout=10)
+            return all(abs(series(node)["clock_drift_ppm"] - ppm) < 1500 for node, ppm in zip(nodes, (-5000, 0, 0)))
+        wait(shows, 60, "a loss of 5 ms per second")
+
+    def test_a_clock_that_jumps_back_leaves_the_hlc_ahead(self):
+        node = self.enterContext(Cluster(1, http=True)).found().create("t", 1, 1).nodes[0]
+        put(node, "t", b"k", b"v")
+        jumps = series(node)["clock_jumps_total"]
+        for offset_s, lead_s in ((-3600, 3600), (0, 0)):
+            node.admin.DevClock(pb.DevClockRequest(offset_ms=1000 * offset_s), timeout=10)
+            wait(lambda: abs(series(node)["clock_hlc_lead_seconds"] - lead_s) < 60, 30, f"a lead of {lead_s} s")
+        self.assertEqual(series(node)["clock_jumps_total"], jumps + 2)
 
 
 class ScaleTest(unittest.TestCase):

@@ -5,6 +5,7 @@
 
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/hlc/hlc_drift.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -527,8 +528,25 @@ static void test_skew_isolated_nodes_are_a_minority(void **state) {
     assert_true(isolated > 1000);  // it does happen
 }
 
+// A peer loses 200 ppm, jumps by a second at 100 s, and gains 50 ppm from 200 s on.
+static void test_drift_ignores_jumps_and_follows_a_new_rate(void **state) {
+    (void)state;
+    struct hlc_drift drift = {0};
+    struct hlc_skew_sample sample = {0};
+    int64_t ppm = 0;
+    for (int s = 0; s < 400; s++) {
+        sample.at_ns += 1000000000;
+        sample.offset_us += s == 100 ? 1000000 : s < 200 ? -200 : 50;
+        const bool known = hlc_drift_update(&drift, 2, sample, &ppm);
+        assert_int_equal(known, s >= 200 || s % 100 >= 5);
+        if (known && (s < 200 || s >= 320)) { assert_true(ppm == (s < 200 ? -200 : 50)); }
+    }
+    assert_false(hlc_drift_update(&drift, 3, sample, &ppm));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_drift_ignores_jumps_and_follows_a_new_rate),
         cmocka_unit_test(test_skew_offset_is_never_wrong_by_more_than_its_error),
         cmocka_unit_test(test_skew_best_is_the_quickest_until_it_has_aged),
         cmocka_unit_test(test_skew_agreeing_clocks_are_synced),
