@@ -20,6 +20,7 @@ enum { PORTS_MAX = 8 };
 // Ports whose connections are clients'. Relaxed: set before the first connection is accepted.
 static _Atomic uint16_t client_ports[PORTS_MAX];
 static atomic_uint_fast64_t refused;
+static atomic_bool saw_local;
 
 void rpc_mark_client_port(uint16_t port) {
     for (uint32_t i = 0; i < PORTS_MAX; i++) {
@@ -37,6 +38,10 @@ void rpc_unmark_client_port(uint16_t port) {
 
 uint64_t rpc__accept_refused(void) {
     return atomic_load_explicit(&refused, memory_order_relaxed);
+}
+
+bool rpc__accept_saw_local(void) {
+    return saw_local;
 }
 
 static bool is_for_clients(int listener) {
@@ -78,6 +83,9 @@ int rpc__accept(int listener, struct sockaddr *address, socklen_t *size, int fla
             // The connection stays in the queue until the next one comes.
             errno = EAGAIN;
             return fd;
+        }
+        if (address != NULL && room >= sizeof(*address) && address->sa_family == AF_UNIX) {
+            saw_local = true;
         }
         if (!is_in_reserve(fd) || !is_for_clients(listener)) { return fd; }
         (void)close(fd);

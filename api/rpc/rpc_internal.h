@@ -293,6 +293,8 @@ void rpc__arena_deinit(struct rpc_arena *self);
 
 // accept.c: how many client connections were closed at once.
 uint64_t rpc__accept_refused(void);
+// Whether it has accepted a connection on a Unix socket, which only hooks.c listens on.
+bool rpc__accept_saw_local(void);
 
 // admission.c
 struct rpc_admission *rpc__admission_create(void);
@@ -311,6 +313,8 @@ void rpc__reader_remove(struct rpc_call *call);
 // Releases the reservation of a completed read.
 void rpc__upload_end(struct rpc_call *call);
 void rpc__on_upload(struct rpc_call *call);
+// Whether both hooks ran for the process's first message, and found its buffer inside this call.
+bool rpc__uploads_saw(const grpc_call *call);
 
 // nested.c: the caller then drops the reference to the parent.
 void rpc__nested_destroy(struct rpc_call *call);

@@ -14,7 +14,7 @@
 // raises to 4 MiB or more. A second hook charges that backlog to the same pool. What does not fit
 // counts like a refused message.
 //
-// uploads_test fails with a gRPC library that works differently.
+// hooks.c detects a gRPC library that bypasses these functions.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
@@ -40,6 +40,7 @@ static struct rpc_call *readers[BUCKET_COUNT];          // guarded by mu
 static void (*deliver)(void *transport, void *stream);  // gRPC's own DELIVER_SYMBOL
 // Of the receive buffer in gRPC's stream; 0 until the first peek. Relaxed: it has only one value.
 static atomic_size_t buffer_offset;
+static atomic_uintptr_t first_buffer;
 
 // The call of `deliver` that this thread is in.
 static _Thread_local struct delivery {
@@ -122,7 +123,8 @@ void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) {
     if (size != PREFIX_SIZE || delivery.stream == NULL) { return; }
     if (atomic_load_explicit(&buffer_offset, memory_order_relaxed) == 0) {
         const size_t offset = (uintptr_t)buffer - (uintptr_t)delivery.stream;
-        ASSERT(offset < CALL_SPAN);
+        if (offset >= CALL_SPAN) { return; }
+        first_buffer = (uintptr_t)buffer;
         atomic_store_explicit(&buffer_offset, offset, memory_order_relaxed);
     }
     uint32_t declared = 0;
@@ -165,6 +167,10 @@ void rpc__deliver(void *transport, void *stream) {
     struct rpc_call *call = reader_of(after != NULL ? after : before);
     if (call != NULL) { set_backlog(call, after != NULL ? after->length : 0); }
     (void)pthread_mutex_unlock(&mu);
+}
+
+bool rpc__uploads_saw(const grpc_call *call) {
+    return call != NULL && first_buffer - (uintptr_t)call < CALL_SPAN;
 }
 
 // --- Readers ---

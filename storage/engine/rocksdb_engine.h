@@ -57,3 +57,6 @@ struct rocksdb_engine_blocks {
     uint64_t read;
 };
 struct rocksdb_engine_blocks rocksdb_engine_blocks(void);
+
+// Returns whether the handling of full disks (rocksdb_io.h) is in effect. Open a store first.
+bool rocksdb_engine_is_hooked(void);

@@ -5,9 +5,11 @@
 #include "storage/engine/rocksdb_io.h"
 
 #include "dataplane/base/mutant.h"
+#include "storage/engine/rocksdb_engine.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <glob.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -17,10 +19,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#define COMPACTION_THREAD "rocksdb:low*"
 enum { RETRY_NS = 100000000, NAME_SIZE = 32 };
 
 static pthread_mutex_t stores_mu = PTHREAD_MUTEX_INITIALIZER;
 static struct rocksdb_io *stores;  // guarded by stores_mu
+static atomic_bool saw_create, saw_write;
 
 void rocksdb_io__init(struct rocksdb_io *self, const char *path, struct ballast *ballast) {
     (void)pthread_mutex_lock(&stores_mu);
@@ -64,7 +68,23 @@ static struct rocksdb_io *store_of(const char *path) {
 static bool is_compaction_thread(void) {
     char name[NAME_SIZE] = "";
     (void)pthread_getname_np(pthread_self(), name, sizeof(name));
-    return fnmatch("rocksdb:low*", name, 0) == 0;
+    return fnmatch(COMPACTION_THREAD, name, 0) == 0;
+}
+
+// RocksDB calls statvfs only after a failure, so the build checks that redirection instead.
+bool rocksdb_engine_is_hooked(void) {
+    glob_t threads = {0};
+    bool is_named = false;
+    (void)glob("/proc/self/task/*/comm", 0, NULL, &threads);
+    for (size_t i = 0; i < threads.gl_pathc && !is_named; i++) {
+        char name[NAME_SIZE] = "";
+        const int fd = open(threads.gl_pathv[i], O_RDONLY | O_CLOEXEC);
+        if (fd < 0) { continue; }
+        is_named = read(fd, name, sizeof(name) - 1) > 0 && fnmatch(COMPACTION_THREAD, name, 0) == 0;
+        (void)close(fd);
+    }
+    globfree(&threads);
+    return is_named && saw_create && saw_write;
 }
 
 static bool await_space(const struct rocksdb_io *store, const char *path, size_t size) {
@@ -91,6 +111,7 @@ int rocksdb_io__open(const char *path, int flags, ...) {
     va_start(arguments, flags);
     const mode_t mode = (flags & O_CREAT) != 0 ? va_arg(arguments, mode_t) : 0;
     va_end(arguments);
+    if ((flags & O_CREAT) != 0) { saw_create = true; }
     for (;;) {
         const int fd = open(path, flags, mode);
         if (fd >= 0 || !ballast_is_space_error(errno) || !make_space(path, 0)) { return fd; }
@@ -98,6 +119,7 @@ int rocksdb_io__open(const char *path, int flags, ...) {
 }
 
 ssize_t rocksdb_io__write(int fd, const void *data, size_t size) {
+    saw_write = true;
     for (;;) {
         const ssize_t written = write(fd, data, size);
         if (written >= 0 || !ballast_is_space_error(errno)) { return written; }

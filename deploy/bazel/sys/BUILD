@@ -60,7 +60,9 @@ genrule(
             "statvfs",
             "write",
         ]
-    ] + ["--redefine-sym %s=%s@GLIBCXX_3.4.11" % (WAIT, WAIT)]),
+    ] + ["--redefine-sym %s=%s@GLIBCXX_3.4.11" % (WAIT, WAIT)]) + """
+        grep -q rocksdb_io__statvfs $@ || { echo 'RocksDB no longer calls statvfs: update storage/engine/rocksdb_io.c' >&2; exit 1; }
+    """,
     tags = ["no-cache"],
 )
 
