@@ -30,6 +30,7 @@ lightcone_cc_library(
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/transport",
+        "//storage/engine:rocksdb_engine",
     ],
 )
 
@@ -62,6 +63,8 @@ lightcone_cc_binary(
         "allocator.h",
         "certificates.c",
         "certificates.h",
+        "crash.c",
+        "crash.h",
         "main.c",
         "settings.c",
         "settings.h",

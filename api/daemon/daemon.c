@@ -15,6 +15,7 @@
 #include "api/homes/home_lookup.h"
 #include "api/proto/services.descriptor.h"
 #include "api/rpc/cluster.h"
+#include "api/rpc/hooks.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_topic.h"
@@ -28,6 +29,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
+#include "storage/engine/rocksdb_engine.h"
 #include "txn/gateway/gateway_share.h"
 
 #include <netdb.h>
@@ -335,6 +337,33 @@ static void tell_rpc_address(struct daemon *self, const struct daemon_options *o
                          options->rpc_advertise != NULL ? options->rpc_advertise : address);
 }
 
+static void warn_unprotected(const char *hook, const char *risk, const char *what_to_do) {
+    LOG_WARN("daemon.unprotected", LOG_STR("hook", hook), LOG_STR("risk", risk),
+             LOG_STR("what_to_do", what_to_do));
+}
+
+// The node starts regardless: a library update must not take a whole cluster down.
+static void check_hooks(const struct daemon *self) {
+    const struct rpc_hooks grpc = rpc_hooks_test(self->server);
+    const char *advice =
+        grpc.is_tested
+            ? "install the tarball or the image, which include a suitable gRPC library"
+            : "the hook could not be tested; allow the node to use Unix sockets, and restart it";
+    if (!grpc.uploads) {
+        warn_unprotected("grpc_uploads",
+                         "incomplete or unread requests can exhaust the node's memory", advice);
+    }
+    if (!grpc.accept) {
+        warn_unprotected("grpc_accept",
+                         "client connections can use up all file descriptors and stop the node",
+                         advice);
+    }
+    if (!rocksdb_engine_is_hooked()) {
+        warn_unprotected("rocksdb_io", "a full disk can stop the node",
+                         "mount /proc, and use a build with Debian's static RocksDB library");
+    }
+}
+
 static struct daemon *daemon_new(void) {
     struct daemon *self = mem_alloc(sizeof(*self));
     int error = pthread_mutex_init(&self->mu, NULL);
@@ -363,6 +392,7 @@ enum status daemon_start(const struct daemon_options *options, struct daemon **o
     listeners_collect(&self->listeners, LISTENER_PEER);
     if (st == STATUS_OK) { st = start_server(self, options, err); }
     if (st == STATUS_OK) {
+        check_hooks(self);
         tell_rpc_address(self, options);
         monitor_attach(self->monitor, self->node, self->server, self->data);
         rpc_start(self->server);

@@ -5,6 +5,7 @@
 // that what they do is ordinary code.
 
 #include "api/daemon/allocator.h"
+#include "api/daemon/crash.h"
 #include "api/daemon/daemon.h"
 #include "api/daemon/notify.h"
 #include "api/daemon/process.h"
@@ -247,6 +248,7 @@ static struct retained_log *open_retained_log(const struct node_config *config) 
     struct retained_log *log = retained_log_create(config->log_retain_mb << 20);
     log_set_copy(retained_log_add, log);
     stop_set_hook(retained_log_fatal, log);
+    crash_set_log(log);
     return log;
 }
 
@@ -255,6 +257,7 @@ static void close_retained_log(struct retained_log *log, const char *failure) {
     if (log == NULL) { return; }
     if (failure != NULL) { retained_log_fatal(log, failure); }
     stop_set_hook(NULL, NULL);
+    crash_set_log(NULL);
     log_set_copy(NULL, NULL);
     retained_log_destroy(log);
 }
@@ -338,6 +341,7 @@ static int serve(const struct arguments *arguments) {
 }
 
 int main(int argc, const char **argv) {
+    crash_init();
     allocator_init();
     process_unblock(STDOUT_FILENO);
     process_unblock(STDERR_FILENO);

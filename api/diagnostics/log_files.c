@@ -42,6 +42,10 @@ static const char *name_of(const struct segment *file, char out[NAME_SIZE]) {
     return out;
 }
 
+static bool is_segment(const char *name) {
+    return strspn(name, "0123456789") == NAME_DIGITS && strcmp(name + NAME_DIGITS, ".log") == 0;
+}
+
 static int open_file(const struct listing *self, const struct segment *file, int flags) {
     char name[NAME_SIZE];
     return openat(self->fd, name_of(file, name), flags | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -79,9 +83,7 @@ static enum status listing_open(struct listing *self, int data_dir_fd, struct er
         if (entry == NULL) { return errno == 0 ? STATUS_OK : failed("list", err); }
         const char *name = entry->d_name;
         struct stat info;
-        if (strspn(name, "0123456789") != NAME_DIGITS || strcmp(name + NAME_DIGITS, ".log") != 0) {
-            continue;
-        }
+        if (!is_segment(name)) { continue; }
         if (fstatat(self->fd, name, &info, AT_SYMLINK_NOFOLLOW) != 0) {
             return failed("list", err);
         }
@@ -175,6 +177,28 @@ enum status log_files_append(const struct log_files *self, struct slice lines, s
     if (st == STATUS_OK) { st = write_lines(&listing, lines, out_size, err); }
     listing_close(&listing);
     return st;
+}
+
+void log_files_append_last(const struct log_files *self, struct slice line) {
+    const int dir = openat(self->data_dir_fd, LOG_FILES_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) { return; }
+    char newest[] = "0000000000000000.log";
+    struct dirent64 entries[4];  // opendir would allocate
+    for (ssize_t size; (size = getdents64(dir, entries, sizeof(entries))) > 0;) {
+        for (ssize_t at = 0; at < size;) {
+            const struct dirent64 *entry = (const void *)((const char *)entries + at);
+            if (is_segment(entry->d_name) && strcmp(entry->d_name, newest) > 0) {
+                memcpy(newest, entry->d_name, NAME_DIGITS);
+            }
+            at += entry->d_reclen;
+        }
+    }
+    const int fd =
+        openat(dir, newest, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
+    (void)close(dir);
+    if (fd < 0) { return; }
+    (void)!write(fd, line.data, line.size);
+    (void)close(fd);
 }
 
 // --- Reading

@@ -31,3 +31,5 @@ NODISCARD enum status log_files_append(const struct log_files *self, struct slic
                                        size_t *out_size, struct err *err);
 // Fills an empty page with lines from the cursor on. Skips a file that cannot be read.
 void log_files_read(const struct log_files *self, uint64_t cursor, struct log_page *page);
+// Appends to the newest file, without locking or rotating. Async-signal-safe; ignores errors.
+void log_files_append_last(const struct log_files *self, struct slice line);

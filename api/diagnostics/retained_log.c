@@ -197,6 +197,10 @@ void retained_log_fatal(void *log, const char *reason) {
     (void)stop(log, FATAL_WAIT_NS);
 }
 
+void retained_log_add_last(const struct retained_log *self, struct slice line) {
+    log_files_append_last(&self->files, line);
+}
+
 void retained_log_read(struct retained_log *self, uint64_t cursor, uint64_t timeout_ns,
                        struct log_page *out) {
     const uint64_t deadline_ns = system_time_ns(CLOCK_MONOTONIC) + timeout_ns;

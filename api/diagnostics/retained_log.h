@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // retained_log.h - keeps a node's recent log lines in its data directory, and reads them back.
-// Invariants: only the log's own thread touches its files, and every wait for that thread has a
-//             timeout. Nothing is written before retained_log_start.
+// Invariants: until a crash, only the log's own thread touches its files. Every wait for that
+//             thread has a timeout. Nothing is written before retained_log_start.
 // Ownership:  lines are copied. If the disk hangs, destroy abandons the thread and its memory.
 // Thread:     create, start and destroy: the owner. The rest: any.
 // See:        api/diagnostics/README.md; tests/unit/api/diagnostics/retained_log_test.c
@@ -22,6 +22,8 @@ void retained_log_destroy(struct retained_log *self);
 void retained_log_add(void *log, enum log_level level, const char *line, size_t size);
 // A stop_hook_fn: adds a `node.fatal` event, and waits briefly for it to be written.
 void retained_log_fatal(void *log, const char *reason);
+// Writes a line directly, for a process that is about to die. Async-signal-safe, but it may block.
+void retained_log_add_last(const struct retained_log *self, struct slice line);
 
 // The last page includes the unwritten lines, and has only those if the disk does not respond in
 // time. The caller frees `out->lines`.

@@ -261,15 +261,26 @@ static void put_hex(struct line *self, struct slice value) {
     put_text(self, shown < value.size ? "..." : "");
 }
 
+static void put_decimal(struct line *self, uint64_t value) {
+    char digits[20];
+    size_t at = sizeof(digits);
+    do {
+        digits[--at] = (char)('0' + value % 10);
+        value /= 10;
+    } while (value > 0);
+    put(self, digits + at, sizeof(digits) - at);
+}
+
 static void put_value(struct line *self, const struct log_field *field) {
     char number[32];
     number[0] = '\0';
     switch (field->type) {
     case LOG_FIELD_U64:
-        (void)snprintf(number, sizeof(number), "%" PRIu64, field->u.u64);
+        put_decimal(self, field->u.u64);
         break;
     case LOG_FIELD_I64:
-        (void)snprintf(number, sizeof(number), "%" PRId64, field->u.i64);
+        put_text(self, field->u.i64 < 0 ? "-" : "");
+        put_decimal(self, field->u.i64 < 0 ? -(uint64_t)field->u.i64 : (uint64_t)field->u.i64);
         break;
     case LOG_FIELD_F64:
         (void)snprintf(number, sizeof(number), "%.6g", field->u.f64);
@@ -358,12 +369,8 @@ static void put_head(struct line *self, uint64_t us, enum log_level level, const
     put_text(self, event);
 }
 
-static void build_line(struct line *out, enum log_level level, const char *event,
-                       const struct log_field *fields) {
-    out->size = 0;
-    out->full = false;
-    if (log_sink == NULL) { put_text(out, log_journal_prefix(level)); }
-    out->prefix_size = out->size;
+static void put_line(struct line *out, enum log_level level, const char *event,
+                     const struct log_field *fields) {
     const uint64_t wall_us = now_us();
     put_head(out, wall_us, level, event);
     for (const struct log_field *at = fields; at->type != LOG_FIELD_END; at++) {
@@ -376,12 +383,21 @@ static void build_line(struct line *out, enum log_level level, const char *event
     ASSERT(out->size <= LOG_LINE_SIZE_MAX);
 }
 
+static void build_line(struct line *out, enum log_level level, const char *event,
+                       const struct log_field *fields) {
+    out->size = 0;
+    out->full = false;
+    if (log_sink == NULL) { put_text(out, log_journal_prefix(level)); }
+    out->prefix_size = out->size;
+    put_line(out, level, event, fields);
+}
+
 size_t log_format(enum log_level level, const char *event, const struct log_field *fields,
                   char out[LOG_LINE_SIZE_MAX]) {
-    struct line line;
-    build_line(&line, level, event, fields);
-    memcpy(out, line.text + line.prefix_size, line.size - line.prefix_size);
-    return line.size - line.prefix_size;
+    struct line line = {0};
+    put_line(&line, level, event, fields);
+    memcpy(out, line.text, line.size);
+    return line.size;
 }
 
 // Where the reader slept, the first line that gets through is one that says how many did not.

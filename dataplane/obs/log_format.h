@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // log_format.h - formats a log line without logging it, for the last event of a dying process.
-// Invariants: it takes no lock and allocates nothing. The line has no journal prefix.
+// Invariants: async-signal-safe, except for LOG_F64. The line has no journal prefix.
 // Ownership:  fields are borrowed.
 // Thread:     any. A concurrent line may get the same `hlc`.
 // See:        dataplane/obs/README.md

@@ -53,6 +53,8 @@ static const struct rule LOG_TEXTS[] = {
     {"daemon.peer.listening daemon.rpc.listening daemon.http.listening node.address.doubtful "
      "daemon.etcd.listening daemon.etcd_http.listening",
      "address"},
+    {"node.fatal", "version build_id thread pc*"},
+    {"daemon.unprotected", "hook risk what_to_do"},
     {"daemon.reloaded", "log_level"},
     {"config.*", "setting option"},
     {"tls.loaded tls.expires tls.expired", "certificate at expires"},
