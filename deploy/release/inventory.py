@@ -30,6 +30,8 @@ def inventory(version: str, folder: Path) -> list[sbom.Json]:
     # The Debian packages have the tarball's programs without its libraries. The clients contain no third-party code.
     for file in folder.glob("*.deb"):
         name, _, arch = file.stem.split("_")
+        if name.endswith("-dbgsym"):
+            continue
         compiled_in = {"lightcone": ("librocksdb-dev", "uthash-dev"), "liblightcone0": ("uthash-dev",), "liblightcone-dev": ()}[name]
         tarball = artifacts[folder / f"lightcone-{version}-linux-{arch}.tar.gz"]
         artifacts[file]["components"] = [each for each in tarball["components"] if each["name"] in compiled_in]

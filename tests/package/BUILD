@@ -106,6 +106,19 @@ cluster_test(
 )
 
 cluster_test(
+    name = "symbols_test",
+    data = [
+        ":fixtures",
+        "//:docs/how-to/troubleshooting.md",
+        "//dataplane/base:release_header",
+    ],
+    tags = [
+        "external",
+        "full",
+    ],
+)
+
+cluster_test(
     name = "manual_test",
     data = [
         ":fixtures",
