@@ -121,7 +121,12 @@ func (l *Lock) acquire(ctx context.Context, request *pb.AcquireRequest) *Error {
 		l.renewed = time.Now()
 		if err := l.commit(ctx, l.db.timeout, Put(l.key, l.value, TTL(l.ttl))); err != nil && err.Status != ErrConditionFailed {
 			_ = l.commit(detached{ctx}, undoTimeout, Delete(l.key))
-			return withoutDoubt(err)
+			if err.Status == ErrUnknownOutcome {
+				_, last, _ := strings.Cut(err.Message, ": ") // The renewal's outcome does not matter to the caller.
+				err = nodeError(ErrDeadlineExceeded, err.Address, "lock %q was given up because its first renewal was not confirmed, "+
+					"and may stay taken until its TTL ends; last error: %s", l.key, last)
+			}
+			return err
 		} else if err != nil || l.remaining() <= 0 {
 			busy.Message = "the lock expired before the node responded; its TTL is too short"
 			return busy

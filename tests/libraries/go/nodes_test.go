@@ -210,6 +210,22 @@ func TestALockIsRenewedWhileWatchesFillTheConnections(t *testing.T) {
 	equal(t, []any{lock.Held(), shared.Load()}, []any{true, int32(0)})
 }
 
+// Regression: the error said both "was aborted" and "may have been committed".
+func TestALockIsGivenUpIfItsFirstRenewalIsLost(t *testing.T) {
+	fresh(t)
+	db := open(t, proxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
+		if strings.HasSuffix(r.URL.Path, "/Acquire") {
+			time.Sleep(400 * time.Millisecond) // A renewal is due after a third of the TTL.
+		} else if strings.HasSuffix(r.URL.Path, "/Commit") {
+			panic(http.ErrAbortHandler)
+		}
+		return false
+	}), lightcone.WithTimeout(4*time.Second))
+	err := failure(db.TryLock(ctx, "lock", lightcone.LockOptions{TTL: time.Second}))
+	fails(t, err, lightcone.ErrDeadlineExceeded, "first renewal")
+	equal(t, strings.Contains(err.Error(), "commit"), false)
+}
+
 // Regression: the traffic of other calls kept an attempt waiting for 20 times its patience.
 func TestAStuckCallTimesOutOnABusyConnection(t *testing.T) {
 	t.Setenv("LIGHTCONE_BATCH", "never")
