@@ -64,6 +64,8 @@ lightcone_cc_library(
         "lookup.c",
         "lookup.h",
         "map.c",
+        "meter.c",
+        "meter.h",
         "node.c",
         "others.c",
         "partial.c",

@@ -141,6 +141,10 @@ struct lc_node {
     struct lc_tag connect_tag;
     uint64_t usable_at_ns;  // after a failure
     uint32_t failures;      // in a row
+    uint64_t sampled_ns;
+    uint64_t sampled_size;          // bytes received until then
+    bool has_delivered;             // a whole message, since then
+    _Atomic uint64_t receiving_ns;  // when a large response was last seen arriving
     struct lc_liveness liveness;
     uint64_t probed_ns;         // when the liveness probe in flight was sent; 0 = there is none
     uint64_t left_ns;           // when it was last declared frozen

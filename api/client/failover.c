@@ -9,8 +9,12 @@
 #include "api/client/lookup.h"
 #include "api/client/standby.h"
 #include "api/client/stream.h"
+#include "dataplane/base/minmax.h"
 
-enum { WITNESSES_PER_TICK = 3 };
+enum {
+    WITNESSES_PER_TICK = 3,
+    NOISE_SIZE = 1024,  // per sample; more than pings need
+};
 static const uint64_t TICK_NS = LC_TICK_MS * UINT64_C(1000000);
 static const uint64_t AVOID_NS = UINT64_C(1000000000);
 static const char FROZEN[] = "the node is not responding";
@@ -32,7 +36,21 @@ void lc__failover_start(struct lc_client *self, uint64_t now_ns) {
 void lc__failover_answered(struct lc_node *node) {
     lc__liveness_answered(&node->liveness);
     node->unconfirmed = false;
+    node->has_delivered = true;
     node->client->any_answered = true;
+}
+
+// Data that completes no message belongs to a large response, and probes are queued behind it.
+static void sample(struct lc_node *node, uint64_t now_ns) {
+    if (now_ns < node->sampled_ns + TICK_NS) { return; }
+    const uint64_t size = lc__link_received(node->link);
+    if (size > node->sampled_size + NOISE_SIZE && !node->has_delivered) {
+        node->receiving_ns = now_ns;
+        lc__liveness_answered(&node->liveness);
+    }
+    node->sampled_ns = now_ns;
+    node->sampled_size = size;
+    node->has_delivered = false;
 }
 
 // Asks a few nodes at a time, so that a freeze does not connect every client to every node.
@@ -89,7 +107,10 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
         struct lc_node *node = self->nodes[i];
         lc__standby_tick(node, now_ns);
         if (node->sent != NULL && lc__standby_replaces(node)) { move_calls(node, NOT_SERVING); }
-        if (node->sent != NULL) { node->liveness.awaited = true; }
+        if (node->sent != NULL) {
+            sample(node, now_ns);
+            node->liveness.awaited = true;
+        }
         if (node->sent == NULL) { node->patient_until_ns = 0; }
         if (node->liveness.awaited || node->liveness.frozen) { lc__failover_start(self, now_ns); }
         if (now_ns < node->patient_until_ns) { continue; }
@@ -112,6 +133,10 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
 
 // --- Calls on a caller's thread ---
 
+uint64_t lc__failover_extend(const struct lc_node *node, uint64_t until_ns, uint64_t patience_ns) {
+    return max_u64(until_ns, node->receiving_ns + patience_ns);
+}
+
 uint64_t lc__failover_slice_end_ns(uint64_t until_ns) {
     const uint64_t end_ns = lc__now_ns() + TICK_NS / 2;
     return end_ns < until_ns ? end_ns : until_ns;
@@ -119,6 +144,7 @@ uint64_t lc__failover_slice_end_ns(uint64_t until_ns) {
 
 const char *lc__failover_check_in(struct lc_node *node, uint64_t since_ns) {
     (void)pthread_mutex_lock(&node->client->mu);
+    sample(node, lc__now_ns());
     const char *why = lc__standby_replaces(node) ? NOT_SERVING : NULL;
     if (node->liveness.frozen && node->left_ns >= since_ns) { why = FROZEN; }
     if (why == NULL) { node->liveness.awaited = true; }

@@ -4,6 +4,7 @@
 #include "api/client/failover.h"
 #include "api/client/stale.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
@@ -67,7 +68,11 @@ static bool receive(struct lc_follow *self, uint64_t until_ns) {
         self->silent_ns = lc__now_ns() + patience_ns(self);
         start(self, LC_FOLLOW_RECEIVED, &LC_OP_RECEIVE(&self->in), 1);
     }
-    return await(self, LC_FOLLOW_RECEIVED, until_ns < self->silent_ns ? until_ns : self->silent_ns);
+    while (!await(self, LC_FOLLOW_RECEIVED, min_u64(until_ns, self->silent_ns))) {
+        self->silent_ns = lc__failover_extend(self->node, self->silent_ns, patience_ns(self));
+        if (lc__now_ns() >= min_u64(until_ns, self->silent_ns)) { return false; }
+    }
+    return true;
 }
 
 // --- Answers ---

@@ -373,7 +373,7 @@ NODISCARD enum status lc_scan_open(struct lc_client *self, const struct lc_scan_
 // breaks is taken up again behind the last row, while there is time.
 NODISCARD enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row,
                                    struct err *err);
-// Limits each later wait for a page, including retries; 0 = no limit, as at first.
+// Limits each later wait for data, including retries; 0 = no limit, as at first.
 void lc_scan_set_page_timeout(struct lc_scan *self, uint32_t timeout_ms);
 // Returns the certificate of the page that the last row came from.
 const struct lc_certificate *lc_scan_certificate(const struct lc_scan *self);

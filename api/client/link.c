@@ -7,6 +7,7 @@
 
 #include "api/client/client_internal.h"
 #include "api/client/greeting.h"
+#include "api/client/meter.h"
 #include "api/client/probe.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -42,6 +43,7 @@ struct lc_link {
     pthread_mutex_t mu;  // guards what follows
     char address[LC_ADDRESS_SIZE];
     grpc_channel *channel;
+    struct lc_meter meter;
     void *handles[LC_ROUTE_COUNT];
     struct tls_set *set;  // the latest; NULL without a folder
     uint32_t refusals;    // of the credentials, when `set` was taken
@@ -100,7 +102,7 @@ static grpc_channel *lc_channel_create(const struct lc_link *self) {
     n = lc_arg_int(args, n, GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
     n = lc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, LC_WINDOW_SIZE);
     n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, LC_KEEPALIVE_MS);
-    n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, LC_KEEPALIVE_TIMEOUT_MS);
+    n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, self->meter.keepalive_timeout_ms);
     n = lc_arg_int(args, n, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     n = lc_arg_int(args, n, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, LC_RECONNECT_MS_MIN);
     // Despite its name also the time that one attempt to connect gets.
@@ -126,6 +128,7 @@ static void lc_forget_connection(struct lc_link *self) {
     lc__greeting_reset(&self->greeting);
     self->health = LC_SILENT;
     self->node = 0;
+    self->meter.has_searched = false;
 }
 
 static void lc_renew(struct lc_link *self) {
@@ -139,6 +142,7 @@ static void lc_renew(struct lc_link *self) {
     };
     lc_forget_connection(self);
     if (self->channel != NULL) { grpc_channel_destroy(self->channel); }
+    lc__meter_init(&self->meter, LC_KEEPALIVE_TIMEOUT_MS);
     self->channel = lc_channel_create(self);
     for (uint32_t i = 0; i < LC_ROUTE_COUNT; i++) {
         self->handles[i] = grpc_channel_register_call(self->channel, paths[i], NULL, NULL);
@@ -316,6 +320,14 @@ void lc__link_checked(struct lc_link *self, bool serving) {
 
 uint32_t lc__link_node(const struct lc_link *self) {
     return self->node;
+}
+
+uint64_t lc__link_received(struct lc_link *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    const bool is_connected = self->greeting.verdict == LC_VERDICT_OURS;
+    const uint64_t size = is_connected ? lc__meter_read(&self->meter) : 0;
+    (void)pthread_mutex_unlock(&self->mu);
+    return size;
 }
 
 bool lc__link_is_foreign(struct lc_link *self) {

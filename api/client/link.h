@@ -46,6 +46,8 @@ enum lc_health lc__link_health(const struct lc_link *self);
 void lc__link_checked(struct lc_link *self, bool serving);
 // Returns the ID that the node gave in its greeting, or 0.
 uint32_t lc__link_node(const struct lc_link *self);
+// Returns the bytes received on this connection, or 0 if that is unknown.
+uint64_t lc__link_received(struct lc_link *self);
 bool lc__link_is_foreign(struct lc_link *self);
 // Queues the tag when the state is no longer `state`, or at until_ns.
 void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_t until_ns,

@@ -24,9 +24,11 @@ enum {
     LC_SCAN_REQUEST_MAX = 4 * SHARD_KEY_SIZE_MAX,
     LC_SCAN_RETRIES_MAX = 8,
     LC_SCAN_SHORT_ROWS_MAX = 1000,
+    LC_SCAN_SMALL_PAGE_ROWS = 32,
     LC_SCAN_TOKEN_MAX = 4 << 20
 };
 static const uint64_t LC_SCAN_RETRY_NS = UINT64_C(20000000);
+static const uint64_t LC_SCAN_SLOW_PAGE_NS = UINT64_C(1000000000);
 static const uint64_t LC_COUNT_RETRY_NS = UINT64_C(250000000);
 
 // The tags of the three kinds of batches.
@@ -38,7 +40,8 @@ struct lc_scan {
     struct buf start;
     struct buf end;
     uint64_t deadline_ns;
-    uint32_t page_timeout_ms;
+    uint64_t page_timeout_ns;
+    uint64_t read_ns;           // when the latest read began
     uint64_t page_deadline_ns;  // 0 = no page is awaited
     uint64_t left;
     uint32_t failures;   // streams that broke since the last row
@@ -103,10 +106,20 @@ static void lc_scan_batch(struct lc_scan *self, const grpc_op *ops, size_t count
     ASSERT(error == GRPC_CALL_OK);
 }
 
+// Returns whether there is time left for the page.
+static bool lc_scan_extend(struct lc_scan *self) {
+    self->page_deadline_ns =
+        lc__failover_extend(self->node, self->page_deadline_ns, self->page_timeout_ns);
+    return lc__now_ns() < self->page_deadline_ns;
+}
+
 static void lc_scan_wait(struct lc_scan *self, enum lc_scan_tag tag) {
     const struct lc_awaited awaited = {self->node, self->call, self->cq, lc__now_ns()};
     grpc_event event = lc__failover_pluck(
         &awaited, &self->tags[tag], tag == LC_SCAN_READ ? self->page_deadline_ns : UINT64_MAX);
+    while (event.type == GRPC_QUEUE_TIMEOUT && lc_scan_extend(self)) {
+        event = lc__failover_pluck(&awaited, &self->tags[tag], self->page_deadline_ns);
+    }
     if (event.type == GRPC_QUEUE_TIMEOUT) {
         (void)grpc_call_cancel_with_status(self->call, GRPC_STATUS_DEADLINE_EXCEEDED,
                                            "timed out waiting for the next page of the scan", NULL);
@@ -323,7 +336,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
-    if (lc__now_ns() >= self->page_deadline_ns && self->refusal.status != STATUS_OK) {
+    if (!lc_scan_extend(self) && self->refusal.status != STATUS_OK) {
         return err_set(err, self->refusal.status, "%s", self->refusal.message);
     }
     if (err != NULL) { self->refusal = *err; }
@@ -336,6 +349,12 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     self->client->map_wanted = true;
     if (!told && st == STATUS_UNAVAILABLE) { lc__node_failed(self->node, lc__now_ns()); }
     (void)pthread_mutex_unlock(&self->client->mu);
+    // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
+    if (self->node->receiving_ns > self->read_ns + LC_SCAN_SLOW_PAGE_NS) {
+        const uint32_t rows = self->options.page_rows;
+        self->options.page_rows =
+            rows == 0 || rows > LC_SCAN_SMALL_PAGE_ROWS ? LC_SCAN_SMALL_PAGE_ROWS : 1;
+    }
     system_sleep_ns(pause_ns);
     lc_scan_connect(self);
     return STATUS_OK;
@@ -358,7 +377,8 @@ static enum status lc_scan_read_own(struct lc_scan *self, struct err *err) {
 }
 
 static enum status lc_scan_read_shared(struct lc_scan *self, struct err *err) {
-    const struct lc_guest_reply reply = lc__guest_wait(self->guest, self->page_deadline_ns);
+    const struct lc_guest_reply reply =
+        lc__guest_wait(self->guest, self->page_deadline_ns, self->page_timeout_ns);
     if (reply.outcome == LC_GUEST_REJECTED || reply.outcome == LC_GUEST_LOST) {
         return lc_scan_ended(self, reply.error, reply.told, err);
     }
@@ -378,10 +398,10 @@ static enum status lc_scan_read_shared(struct lc_scan *self, struct err *err) {
 
 // OK: there is a page, the scan is over, or it is to be read again.
 static enum status lc_scan_read(struct lc_scan *self, struct err *err) {
+    self->read_ns = lc__now_ns();
     if (self->page_deadline_ns == 0) {
-        self->page_deadline_ns = self->page_timeout_ms == 0
-                                     ? UINT64_MAX
-                                     : lc__now_ns() + self->page_timeout_ms * UINT64_C(1000000);
+        self->page_deadline_ns =
+            self->page_timeout_ns == 0 ? UINT64_MAX : self->read_ns + self->page_timeout_ns;
     }
     if (self->continues) { lc_scan_connect(self); }
     if (self->guest != NULL) { return lc_scan_read_shared(self, err); }
@@ -474,7 +494,7 @@ enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, st
 }
 
 void lc_scan_set_page_timeout(struct lc_scan *self, uint32_t timeout_ms) {
-    self->page_timeout_ms = timeout_ms;
+    self->page_timeout_ns = timeout_ms * UINT64_C(1000000);
 }
 
 const struct lc_certificate *lc_scan_certificate(const struct lc_scan *self) {

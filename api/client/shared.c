@@ -384,11 +384,12 @@ static struct lc_guest_reply loss_of(const struct lc_guest *self, const char *wh
     return out;
 }
 
-struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns) {
+struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
+                                     uint64_t patience_ns) {
     struct lc_shared *shared = self->shared;
     struct lc_node *node = shared->stream->node;
     const uint64_t since_ns = lc__now_ns();
-    const uint64_t end_ns = min_u64(until_ns, self->deadline_ns);
+    uint64_t end_ns = min_u64(until_ns, self->deadline_ns);
     const char *why = NULL;
     bool has_woken = false;
     (void)pthread_mutex_lock(&node->client->mu);
@@ -397,6 +398,7 @@ struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns) {
         (void)pthread_mutex_unlock(&node->client->mu);
         has_woken = sleep_until(self, lc__failover_slice_end_ns(end_ns));
         if (!has_woken) { why = lc__failover_check_in(node, since_ns); }
+        end_ns = min_u64(lc__failover_extend(node, until_ns, patience_ns), self->deadline_ns);
         (void)pthread_mutex_lock(&node->client->mu);
     }
     shared->resuming -= self->is_awaited && self->state == WOKEN;

@@ -40,8 +40,10 @@ struct lc_guest_reply {
     bool told;              // the error comes from the node
     bool unread;
 };
-// Waits until the deadline or `until_ns`, whichever is earlier. After an error, only leave.
-struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns);
+// Waits until the deadline or `until_ns`, whichever is earlier. The latter moves as in
+// lc__failover_extend. After an error, only leave.
+struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
+                                     uint64_t patience_ns);
 // `abandon`: the transaction may still be open in the node. NULL is allowed.
 void lc__guest_leave(struct lc_guest *self, bool abandon);
 

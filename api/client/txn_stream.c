@@ -243,7 +243,7 @@ static bool lc_txn_next(struct lc_txn *self) {
     } else {
         lc__guest_send(self->guest, requests);
     }
-    const struct lc_guest_reply reply = lc__guest_wait(self->guest, UINT64_MAX);
+    const struct lc_guest_reply reply = lc__guest_wait(self->guest, UINT64_MAX, 0);
     if (reply.outcome == LC_GUEST_UNSUPPORTED && is_first) {
         lc_txn_leave(self, false);
         return lc_txn_next_own(self);

@@ -69,6 +69,7 @@ cluster_test(
     for name, shards in [
         ("connection_test", 3),
         ("faults_test", 5),
+        ("narrow_test", 4),
         ("released_test", 2),
         ("secure_test", 1),
         ("together_test", 2),

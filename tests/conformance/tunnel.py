@@ -14,10 +14,11 @@ def endpoint(address):
 
 
 class Tunnel:
-    def __init__(self, target, address=None, bytes_per_second=None, is_open=True):
+    def __init__(self, target, address=None, bytes_per_second=None, is_open=True, on_download=lambda size, total: None):
+        """The rate limits uploads. `on_download` gets the size of each chunk and its connection's total, and may wait or raise OSError."""
         self.address = address or f"127.0.0.1:{free_ports(1)[0]}"
         self.sent = 0  # bytes from clients
-        self._target, self._rate = target, bytes_per_second
+        self._target, self._rate, self._on_download = target, bytes_per_second, on_download
         self._listener = socket.create_server(endpoint(self.address))
         self._sockets, self._mutex, self._link = [], threading.Lock(), threading.Lock()
         self._opening = threading.Lock()
@@ -59,12 +60,15 @@ class Tunnel:
                 threading.Thread(target=self._pump, args=[source, sink, source is client], daemon=True).start()
 
     def _pump(self, source, sink, is_upload):
+        total = 0
         with contextlib.suppress(OSError):
             while data := source.recv(16384):
                 if is_upload:
                     with self._link:
                         self.sent += len(data)
                         time.sleep(len(data) / self._rate if self._rate else 0)
+                else:
+                    self._on_download(len(data), total := total + len(data))
                 sink.sendall(data)
         with contextlib.suppress(OSError):
             sink.shutdown(socket.SHUT_RDWR)

@@ -218,7 +218,7 @@ func (b *batch) watch() {
 		at := now()
 		for _, it := range b.waiting {
 			// Large replies take turns, so any part may explain the wait.
-			if it.exceeded(watchdogTick, at-b.partAt < it.patience || c.queued(it.began)) {
+			if it.exceeded(c, watchdogTick, at-b.partAt < it.patience || c.queued(it.began)) {
 				b.fail(it, nodeError(ErrDeadlineExceeded, c.address, tooSlow).then(pb.Action_ACTION_RESOLVE))
 			}
 		}
@@ -286,6 +286,7 @@ func (b *batch) read(s *stream) *Error {
 				r, ok = parseReply(parts)
 				parts = nil
 			}
+			b.conn.responded.Store(true)
 			if it := b.waiting[r.tag]; ok && it != nil && it.sent {
 				it.field, it.data = r.field, r.data
 				delete(b.waiting, r.tag)

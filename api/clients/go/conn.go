@@ -50,6 +50,9 @@ type conn struct {
 	served moment // when the call that succeeded last was sent
 	users  int    // guarded by pool.mu
 
+	responded   atomic.Bool // a call has ended or received a message since the supervisor's last sample
+	receivingAt moment      // when a large response was last seen arriving
+
 	unbatched atomic.Bool   // an older node has rejected an item, or a proxy the stream
 	txns      atomic.Uint64 // numbers the transactions on Batch streams
 

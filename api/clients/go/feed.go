@@ -5,8 +5,16 @@ package lightcone
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+
+	"lightcone/internal/pb"
+)
+
+const (
+	slowPage      = time.Second
+	smallPageRows = 32
 )
 
 // feed is a server stream that is reopened after a failure. Its owner keeps the request pointed at
@@ -34,16 +42,35 @@ func (f *feed) next(response proto.Message) bool {
 	f.call.restart(f.call.timeout)
 	f.fresh = false
 	for f.err == nil && !f.closed.Load() {
+		began := now()
 		err := f.receive(response)
 		if err == nil {
 			f.call.db.note(response)
 			return true
+		}
+		if c := f.call.conn; c != nil && c.receivingAt.get() > began+slowPage && f.shrink() {
+			f.call.restart(f.call.timeout)
 		}
 		if err = f.call.recover(err); err != nil && !f.closed.Load() {
 			f.err = err
 		}
 	}
 	return false
+}
+
+// shrink asks for smaller pages, if possible. A slow one may never arrive whole: a node, for one,
+// gives up after 30 s.
+func (f *feed) shrink() bool {
+	scan, ok := f.request.(*pb.ScanRequest)
+	switch {
+	case !ok || scan.PageRows == 1:
+		return false
+	case scan.PageRows == 0:
+		scan.PageRows = smallPageRows
+	default:
+		scan.PageRows = 1
+	}
+	return true
 }
 
 // receive makes one attempt. A new stream holds a slot until its first message, so that a burst of

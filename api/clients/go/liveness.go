@@ -13,6 +13,7 @@ const (
 	silenceMax    = 5 * time.Second        // plus the time to upload what is queued
 	lookInterval  = time.Second            // between looks for another node
 	bulkBytes     = 2 << 10                // per probe; more than probes and heartbeats need
+	noiseBytes    = 1 << 10                // the same, in one direction
 	slowestUpload = 8 << 10                // bytes per second
 )
 
@@ -21,7 +22,8 @@ const (
 type supervisor struct {
 	pool      *pool
 	conn      *conn
-	moved     int64 // bytes in both directions at the last sample
+	read      int64 // bytes at the last sample
+	moved     int64 // the same, in both directions
 	delivered int64 // bytes written that the node is known to have received
 	lookedAt  time.Time
 }
@@ -41,13 +43,18 @@ func (p *pool) supervise(c *conn) {
 	}
 }
 
-// sample notes whether the connection is moving bulk data.
+// sample notes whether the connection is moving bulk data. If it receives some but no call gets a
+// result, a large response is arriving.
 func (s *supervisor) sample(uploading bool) {
-	moved := s.conn.socket.read.Load() + s.conn.socket.written.Load()
+	read := s.conn.socket.read.Load()
+	if !s.conn.responded.Swap(false) && read-s.read > noiseBytes {
+		s.conn.receivingAt.set(now())
+	}
+	moved := read + s.conn.socket.written.Load()
 	if uploading || moved-s.moved > bulkBytes {
 		s.conn.busyAt.set(now())
 	}
-	s.moved = moved
+	s.read, s.moved = read, moved
 }
 
 // probe returns when the node has answered one Hello or the connection is closed.

@@ -33,8 +33,14 @@ type limits struct {
 	spent    time.Duration   // of the patience
 }
 
-// exceeded accounts for one tick of a watchdog.
-func (l *limits) exceeded(tick time.Duration, queued bool) bool {
+// exceeded accounts for one tick of a watchdog. The wait starts over while a large response is arriving.
+func (l *limits) exceeded(c *conn, tick time.Duration, queued bool) bool {
+	if at := c.receivingAt.get(); at != 0 && now()-at < tick+watchdogTick {
+		l.spent = 0
+		if time.Until(l.deadline) < l.patience {
+			l.deadline = time.Now().Add(l.patience)
+		}
+	}
 	if queued {
 		tick /= busyDiscount
 	}
@@ -109,7 +115,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 		if timer == nil {
 			return
 		}
-		if left.exceeded(tick, s.conn.queued(s.sentAt.get())) {
+		if left.exceeded(s.conn, tick, s.conn.queued(s.sentAt.get())) {
 			s.stalled.Store(true)
 			s.cancel()
 			return
@@ -118,6 +124,7 @@ func (s *stream) watch(l *limits) (stop func()) {
 		timer.Reset(tick)
 	})
 	return func() {
+		s.conn.responded.Store(true)
 		mu.Lock()
 		defer mu.Unlock()
 		if timer != nil {

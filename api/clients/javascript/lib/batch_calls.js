@@ -5,6 +5,7 @@ const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
 const { newItem } = require('./batch_stream.js');
 const { fromDetail } = require('./errors.js');
+const { waiting } = require('./wire.js');
 
 const STEP_REQUESTS = 64; // A node answers no more per item.
 const STEP_BYTES = 1 << 20; // Only a single request can be larger.
@@ -24,8 +25,6 @@ async function unary(stream, link, method, request, options) {
   if (read) warn.fromNode(read);
   return read ?? commit;
 }
-
-const waiting = (patienceMs, limitMs, signal) => ({ began: performance.now(), timeoutMs: Math.max(patienceMs, limitMs), silenceMs: () => patienceMs, signal });
 
 // Behind a proxy, the stream may have reached a release that cannot batch scans and transactions.
 function rejection(link, detail) {
@@ -53,7 +52,7 @@ class FirstPage {
     let reply;
     item.scan = this.#request;
     try {
-      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, this.#options.signal));
+      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, Infinity, this.#options.signal));
     } finally {
       this.#options.slot.leave(reply?.scan !== undefined);
       this.close();
@@ -73,6 +72,7 @@ class Steps {
   #stream;
   #throttle;
   #options;
+  #deadline;
   #id; // 0 once the transaction has left the stream
   #slot; // held until the first reply
   #unsubscribe;
@@ -86,6 +86,7 @@ class Steps {
     this.#stream = stream;
     this.#throttle = throttle;
     this.#options = options;
+    this.#deadline = performance.now() + options.timeoutMs;
     this.#slot = options.slot;
     this.#id = stream.hold(options.size);
     this.#unsubscribe = onAbort(options.signal, () => this.#leave());
@@ -117,7 +118,7 @@ class Steps {
     this.#slot = undefined;
     this.#hasResponded = false;
     try {
-      const { error, transact } = await this.#stream.ask(item, size, waiting(patienceMs, limitMs, signal));
+      const { error, transact } = await this.#stream.ask(item, size, waiting(patienceMs, limitMs, this.#deadline, signal));
       if (error) throw rejection(this.link, error);
       this.#hasResponded = true;
       this.#responses = transact.responses;

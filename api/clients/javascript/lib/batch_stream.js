@@ -75,14 +75,14 @@ class BatchStream {
     this.#closeIfIdle();
   }
 
-  // Resolves to the item's BatchReply. Gives up after `silenceMs()` in which the link makes no progress, or after `timeoutMs` in all.
-  ask(item, size, { began, timeoutMs, silenceMs, signal }) {
+  // Resolves to the item's BatchReply. Gives up as `wire.dueOf` says.
+  ask(item, size, { began, timeoutMs, silenceMs, deadline, signal }) {
     return new Promise((resolve, reject) => {
       if (this.explain) throw this.explain();
       this.#add(item, size);
-      const waiter = { item, resolve, reject, began, timeoutMs, silenceMs, overdueAt: Infinity, unsubscribe: undefined };
+      const waiter = { item, resolve, reject, began, timeoutMs, silenceMs, deadline, overdueAt: Infinity, unsubscribe: undefined };
       this.#pending.set(item.tag, waiter);
-      this.#wakeAt(this.#dueOf(waiter), began);
+      this.#wakeAt(wire.dueOf(this.#link, waiter), began);
       if (signal) waiter.unsubscribe = onAbort(signal, () => this.#giveUp(waiter, new Cancelled('the call was aborted', { address: this.#link.address })));
     });
   }
@@ -156,6 +156,7 @@ class BatchStream {
   }
 
   #deliver(reply, now) {
+    this.#link.hasDelivered = true;
     const waiter = this.#pending.get(Number(reply.tag));
     if (!waiter) return;
     if (!reply.error) {
@@ -174,10 +175,6 @@ class BatchStream {
     return waiter;
   }
 
-  #dueOf({ began, timeoutMs, silenceMs }) {
-    return Math.min(began + timeoutMs, silenceMs ? Math.max(began, this.#link.progressAt) + silenceMs() : Infinity);
-  }
-
   #wakeAt(due, now) {
     if (due >= this.#alarmAt) return;
     clearTimeout(this.#alarm);
@@ -189,7 +186,7 @@ class BatchStream {
     const now = performance.now();
     let next = Infinity;
     for (const waiter of this.#pending.values()) {
-      const due = this.#dueOf(waiter);
+      const due = wire.dueOf(this.#link, waiter);
       waiter.overdueAt = due > now ? Infinity : Math.min(waiter.overdueAt, now + wire.GRACE_MS);
       if (waiter.overdueAt <= now) this.#giveUp(waiter, wire.silence(this.#link));
       else next = Math.min(next, due > now ? due : waiter.overdueAt);

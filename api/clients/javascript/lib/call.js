@@ -139,7 +139,7 @@ class Call {
     const timeoutMs = throttles.calls > 1 ? Math.max(aloneMs, this.limit(began)) : aloneMs;
     // HTTP/2 interleaves requests, so none may finish before those that were sent later.
     const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttles.bytes / BYTES_PER_MS));
-    const options = { began, timeoutMs, silenceMs, headers: this.#headers, signal: this.signal };
+    const options = { began, timeoutMs, silenceMs, deadline: Math.max(this.#deadline, began + 1), headers: this.#headers, signal: this.signal };
     const shared = this.#sharedStream(link, method, request.length, began);
     try {
       return await (shared ? batched.unary(shared, link, method, request, options) : wire.unary(this.nodes, link, method, request, options));

@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// TLS credentials whose handshakes end with their channel.
+// Channel credentials that reveal their socket, and whose TLS handshakes end with their channel.
 // grpc-js never cancels a handshake, so one with a frozen node would leak its socket and keep the process alive.
 'use strict';
 const grpc = require('@grpc/grpc-js');
 
-function cancelOnDestroy(connector) {
+function intercept(connector, onSocket) {
   const connect = connector.connect.bind(connector);
   const destroy = connector.destroy.bind(connector);
   const pending = new Set();
   let isDestroyed = false;
   connector.connect = async (socket) => {
     if (isDestroyed) throw new Error('the channel is closed');
+    onSocket(socket);
     pending.add(socket);
     return connect(socket).finally(() => pending.delete(socket));
   };
@@ -22,11 +23,12 @@ function cancelOnDestroy(connector) {
   return connector;
 }
 
-function secureCredentials(context) {
-  const credentials = grpc.credentials.createFromSecureContext(context, { rejectUnauthorized: true });
-  const create = credentials._createSecureConnector; // Not a stable API. Without it, only the cancellation is lost.
-  if (create) credentials._createSecureConnector = (...settings) => cancelOnDestroy(create.apply(credentials, settings));
+// Without a context, the channel is plaintext.
+function channelCredentials(context, onSocket) {
+  const credentials = context ? grpc.credentials.createFromSecureContext(context, { rejectUnauthorized: true }) : grpc.credentials.createInsecure();
+  const create = credentials._createSecureConnector; // Not a stable API. Calls also work without it.
+  if (create) credentials._createSecureConnector = (...settings) => intercept(create.apply(credentials, settings), onSocket);
   return credentials;
 }
 
-module.exports = { secureCredentials };
+module.exports = { channelCredentials };

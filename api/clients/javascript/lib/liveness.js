@@ -17,10 +17,22 @@ const ROUND_TRIPS = 2;
 const ROUND_TRIP_MAX_MS = 5000;
 const WITNESS_TICKS = 30; // until the other nodes are dialed again
 const SEARCH_TICKS = 8; // to find a node that is serving
+const NOISE_BYTES = 1024; // per sample; more than health checks and pings need
 
 const same = (bytes) => bytes;
 const isServing = (response) => response !== undefined && !NOT_SERVING.equals(response);
 const pause = (ticks) => sleep(ticks * TICK_MS, undefined, { ref: false });
+
+// Notices that a large response is arriving: the connection receives data, but no call gets a result.
+function sample(link) {
+  const bytes = [...link.sockets].reduce((sum, socket) => sum + socket.bytesRead, 0);
+  if (link.hasAnswered && bytes - link.sampledBytes > NOISE_BYTES && !link.hasDelivered) {
+    link.receivingAt = performance.now();
+    link.answers += 1;
+  }
+  link.sampledBytes = bytes;
+  link.hasDelivered = false;
+}
 
 class Probe {
   isDone = false;
@@ -46,6 +58,7 @@ class Probe {
         this.#wake = resolve;
         pause(1).then(resolve);
       });
+      if (!this.isDone) sample(this.link);
       if (this.link.calls.size === 0) this.cancel();
     }
     return this.isDone;
@@ -115,6 +128,7 @@ async function check(nodes, link) {
   const began = performance.now();
   const probe = new Probe(nodes, link);
   while (!await probe.endsWithin(SUSPECT_TICKS + distanceTicks)) {
+    if (performance.now() - link.receivingAt < SUSPECT_TICKS * TICK_MS) continue;
     const { answers } = link; // The probe may be queued behind other calls.
     const witness = await findWitness(nodes, probe);
     if (witness && !await probe.endsWithin(GRACE_TICKS + distanceTicks) && link.answers === answers) {
@@ -139,11 +153,12 @@ function answered(nodes, link, ms) {
 
 // Checks the node for as long as calls use the link.
 async function monitor(nodes, link) {
-  if (link.isMonitored || !nodes.cluster.mayHaveSeveral) return;
+  if (link.isMonitored) return;
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
   while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {
-    await check(nodes, link);
+    sample(link);
+    if (nodes.cluster.mayHaveSeveral) await check(nodes, link);
     await pause(PAUSE_TICKS);
   }
   link.isMonitored = false;

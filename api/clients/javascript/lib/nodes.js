@@ -9,7 +9,7 @@ const { Batcher } = require('./batching.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
 const { Failback } = require('./failback.js');
-const { secureCredentials } = require('./handshake.js');
+const { channelCredentials } = require('./handshake.js');
 const { Throttles } = require('./throttle.js');
 
 const SPREAD_CALLS = 1000; // A client that makes fewer adds little load, and opens no second connection.
@@ -22,7 +22,8 @@ const OPTIONS = {
 
 // Returns a connection to one node; without files a plain one.
 function makeLink(address, files, token, batchMode) {
-  const shown = files ? secureCredentials(files.context) : grpc.credentials.createInsecure();
+  const sockets = new Set();
+  const shown = channelCredentials(files?.context, (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
   const state = {
     calls: new Set(),
@@ -30,6 +31,10 @@ function makeLink(address, files, token, batchMode) {
     hasAnswered: false,
     answers: 0,
     progressAt: -Infinity, // when the last response to a request arrived; heartbeats do not count
+    sockets, // gRPC may try several addresses of a name
+    sampledBytes: 0,
+    hasDelivered: false, // a call has ended or received a message since that sample
+    receivingAt: -Infinity, // when a large response was last seen arriving
     greeting: undefined,
     isGreeted: false,
     isLegacy: false, // the node runs release 0.3 or earlier

@@ -4,6 +4,9 @@
 const { Missing } = require('./partial.js');
 const { pairOf } = require('./row.js');
 
+const SLOW_PAGE_MS = 1000;
+const SMALL_PAGE_ROWS = 32;
+
 // Sets `request.at` to the snapshot's timestamp.
 async function* pages(call, cursor, request) {
   let sent;
@@ -12,7 +15,7 @@ async function* pages(call, cursor, request) {
   // The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead.
   function resume() {
     isResumed = token?.length > 0;
-    if (isResumed) return { ...sent, cursor: token, partialToken: request.partialToken };
+    if (isResumed) return { ...sent, cursor: token, pageRows: request.pageRows, partialToken: request.partialToken };
     sent = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true }, request, cursor.range);
     return sent;
   }
@@ -20,9 +23,11 @@ async function* pages(call, cursor, request) {
   call.renew();
   while (!cursor.isDone) {
     let stream;
+    let began;
     try {
       stream = await call.open('Scan', resume);
       while (!cursor.isDone) {
+        began = performance.now();
         const page = await stream.receive(call.patience(), call.limit());
         call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
@@ -36,6 +41,11 @@ async function* pages(call, cursor, request) {
         if (stream.isSinglePage) break;
       }
     } catch (error) {
+      // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
+      if (stream?.link.receivingAt > began + SLOW_PAGE_MS && request.pageRows !== 1) {
+        request.pageRows = request.pageRows === SMALL_PAGE_ROWS ? 1 : SMALL_PAGE_ROWS;
+        call.renew();
+      }
       await call.recover(error);
     } finally {
       stream?.close();

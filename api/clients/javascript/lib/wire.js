@@ -38,18 +38,31 @@ const isAdmin = (method) => METHODS[method].isAdmin;
 
 const silence = ({ address }) => new DeadlineExceeded('the node did not respond in time', { address });
 
-// Calls `giveUp` after `silenceMs()` in which the link makes no progress, or after `limitMs` in all. Returns a function that disarms it.
-function watchProgress(link, silenceMs, limitMs, giveUp) {
-  const began = performance.now();
+// Returns when a wait ends: after `silenceMs()` in which no request gets a response, or after `timeoutMs` in all.
+// Both start over while a large response is arriving. The deadline is fixed.
+function dueOf(link, { began, timeoutMs, silenceMs, deadline }) {
+  const since = Math.max(began, link.receivingAt);
+  return Math.min(deadline, since + timeoutMs, silenceMs ? Math.max(since, link.progressAt) + silenceMs() : Infinity);
+}
+
+function waiting(patienceMs, limitMs, deadline = Infinity, signal = undefined) {
+  return { began: performance.now(), timeoutMs: Math.max(patienceMs, limitMs), silenceMs: () => patienceMs, deadline, signal };
+}
+
+// Calls `giveUp` when the wait is due. Returns a function that disarms it.
+function watchProgress(link, wait, giveUp) {
   let alarm;
   function arm(isGrace) {
-    const leftMs = Math.min(Math.max(began, link.progressAt) + silenceMs(), began + limitMs) - performance.now();
+    const leftMs = dueOf(link, wait) - performance.now();
     if (leftMs > 0) alarm = setTimeout(arm, Math.ceil(leftMs), false);
     else if (isGrace) giveUp();
     else alarm = setTimeout(arm, GRACE_MS, true);
   }
   arm(false);
-  return () => clearTimeout(alarm);
+  return () => {
+    link.hasDelivered = true;
+    clearTimeout(alarm);
+  };
 }
 
 function translate(nodes, link, method, error, signal) {
@@ -76,11 +89,12 @@ function translate(nodes, link, method, error, signal) {
   return new Unavailable(`the node cannot be reached: ${error.details ?? error.message}`, { address: link.address });
 }
 
-// Returns the last arguments of a gRPC call.
-function settings(nodes, link, { timeoutMs, headers }) {
+// Returns the last arguments of a gRPC call. With a `deadline`, the timeout is only for the node, because gRPC could not extend it.
+function settings(nodes, link, { timeoutMs, headers, deadline }) {
   const metadata = grpc.Metadata.fromHttp2Headers({ ...headers, ...nodes.cluster.headers });
   if (link.token) metadata.set('authorization', `Bearer ${link.token}`);
-  return [metadata, { deadline: Math.ceil(Date.now() + timeoutMs) }];
+  if (deadline) metadata.set('grpc-timeout', `${Math.ceil(timeoutMs)}m`);
+  return [metadata, deadline ? {} : { deadline: Math.ceil(Date.now() + timeoutMs) }];
 }
 
 async function unary(nodes, link, method, request, options) {
@@ -95,12 +109,13 @@ async function unary(nodes, link, method, request, options) {
       call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options), (error, value) => (error ? reject(error) : resolve(value)));
       link.calls.add(call);
       unsubscribe = onAbort(options.signal, () => call.cancel());
-      disarm = options.silenceMs ? watchProgress(link, options.silenceMs, Infinity, () => {
+      disarm = options.deadline ? watchProgress(link, options, () => {
         isSilent = true;
         call.cancel();
       }) : undefined;
     });
     link.hasAnswered = true;
+    link.hasDelivered = true;
     link.progressAt = performance.now();
     liveness.answered(nodes, link, link.progressAt - began);
     if (method !== 'Commit') warn.fromNode(answer); // That needs the mutations.
@@ -167,7 +182,7 @@ class Stream {
 
   // Returns the next message; the end of the stream is an error. Waits for `patienceMs`, or up to `limitMs` while other requests get responses.
   async receive(patienceMs, limitMs = 0) {
-    const disarm = watchProgress(this.link, () => patienceMs, Math.max(patienceMs, limitMs), () => {
+    const disarm = watchProgress(this.link, waiting(patienceMs, limitMs), () => {
       this.#isSilent = true;
       this.#call.cancel();
     });
@@ -204,4 +219,4 @@ class Stream {
   }
 }
 
-module.exports = { GRACE_MS, duplex, encode, isAdmin, silence, translate, unary, Stream };
+module.exports = { GRACE_MS, dueOf, duplex, encode, isAdmin, silence, translate, unary, waiting, Stream };

@@ -106,6 +106,7 @@ class Batch:
             self._finish(item.tag, status)
 
     def _finish(self, tag: int, outcome: Any) -> None:
+        self.link.meter.has_delivered = True
         if (item := self._pending.pop(tag, None)) is None:
             self._dropped.discard(tag)
         else:

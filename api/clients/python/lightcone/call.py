@@ -141,7 +141,11 @@ class Call:
             if self.may_batch and not self.is_urgent and method in batched.UNARY and len(request) <= SMALL_MAX:
                 batch = link.batcher.join(self.nodes, link, self, calls, is_unary=True)
             if batch is not None:
-                return await wire.item(self.nodes, batch, method, request, timeout, silence, (alone, limit))
+                return await wire.item(self.nodes, batch, method, request, timeout, silence, (alone, limit), began + left)
+            # gRPC cannot extend a deadline, and a long one costs a thread and the node's verdict. So a read needs evidence of a narrow link,
+            # which may be its own first attempt.
+            if began < self.nodes.narrow_until and method in ("Read", "KeyHistory", "Show"):
+                return await wire.unary(self.nodes, link, method, request, _clamp(left, timeout, _DAY), self._metadata, silence, timeout)
             return await wire.unary(self.nodes, link, method, request, timeout, self._metadata, silence if timeout > alone else None)
         except LightconeError as error:
             if isinstance(error, DeadlineExceeded) and not error.from_node and link.progress_at > began:

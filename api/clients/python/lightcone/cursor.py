@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The core's iterators. They are not async generators, which a running event loop would adopt even in the blocking client."""
 import abc
+import time
 from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 
@@ -9,6 +10,7 @@ from .call import Call
 from .errors import LightconeError
 
 Item = TypeVar("Item", covariant=True)
+_SLOW_RESPONSE = 1.0  # seconds
 
 
 class Cursor(Protocol[Item]):
@@ -30,16 +32,23 @@ class Resumable(abc.ABC):
     def _resume(self) -> Any:
         """Returns the request for a new stream."""
 
+    def _shrink(self) -> bool:
+        """Asks for smaller responses, if possible. A slow one may never arrive whole: a node, for one, gives up after 30 s."""
+        return False
+
     async def _receive(self) -> Any:
         """Returns the next response, or None once closed."""
         self._call.renew()
         while not self._is_closed:
+            stream, began = self._stream, time.monotonic()
             try:
-                if (stream := self._stream) is not None:
+                if stream is not None:
                     return await stream.receive(self._call.patience() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
                 self._stream = await self._call.open(self._method, self._resume)
             except LightconeError as error:
                 self._disconnect()
+                if stream is not None and stream.link.meter.receiving_at > began + _SLOW_RESPONSE and self._shrink():
+                    self._call.renew()
                 if not self._is_closed:
                     await self._call.recover(error)
         self._disconnect()

@@ -21,13 +21,21 @@ _ROUND_TRIPS = 2
 _ROUND_TRIP_MAX = 5.0
 _WITNESS_TICKS = 30  # until the other nodes are dialed again
 _SEARCH_TICKS = 8  # to find a node that is serving
+_NARROW = 30.0  # seconds for which a slow response is remembered
 CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The channel is closed, or the interpreter is exiting.
 
 
-async def _ends_within(probe: HealthCheck, ticks: int) -> bool:
+def _sample(nodes: "Nodes", link: "Link") -> None:
+    if link.has_answered and link.meter.sample():
+        link.answers += 1
+        nodes.narrow_until = time.monotonic() + _NARROW
+
+
+async def _ends_within(nodes: "Nodes", link: "Link", probe: HealthCheck, ticks: int) -> bool:
     for _ in range(ticks):
         if await probe.wait(_TICK):
             return True
+        _sample(nodes, link)
     return False
 
 
@@ -38,7 +46,7 @@ async def _find_witness(nodes: "Nodes", link: "Link", probe: HealthCheck) -> str
         for address in nodes.cluster.alternatives(link.address) + [""] * _WITNESS_TICKS:
             if address:
                 asked[address] = channels.enter_context(nodes.probing(link, address))
-            if await _ends_within(probe, 1):
+            if await _ends_within(nodes, link, probe, 1):
                 return None
             for witness, answer in asked.items():
                 if answer.response() is not None:
@@ -68,13 +76,15 @@ async def _check(nodes: "Nodes", link: "Link") -> None:
     distance_ticks = int(_ROUND_TRIPS * round_trip / _TICK)
     is_connected = link.answers > 0  # Otherwise the probe also measures the handshake.
     began, probe = time.monotonic(), link.channel.check_health(REQUEST, nodes.cluster.metadata)
-    while not await _ends_within(probe, _SUSPECT_TICKS + distance_ticks):
+    while not await _ends_within(nodes, link, probe, _SUSPECT_TICKS + distance_ticks):
         if not nodes.is_in_use(link):
             probe.cancel()
             return
+        if time.monotonic() - link.meter.receiving_at < _SUSPECT_TICKS * _TICK:
+            continue
         answers = link.answers  # The probe may be queued behind other calls.
         witness = await _find_witness(nodes, link, probe)
-        if witness and not await _ends_within(probe, _GRACE_TICKS + distance_ticks) and link.answers == answers:
+        if witness and not await _ends_within(nodes, link, probe, _GRACE_TICKS + distance_ticks) and link.answers == answers:
             nodes.round_trips[link.address] = doubled  # If the node was only slow, it gets longer next time.
             nodes.abandon(link, witness, "the node is not responding")
             return
@@ -97,5 +107,7 @@ def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
 async def monitor(nodes: "Nodes", link: "Link") -> None:
     """Checks the node for as long as calls use the link."""
     while not await nodes.closed.wait(_PAUSE_TICKS * _TICK) and nodes.keep_monitoring(link):
-        with contextlib.suppress(*CLOSED):
-            await _check(nodes, link)
+        _sample(nodes, link)
+        if nodes.cluster.may_have_several:
+            with contextlib.suppress(*CLOSED):
+                await _check(nodes, link)

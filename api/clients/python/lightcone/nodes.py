@@ -17,6 +17,7 @@ from .cluster import Cluster
 from .credentials import HOST, Credentials, Files
 from .errors import Cancelled, LightconeError
 from .failback import Failback
+from .meter import Meter
 from .runtime import Flag, HealthCheck, Runtime
 from .throttle import Throttles
 
@@ -38,7 +39,8 @@ class Link:
         self.address, self.files = address, files
         self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
         fork_guard.note_channel_change()
-        options = [*_OPTIONS, *fork_guard.channel_options()]
+        self.meter = Meter()
+        options = [*_OPTIONS, *self.meter.channel_options(), *fork_guard.channel_options()]
         if files is None:
             self.channel = runtime.channel(f"dns:///{address}", None, options)
         else:
@@ -80,6 +82,7 @@ class Nodes:
         self.throttles = Throttles(runtime)
         self.homes: dict[str, pb.HomeRef] = {}  # by bare name; an entry never changes
         self.round_trips: dict[str, float] = {}  # by address, in seconds
+        self.narrow_until = 0.0  # until then, responses are expected to arrive slowly
         self._credentials = credentials
         self._address = cluster.addresses[0]  # of the present or next link
         self._failback = Failback()
@@ -132,7 +135,7 @@ class Nodes:
             with contextlib.suppress(RuntimeError):  # An exiting interpreter starts no thread.
                 if not link.is_greeted:
                     self.cluster.refresh()
-                if not was_monitored and self.cluster.may_have_several:
+                if not was_monitored:
                     self.runtime.spawn(functools.partial(liveness.monitor, self, link), "liveness")
                 if earlier:
                     self.runtime.spawn(functools.partial(self._fail_back, link, earlier), "failback")

@@ -9,6 +9,8 @@ from .page import Page
 from .row import Row
 from .values import Key, expect, range_of, to_int
 
+_SMALL_PAGE_ROWS = 32
+
 
 class Remainder:
     """The part of a scan that has not been read yet."""
@@ -45,8 +47,13 @@ class Pages(Resumable):
         else:
             rest = self._remainder
             self._request = pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
-                                           one_snapshot=True, **self._snapshot)
+                                           page_rows=self._request.page_rows, one_snapshot=True, **self._snapshot)
         return self._request
+
+    def _shrink(self) -> bool:
+        rows = self._request.page_rows
+        self._request.page_rows = 1 if rows else _SMALL_PAGE_ROWS
+        return rows != 1
 
     async def _next_page(self) -> Page | None:
         page: Page | None = None if self._remainder.is_empty else await self._receive()

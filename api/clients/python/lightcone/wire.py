@@ -78,28 +78,37 @@ def _translate(nodes: Nodes, link: Link, method: str, error: Exception) -> Excep
     return Unavailable(f"the node cannot be reached: {details}", address=link.address)
 
 
-def _patience(link: Link, silence: Callable[[], float], limit: float) -> Patience:
-    """Runs out after `silence` seconds in which the link makes no progress, or after `limit` seconds in all."""
+def _patience(link: Link, silence: Callable[[], float], limit: float, deadline: float = math.inf) -> Patience:
+    """Runs out after `silence` seconds in which no request gets a response, or after `limit` seconds in all.
+
+    Both start over while a large response is arriving. The deadline is fixed.
+    """
     began = time.monotonic()
-    return lambda: min(max(began, link.progress_at) + silence(), began + limit) - time.monotonic()
+
+    def left() -> float:
+        since = max(began, link.meter.receiving_at)
+        return min(max(since, link.progress_at) + silence(), since + limit, deadline) - time.monotonic()
+    return left
 
 
 async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (),
-                silence: Callable[[], float] | None = None) -> Any:
+                silence: Callable[[], float] | None = None, limit: float = math.inf) -> Any:
     path, decode = _METHODS[method]
-    began, patience = time.monotonic(), _patience(link, silence, math.inf) if silence else None
+    began, patience = time.monotonic(), _patience(link, silence, limit) if silence else None
     try:
         answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
     except _FAILURES as error:
         raise _translate(nodes, link, method, error) from None
+    finally:
+        link.meter.has_delivered = True
     return _accept(nodes, link, answer, began)
 
 
 async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout: float, silence: Callable[[], float],
-               bounds: tuple[float, float]) -> Any:
+               bounds: tuple[float, float], deadline: float) -> Any:
     """Like `unary`, on a Batch stream. `timeout` is for the node. The client's patience lies within the bounds."""
     link, began, (name, field) = batch.link, time.monotonic(), batched.UNARY[method]
-    sent = batch.expect(_patience(link, silence, bounds[1]), bounds[0])
+    sent = batch.expect(_patience(link, silence, bounds[1], deadline), bounds[0])
     try:
         # The margin lets the node's verdict arrive in time.
         batch.send(sent.tag, field, request, math.ceil(1000 * timeout - 500 if timeout > 5 else 900 * timeout))
@@ -132,6 +141,7 @@ class Stream:
         self._has_responded = False  # to the last `receive`
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
+        self._deadline = math.inf if timeout is None else time.monotonic() + timeout
         self._is_half_closed = False
         self.sent = 0  # bytes
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
@@ -180,7 +190,7 @@ class Stream:
             slot = Slot(self._nodes.throttles.steps)
             slot.throttle.try_enter(slot, skips_queue=True)
         try:
-            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit)))
+            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit), self._deadline))
         except _FAILURES as error:
             failure = _translate(self._nodes, self.link, self._method, error)
             if self.sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:
@@ -188,7 +198,7 @@ class Stream:
                                       "client_max_body_size does", address=self.link.address)
             raise failure from None
         finally:
-            self._has_responded = message is not None
+            self._has_responded, self.link.meter.has_delivered = message is not None, True
             if slot:
                 slot.leave(self._has_responded)
         if message is None and not self._is_half_closed:

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Large responses on a narrow link.
+
+Regression: only a whole message counted as progress, so timeouts and health checks interrupted a large one again and again.
+"""
+import threading
+import time
+
+from case import BATCHED, COMMANDS, LIBRARIES, MIB, SHORT, Keyspace, for_clients, start_cluster
+from cluster import free_ports
+from tunnel import Tunnel
+
+RATE = 250000  # bytes per second
+PAGE = [(b"a%03d" % number, b"v" * 4096) for number in range(256)]  # takes longer than SHORT
+
+
+class Scans:
+    def setUp(self):
+        # The node advertises the tunnel, so that no client bypasses it.
+        self.link, (peer,) = self.keep(Tunnel(None, on_download=self.carry)), free_ports(1)
+        self.cluster = start_cluster(self.enterContext, 1, self.program, advertise=[(f"127.0.0.1:{peer}", self.link.address)])
+        self.stored = Keyspace(self.cluster)
+        self.stored.write(dict(PAGE))
+        self.received, self.fault = 0, lambda: None
+        self.link.lead_to(self.stored.node.rpc)
+
+    def carry(self, size, total):
+        """Each connection meets the fault after most of a page."""
+        if total > 0.7 * MIB:
+            self.fault()
+        self.received += size
+        time.sleep(size / RATE)
+
+    def test_a_page_may_take_longer_than_the_timeout(self):
+        self.assertEqual(self.connect(self.link, timeout_ms=SHORT).scan(), PAGE)
+        self.assertLess(self.received, 1.25 * MIB)
+
+    def test_a_node_that_is_sending_is_not_frozen(self):
+        self.assertEqual(self.connect(self.link, self.tunnel(on_download=self.carry)).scan(), PAGE)
+        self.assertLess(self.received, 1.25 * MIB)
+
+    def test_pages_shrink_if_they_never_arrive_whole(self):
+        def disconnect():
+            raise ConnectionResetError
+        self.fault = disconnect
+        self.assertEqual(self.connect(self.link, timeout_ms=SHORT).scan(), PAGE)
+
+    def test_a_node_that_freezes_within_a_page_is_left(self):
+        def freeze():
+            standby.open()
+            thawed.wait()
+        self.fault, standby, thawed = freeze, self.standby(), threading.Event()
+        self.addCleanup(thawed.set)
+        self.assertEqual(self.connect(self.link, standby).scan(), PAGE)
+        self.assertGreater(standby.sent, 0)
+
+
+class Reads(Scans):
+    def test_other_reads_are_not_interrupted(self):
+        db, value = self.connect(self.link, self.tunnel(on_download=self.carry)), b"v" * MIB
+        before = self.stored.write({b"b": value}) - 1
+        self.assertEqual(db.get(b"b"), value)
+        self.assertLess(self.received, (2.25 if self.client in ("Python", "Asyncio") else 1.25) * MIB)  # They repeat it once.
+        self.received = 0
+        self.assertEqual([version["value"] for version in db("history", key=b"b")["versions"]], [value])
+        self.assertEqual(db.transact(lambda ask: len(ask("scan", prefix=b"a", take=1000)["rows"])), (len(PAGE), 1))
+        db("watch", name="watch", key=b"b", after=before)
+        self.assertEqual(db.next("watch")["value"], value)
+        self.assertLess(self.received, 3.25 * MIB)
+
+
+for_clients(globals(), Reads, LIBRARIES + BATCHED)
+for_clients(globals(), Scans, COMMANDS)
