@@ -22,7 +22,8 @@ enum cluster_version {
     CLUSTER_VERSION_10 = 10,
     CLUSTER_VERSION_11 = 11,
     CLUSTER_VERSION_12 = 12,
-    CLUSTER_VERSION_MAX = CLUSTER_VERSION_12,
+    CLUSTER_VERSION_13 = 13,
+    CLUSTER_VERSION_MAX = CLUSTER_VERSION_13,
 
     // A gate names the feature that it needs. A release adds one version, shared by its features.
     CLUSTER_VERSION_SHARED_OUTCOMES =
@@ -115,4 +116,6 @@ enum cluster_version {
     CLUSTER_VERSION_PIN_RENEWAL = CLUSTER_VERSION_12,   // a renewal requires the previous pin
     CLUSTER_VERSION_TOMBSTONE_GC = CLUSTER_VERSION_12,  // nodes forget shards that no longer exist
     CLUSTER_VERSION_FULL_VOTERS = CLUSTER_VERSION_12,   // appends that a full follower must store
+
+    CLUSTER_VERSION_SPAN_DIGESTS = CLUSTER_VERSION_13,  // consistency checks compare each span
 };

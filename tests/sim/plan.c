@@ -62,6 +62,7 @@ static const struct {
     [SIM_PLAN_V12_STRICT] = {"v12-strict", CLUSTER_VERSION_12},
     [SIM_PLAN_V12_WRITERS] = {"v12-writers", CLUSTER_VERSION_12},
     [SIM_PLAN_V12_RENEWALS] = {"v12-renewals", CLUSTER_VERSION_12},
+    [SIM_PLAN_V13] = {"v13", CLUSTER_VERSION_13},
 };
 
 const char *sim_plan_name(enum sim_plan_id id) {

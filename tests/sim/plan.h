@@ -117,6 +117,7 @@ enum sim_plan_id {
     SIM_PLAN_V12_STRICT,
     SIM_PLAN_V12_WRITERS,
     SIM_PLAN_V12_RENEWALS,
+    SIM_PLAN_V13,
     SIM_PLAN_COUNT
 };
 #define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
