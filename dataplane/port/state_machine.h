@@ -30,10 +30,27 @@ enum state_brief {
 // A consistent view of one shard, being digested slice by slice.
 struct state_digest;
 
+// The parts of a data shard's state, in the order of digest messages.
+enum state_span {
+    STATE_SPAN_OUTCOMES,
+    STATE_SPAN_TRANSACTIONS,
+    STATE_SPAN_ROWS,
+    STATE_SPAN_OUTBOX,
+    STATE_SPAN_JOURNAL,
+    STATE_SPAN_METADATA,
+    STATE_SPAN_COUNT
+};
+
+// A digest of each span, which only explains a mismatch. Without one of the metadata, none is known.
+struct state_span_digests {
+    uint64_t of[STATE_SPAN_COUNT];
+};
+
 struct state_digest_slice {
     uint64_t size;    // what was walked, see digest_next
     bool last;        // nothing follows
     uint64_t digest;  // of the whole view, with the last slice
+    struct state_span_digests spans;
 };
 
 // A SPLIT as one replica applies it.

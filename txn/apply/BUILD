@@ -55,7 +55,6 @@ lightcone_cc_library(
         "apply_space.c",
         "apply_store.c",
         "apply_sweep.c",
-        "apply_touched.c",
         "apply_union.c",
         "apply_walk.c",
         "apply_walk.h",
@@ -71,7 +70,6 @@ lightcone_cc_library(
         "apply_purge.h",
         "apply_remnant.h",
         "apply_sweep.h",
-        "apply_touched.h",
     ],
     visibility = ["//visibility:public"],
     deps = [

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The port: entries of many shards are gathered into one engine batch per turn.
+// The port: each entry is written to the store as one batch, before the next one is evaluated.
 //
-// Writing a batch per entry was rejected: the store's write lock and memtable insertion are paid
-// once a turn instead. The price is that the store lags behind what was applied within the turn;
-// whoever must read something that the batch writes has it written first (apply_command.c).
+// The store's write buffer collects those batches for RocksDB, and every read goes through it. So
+// an entry sees all earlier ones, and nothing here depends on how entries are grouped into turns.
 //
 // A crash at any point loses a suffix of the batches. Since an entry's effects, its outcome and the
 // applied index are in one batch, the replay from that index finds exactly the state in which the
@@ -24,17 +23,13 @@
 #include <string.h>
 
 enum {
-    // Beyond this the batch is written before the turn ends: bounds memory and the stall of a
-    // write.
-    BATCH_SIZE_MAX = 4 << 20,
-    OUTCOMES_SIZE_MAX = 16 << 20,
     RESULT_SIZE_MAX = 1 << 20,  // answers to COMMAND_RESOLUTIONS_MAX resolutions
     RESOLVED_SIZE_MAX = 64 << 20,
 };
 
 static uint64_t port_applied(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
-    return apply__shard(self, id)->written;
+    return apply__shard(self, id)->applied;
 }
 
 static void port_foresee(void *ctx, const struct log_entry *entries, uint32_t count) {
@@ -48,6 +43,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->hollow);
     ASSERT(entry->index == shard->applied + 1);
+    ASSERT(apply__is_written(self));
     *out = (struct apply_result){.status = STATUS_OK, .payload = SLICE_EMPTY};
     self->applying = id;
     if (entry->index == 1) { shard->expiry_bound_known = true; }  // a log starts with no versions
@@ -56,22 +52,18 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
         out->status = STATUS_NOT_CACHED;
         return;
     }
-    const uint64_t merged_before = self->merged.total_size;
     if (entry->kind == LOG_ENTRY_COMMAND) { apply__command(self, shard, entry, out); }
-    out->merged_size = self->merged.total_size - merged_before;
+    out->merged_size = self->merged.size;
     if (out->status == STATUS_NOT_CACHED) {
         apply__defer(self, shard);
         return;
     }
     if (shard->walks != NULL) { apply__walks_drop(shard); }
-    // Only now: if evaluating wrote the batch, the store must say that this entry is still to come.
     shard->applied = entry->index;
     apply__advance(self, shard, entry->timestamp);
     apply__journal_expire(self, shard);
-    apply__mark_dirty(self, shard);
-    if (self->touched.full || engine_batch_size(self->batch) + self->merged.size > BATCH_SIZE_MAX) {
-        apply__write(self);
-    }
+    apply__commit(self, shard);
+    if (MUTANT(APPLY_LOCAL)) { self->is_mid_turn = true; }
 }
 
 static bool port_waits(void *ctx, struct shard_id id) {
@@ -80,8 +72,7 @@ static bool port_waits(void *ctx, struct shard_id id) {
 
 static void port_end(void *ctx) {
     struct apply *self = ctx;
-    apply__write(self);
-    ASSERT(self->dirty == NULL && self->touched.count == 0);
+    self->is_mid_turn = false;
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&self->resolved));
     while (codec_remaining(&r) > 0) {
@@ -158,7 +149,6 @@ void apply_set_kept(struct apply *self, uint64_t kept_us) {
 
 static void port_remove(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
-    apply__write(self);
     apply__remove_shard(self, id);
 }
 
@@ -169,9 +159,7 @@ struct apply *apply_create(struct engine *engine) {
     self->batch = engine_batch_create(self->engine);
     self->reader = mvcc_reader_create(engine);
     self->budget.skips = skip_cache_create(engine, self->batch);
-    apply_touched_init(&self->touched);
     buf_init(&self->scratch, LOCAL_VALUE_SIZE_MAX);
-    buf_init(&self->outcomes, OUTCOMES_SIZE_MAX);
     buf_init(&self->result, RESULT_SIZE_MAX);
     buf_init(&self->resolved, RESOLVED_SIZE_MAX);
     self->kept_us = APPLY_OUTCOME_KEPT_US;
@@ -201,11 +189,9 @@ void apply_destroy(struct apply *self) {
     fair_pool_deinit(&self->lock_pool);
     mem_free(self->unswept);
     mem_free(self->ranged);
-    apply_touched_deinit(&self->touched);
     apply_decided_deinit(&self->decided);
     apply_merged_clear(&self->merged);
     buf_deinit(&self->scratch);
-    buf_deinit(&self->outcomes);
     buf_deinit(&self->result);
     buf_deinit(&self->resolved);
     mvcc_reader_destroy(self->reader);
@@ -229,8 +215,6 @@ void apply_set_epoch(struct apply *self, struct shard_id shard, uint64_t epoch) 
 }
 
 struct mvcc_reader *apply_reader(struct apply *self) {
-    apply__write(self);
-    apply__refresh(self);
     return self->reader;
 }
 
@@ -246,7 +230,6 @@ const struct jobs *apply_jobs(const struct apply *self) {
 }
 
 struct engine *apply_store(struct apply *self) {
-    apply__write(self);
     return self->engine;
 }
 
@@ -259,7 +242,6 @@ uint64_t apply_life(struct apply *self, struct shard_id shard) {
 enum status apply_digest(struct apply *self, struct slice start, struct slice end,
                          uint64_t *out_digest) {
     ASSERT(start.size <= SHARD_KEY_SIZE_MAX && end.size <= SHARD_KEY_SIZE_MAX);
-    apply__write(self);
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
     const struct slice from = slice_make(low, mvcc_key_encode(start, HLC_MAX, low));

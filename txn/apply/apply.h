@@ -46,18 +46,16 @@ struct apply_observer {
 struct apply *apply_create(struct engine *engine);
 // Loads every stored shard, and installs sealed snapshots. Call it before the first turn.
 void apply_recover(struct apply *self);
-// What was applied since the last end() is dropped, as by a crash.
 void apply_destroy(struct apply *self);
-// The port for replicas: apply() gathers, end() writes one batch without sync for all shards of the
-// turn. Result payload of an applied commit is an encoded command_outcome, valid until the next
+// The port for replicas: apply() writes one batch per entry, without sync.
+// Result payload of an applied commit is an encoded command_outcome, valid until the next
 // call; apply_result.status is its status: OK, CONDITION_FAILED, RESOURCE_EXHAUSTED (a delete_range
 // met more than COMMAND_OPS_MAX keys). Without a payload: STALE_SHARD_MAP when the epoch did not
 // match, INVALID_ARGUMENT when the id was used before with another body or the bytes are no commit.
 // ABORTED_RETRY with a command_txn_answer: a foreign lock is in the way (LOCKED: nothing is kept,
 // the same command may be proposed again), or a read has been overwritten (READ). The result of a
 // prepare is one command_txn_answer, that of resolutions one each; status OK.
-// applied() counts what the store holds: entries of a turn count after its end(). A store that
-// fails to read or write stops the process: a replica that skips an entry has diverged. (Taking in
+// A store that fails to read or write stops the process: a replica that skips an entry has diverged. (Taking in
 // a snapshot gives the store's error back instead: the shard is hollow then anyway.)
 // ingest_end() before the last chunk was taken changes nothing: hollow() still says so.
 const struct state_machine *apply_machine(struct apply *self);
@@ -105,8 +103,7 @@ struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_mid
                                void *ctx);
 // The same for a caller that polls. Returns false until *out_key is set.
 bool apply_middle_poll(struct apply *self, struct shard_id id, struct bytes **out_key);
-// Reader of the same store, refreshed to include everything applied (also what the turn in progress
-// has gathered: that is written out first). Shared by the loop's reads.
+// Reader of the same store, refreshed to include everything applied. Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);
 // Where the store is read off the loop. NULL, as at first: everything is read on the loop.
 void apply_set_jobs(struct apply *self, const struct jobs *jobs);
@@ -119,7 +116,7 @@ struct engine *apply_loop_store(struct apply *self);
 // As mvcc_read_stored on apply_reader. STATUS_NOT_CACHED: retry later.
 NODISCARD enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts ts,
                                      struct mvcc_version *out);
-// Returns the store, for readers of other threads; what the turn has gathered is written first.
+// Returns the store, for readers of other threads.
 struct engine *apply_store(struct apply *self);
 // Returns a number that stays the same until the shard is emptied or gets another range.
 uint64_t apply_life(struct apply *self, struct shard_id shard);

@@ -123,7 +123,6 @@ static bool port_absorb_waits(void *ctx, struct shard_id id, struct shard_id rig
     struct apply *self = ctx;
     struct apply_shard *left = apply__shard(self, id);
     if (apply__waits(self, left)) { return true; }
-    apply__write(self);
     struct pair pair = {self, left, apply__shard(self, right), .now = apply_latest(self, right)};
     self->applying = id;
     find_crossing(&pair);
@@ -245,7 +244,6 @@ static void join_ranges(const struct pair *self) {
 static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *entry,
                         struct shard_id right) {
     struct apply *self = ctx;
-    apply__write(self);
     struct apply_shard *left = apply__shard(self, id);
     struct pair pair = {self, left, apply__shard(self, right), .now = entry->timestamp};
     ASSERT(!left->hollow && !left->held.ceded && entry->shard_epoch == left->epoch);
@@ -259,12 +257,11 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
     join_garbage(&pair);
     join_ranges(&pair);
     lock_table_each(left->locks, move_prepared, &pair);
-    ASSERT(left->written + 1 == entry->index);
+    ASSERT(left->applied + 1 == entry->index);
     left->applied = entry->index;
     left->timestamp = entry->timestamp;
     self->largest = hlc_larger(self->largest, left->timestamp);
-    apply__mark_dirty(self, left);
-    apply__write(self);
+    apply__commit(self, left);
     apply__become_hollow(self, pair.right);
 }
 

@@ -5,7 +5,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
 
@@ -109,21 +108,12 @@ static enum status act_on(struct acting *self, const struct command_act *act) {
     return STATUS_OK;
 }
 
-static bool reads_store(struct slice acts) {
-    struct codec_reader r = command_acts_open(acts);
-    for (struct command_act act; command_acts_next(&r, &act);) {
-        if (act.kind != COMMAND_DONE) { return true; }
-    }
-    return false;
-}
-
 void apply__acts(struct apply *self, const struct apply_shard *shard, const struct log_entry *entry,
                  struct apply_result *out) {
     if (command_acts_verify(entry->payload) != STATUS_OK) {
         out->status = STATUS_INVALID_ARGUMENT;
         return;
     }
-    if (apply__has_journal(shard) || reads_store(entry->payload)) { apply__write(self); }
     struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
     struct codec_reader r = command_acts_open(entry->payload);
     buf_init(&acting.record, COMMAND_OUTBOX_PAGE_SIZE);

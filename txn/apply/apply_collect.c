@@ -177,7 +177,6 @@ static void collect_later(struct apply *self) {
 
 uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     ASSERT(count_max > 0);
-    apply__write(self);
     mvcc_reader_renew(self->reader);
     if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
     skip_cache_tick(self->budget.skips);

@@ -2,12 +2,10 @@
 // One commit, evaluated: dedupe, then locks, then reads, then conditions, then mutations.
 //
 // Order matters. The repeat of a commit must get its first outcome even though the state has moved
-// on, so the id is looked up before any condition. Conditions and range deletes read the store;
-// when the gathered batch may write what they read, it is written first. A blind put reads nothing
-// but the outcome record of its own id.
+// on, so the id is looked up before any condition. A blind put reads nothing but the outcome
+// record of its own id.
 //
-// Nothing goes into the batch before the whole commit is decided: the batch may then be written at
-// any moment without half a commit in it.
+// Nothing goes into the batch before the whole commit is decided, because it may yet be deferred.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
@@ -21,12 +19,9 @@
 #include "txn/command/command_act.h"
 #include "txn/command/command_stamp.h"
 
-enum { SPACE_KEY = 1 };
-
 static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
                          struct hlc_ts expires) {
-    self->merged.total_size += self->writer.size;  // the entry has only one copy of it
-    apply_touched_add(&self->touched, SPACE_KEY, key);
+    self->merged.size += self->writer.size;  // the entry has only one copy of it
     struct apply_shard *shard = apply__shard(self, self->applying);
     shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);
     apply__recent_note(self, shard, key, ts);
@@ -57,16 +52,6 @@ static void delete_keys(struct apply *self, const struct apply_walk *keys, struc
     }
 }
 
-// The reader shows the key with all that was gathered; or, to merges, `merged` shows the rest.
-static void show_key(struct apply *self, struct slice key, bool merges) {
-    const bool gathered = apply_touched_has(&self->touched, SPACE_KEY, key);
-    if (gathered && !(merges && apply_merged_has(&self->merged, key))) {
-        MARK("apply.look_at_gathered_key");
-        apply__write(self);
-    }
-    apply__refresh(self);
-}
-
 // One commit, or one part of a transaction, that is being judged at the timestamp of its entry.
 struct evaluation {
     struct apply *apply;
@@ -78,7 +63,6 @@ struct evaluation {
 // Returns the key's newest version as it is now, a delete for none. The verdict holds only until
 // that expires.
 static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
-    show_key(self->apply, key, false);
     struct mvcc_version newest = apply__read(self->apply, key, HLC_MAX);
     mvcc_expire(&newest, self->now);
     self->verdict->until = mvcc_sooner(self->verdict->until, newest.expires);
@@ -126,7 +110,6 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
         shard_keyspace_prefix(shard_keyspace_of(start), first);
         start = slice_make(first, sizeof(first));
     }
-    (void)apply_reader(self->apply);  // a span may hold any gathered key
     const struct apply_walk *walk = apply__walk(
         self->apply, (struct apply_query){APPLY_WALK_CHANGE, start, read->end, snapshot});
     self->verdict->until = mvcc_sooner(self->verdict->until, walk->soonest);
@@ -182,15 +165,11 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
 // again afterwards.
 static void check_ranges(struct evaluation *self, struct command_commit_reader reader) {
     uint32_t count = 0;
-    bool ready = false;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
         if (mutation.kind != COMMAND_DELETE_RANGE) { continue; }
-        // A range may hold any gathered key: write them all, once, and look at the result.
-        if (!ready) { (void)apply_reader(self->apply); }
-        ready = true;
         count += keys_of(self->apply, &mutation, self->now)->count;
         if (count > COMMAND_OPS_MAX) {
             self->verdict->status = STATUS_RESOURCE_EXHAUSTED;
@@ -206,11 +185,6 @@ static bool puts_record(const struct command_mutation *mutation) {
 // Returns zeros for an absent key. The store reads the whole value, which the size of the put does
 // not bound, so this counts against the turn's budget.
 static struct command_meta meta_before(struct apply *self, struct slice key, struct hlc_ts ts) {
-    struct mvcc_version gathered;
-    if (apply_merged_at(&self->merged, key, ts, &gathered)) {
-        return command_meta_of(gathered.meta);
-    }
-    apply__refresh(self);
     const struct apply_walk *walk =
         apply__walk(self, (struct apply_query){APPLY_WALK_META, key, .ts = ts});
     const struct command_meta meta = command_meta_of(buf_slice(&walk->rows));
@@ -224,7 +198,6 @@ static bool reads_its_key(const struct command_mutation *mutation) {
 }
 
 static enum status check_write(struct evaluation *self, const struct command_mutation *mutation) {
-    show_key(self->apply, mutation->key, true);
     if (puts_record(mutation)) {
         // Reads it now, while the entry can still be deferred.
         (void)meta_before(self->apply, mutation->key, self->now);
@@ -285,7 +258,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
     switch (mutation->kind) {
     case COMMAND_PUT:
         // How entries are grouped into turns differs from node to node.
-        if (MUTANT(APPLY_LOCAL) && engine_batch_count(self->batch) > 2) { return; }
+        if (MUTANT(APPLY_LOCAL) && self->is_mid_turn) { return; }
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE:
@@ -309,10 +282,6 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         (void)apply_merged_at(&self->merged, mutation->key, ts, &written);
     }
     note_written(self, mutation->key, ts, written.expires);
-    // Merges that follow in this turn look there, not in the store.
-    if (mutation->kind != COMMAND_MERGE && apply_merged_has(&self->merged, mutation->key)) {
-        apply_merged_put(&self->merged, mutation->key, &version, false);
-    }
 }
 
 // The write lock keeps a key's commits in timestamp order, so the previous version is final.
@@ -327,28 +296,6 @@ static void put_record(struct apply *self, const struct command_mutation *put, s
     version.writers = self->writer;
     mvcc_put_version(self->batch, put->key, &version);
     note_written(self, put->key, ts, HLC_ZERO);
-    if (MUTANT(RECORD_IGNORES_BATCH) && apply_merged_has(&self->merged, put->key)) { return; }
-    // Later puts in this batch need only the metadata.
-    version.value = version.writers = SLICE_EMPTY;
-    apply_merged_put(&self->merged, put->key, &version, false);
-}
-
-bool apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit) {
-    struct command_commit_reader reader = command_commit_mutations(commit);
-    bool reads = false;
-    for (uint32_t i = 0; i < reader.mutation_count; i++) {
-        struct command_mutation mutation;
-        const enum status st = command_commit_next_mutation(&reader, &mutation);
-        ASSERT(st == STATUS_OK);
-        if (mutation.kind == COMMAND_DELETE_RANGE) { (void)apply_reader(self); }
-        if (reads_its_key(&mutation)) { show_key(self, mutation.key, true); }
-        if (mutation.kind == COMMAND_CONSUME && apply__has_journal(shard)) {
-            (void)apply__has_effect(self, &mutation);
-            reads = true;
-        }
-        reads = reads || mutation.kind == COMMAND_DELETE_RANGE || reads_its_key(&mutation);
-    }
-    return reads;
 }
 
 static bool rewrites_newer(const struct command_mutation *mutation) {
@@ -485,7 +432,6 @@ static bool is_repeat(struct apply *self, struct apply_shard *shard,
 
 bool apply_retry_result(struct apply *self, struct shard_id shard, struct slice commit,
                         struct apply_result *out) {
-    apply__write(self);
     struct apply_shard *state = apply__shard(self, shard);
     const struct log_entry entry = {.timestamp = state->timestamp};
     const struct one_phase request = {

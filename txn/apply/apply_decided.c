@@ -4,13 +4,11 @@
 // not be written in between: a crash would leave the first items in the store without the entry's
 // index, and a replay would meet its own traces. So what an entry puts is kept beside the batch
 // until it is over.
-//
-// Looked at from the latest back, without an index: only for ids that the entry is known to have
-// touched, of which an ordinary entry has none twice.
 #include "txn/apply/apply_decided.h"
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
 
@@ -18,6 +16,8 @@ enum { CAPACITY_MIN = 16 };
 
 struct apply_decided_item {
     struct txn_id txn;
+    uint32_t bucket;
+    uint32_t older;  // the next item in the bucket, counted from 1
     bool is_outcome;
     union {
         struct apply_record record;
@@ -38,13 +38,21 @@ void apply_decided_open(struct apply_decided *self) {
 void apply_decided_close(struct apply_decided *self) {
     ASSERT(self->open);
     self->open = false;
-    self->count = 0;
+    while (self->count > 0) {
+        self->newest[self->items[--self->count].bucket] = 0;
+    }
+}
+
+static uint32_t bucket_of(struct txn_id txn) {
+    return hash64(slice_make(txn.v, sizeof(txn.v)), 0) % APPLY_DECIDED_BUCKETS;
 }
 
 static struct apply_decided_item *append(struct apply_decided *self, struct txn_id txn) {
     ARRAY_RESERVE(self->items, self->count, self->capacity, CAPACITY_MIN);
     struct apply_decided_item *item = &self->items[self->count++];
-    *item = (struct apply_decided_item){.txn = txn};
+    const uint32_t bucket = bucket_of(txn);
+    *item = (struct apply_decided_item){txn, bucket, .older = self->newest[bucket]};
+    self->newest[bucket] = self->count;
     return item;
 }
 
@@ -65,7 +73,8 @@ void apply_decided_put_outcome(struct apply_decided *self, struct txn_id txn,
 
 static const struct apply_decided_item *find(const struct apply_decided *self, struct txn_id txn,
                                              bool is_outcome) {
-    for (uint32_t i = self->count; i > 0; i--) {
+    if (self->count == 0) { return NULL; }
+    for (uint32_t i = self->newest[bucket_of(txn)]; i > 0; i = self->items[i - 1].older) {
         const struct apply_decided_item *item = &self->items[i - 1];
         if (item->is_outcome == is_outcome && txn_id_equal(item->txn, txn)) { return item; }
     }

@@ -12,7 +12,10 @@
 struct apply_record;
 struct apply_decided_item;
 
+enum { APPLY_DECIDED_BUCKETS = 512 };
+
 struct apply_decided {
+    uint32_t newest[APPLY_DECIDED_BUCKETS];  // item with that hash of its id, counted from 1
     struct apply_decided_item *items;
     uint32_t count;
     uint32_t capacity;

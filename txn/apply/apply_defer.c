@@ -24,7 +24,6 @@ enum read_state { READ_PENDING, READ_BY_LOOP, READ_BY_JOB };
 struct cached_read {
     struct apply_walk walk;
     enum read_state state;
-    uint64_t batches;  // that had been written when the loop read it
     UT_hash_handle hh;
     uint8_t id[];  // kind | timestamp | size of start | start | end
 };
@@ -96,16 +95,11 @@ bool apply__waits(struct apply *self, struct apply_shard *shard) {
     return true;
 }
 
-// What the loop has read may lack the batch, so the job reads that again too.
 void apply__defer(struct apply *self, struct apply_shard *shard) {
     struct apply_walks *walks = shard->walks;
     ASSERT(!walks->waiting);
     MARK("apply.deferred");
-    if (self->dirty == NULL) { apply_merged_clear(&self->merged); }
-    if (!MUTANT(DEFERRED_MISSES_BATCH)) { apply__write(self); }
-    for (struct cached_read *it = walks->reads; it != NULL; it = it->hh.next) {
-        if (it->state == READ_BY_LOOP) { it->state = READ_PENDING; }
-    }
+    apply_merged_clear(&self->merged);  // it may have been loaded from placeholders
     walks->job.run = run;
     walks->job.done = done;
     walks->job.rank = JOB_URGENT;
@@ -141,15 +135,7 @@ void apply_begin_turn(struct apply *self, uint32_t steps) {
 }
 
 struct engine *apply_loop_store(struct apply *self) {
-    apply__write(self);
     return skip_cache_engine(self->budget.skips);
-}
-
-void apply__refresh(struct apply *self) {
-    if (!self->reader_stale) { return; }
-    mvcc_reader_refresh(self->reader);
-    if (self->budget.reader != NULL) { mvcc_reader_refresh(self->budget.reader); }
-    self->reader_stale = false;
 }
 
 void apply__reads_begin(struct apply *self) {
@@ -195,13 +181,6 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     if (read->state == READ_BY_JOB) {  // using the rows takes time, too
         budget->view.steps -= min_u64(budget->view.steps, read->walk.count);
     }
-    // Gathered merges make up for what the store lacks, but only until their batch is written.
-    const bool is_of_merge = query.kind == APPLY_WALK_VERSION || query.kind == APPLY_WALK_NEWER ||
-                             query.kind == APPLY_WALK_META;
-    if (read->state == READ_BY_LOOP && is_of_merge && read->batches != self->batches &&
-        !MUTANT(WALK_MISSES_WRITTEN_MERGE)) {
-        read->state = READ_PENDING;
-    }
     if (read->state != READ_PENDING) { return &read->walk; }
     enum status st = STATUS_NOT_CACHED;
     if (!budget->may_defer) {
@@ -216,7 +195,6 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     }
     check_read(st);
     read->state = READ_BY_LOOP;
-    read->batches = self->batches;
     return &read->walk;
 }
 

@@ -26,8 +26,6 @@ struct apply_budget {
 // results were placeholders, and the caller must return STATUS_NOT_CACHED without any effect.
 void apply__reads_begin(struct apply *self);
 NODISCARD bool apply__reads_end(struct apply *self);
-// Makes the readers show everything that was written.
-void apply__refresh(struct apply *self);
 // Returns the result for the shard that is applying, valid until the end of the entry. Outside the
 // bracket, a query that was not made inside runs without a limit.
 const struct apply_walk *apply__walk(struct apply *self, struct apply_query query);
@@ -40,7 +38,7 @@ void apply__defer(struct apply *self, struct apply_shard *shard);
 bool apply__waits(struct apply *self, struct apply_shard *shard);
 void apply__walks_drop(struct apply_shard *shard);
 
-// Makes the reads that committing a prepared part at `ts` needs, after apply__make_ready.
+// Makes the reads that committing a prepared part at `ts` needs.
 void apply__read_ahead(struct apply *self, const struct apply_shard *shard, struct slice commit,
                        struct hlc_ts ts);
 // Makes the reads of these resolutions. Returns what apply__reads_end does.

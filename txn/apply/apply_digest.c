@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The digest of one shard, over a view that was taken at one index: cursors that are never
-// refreshed, made while nothing of the gathered batch is outstanding. Whatever is written later,
+// refreshed, made between two entries. Whatever is written later,
 // and however the walk is cut into slices, the digest is that of the index.
 //
 // What decides which old outcomes count is the shard's timestamp at that index, kept with the view.
@@ -40,6 +40,7 @@ struct state_digest {
     uint32_t span;
     bool sought;  // the cursor stands in the span
     uint64_t digest;
+    struct state_span_digests span_digests;
     uint32_t size_max;
     enum status status;
     struct state_digest_slice slice;
@@ -77,7 +78,6 @@ static uint64_t held_digest(const struct command_held *held) {
 static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
     struct state_digest *state = mem_alloc(sizeof(*state));
-    apply__write(self);
     struct apply_shard *shard = apply__ranged_shard(self, id, &state->spans);
     if (shard->hollow) {
         mem_free(state);
@@ -92,6 +92,7 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     apply__span_cursors(self, shard, &state->spans, state->cursors);
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
     state->digest += held_digest(&shard->held) + fence_digest(&shard->held.fence);
+    state->span_digests.of[STATE_SPAN_METADATA] = state->digest;
     if (!MUTANT(RAW_DIGEST)) { state->sieve.gc = shard->held.gc; }
     return state;
 }
@@ -112,6 +113,9 @@ static void add(struct state_digest *state, struct slice key, struct slice value
     // The sizes keep (ab, c) and (a, bc) apart, the place a version from a prepared write.
     state->digest = hash64_u64(hash64(key, state->digest + state->span) + key.size);
     state->digest = hash64(value, state->digest);
+    // The total cannot be derived from these: it must equal that of earlier releases.
+    uint64_t *span = &state->span_digests.of[state->span];
+    *span = hash64(value, hash64(key, *span));
 }
 
 // The bug: what is left is shown as it is now.
@@ -157,6 +161,7 @@ static void walk_slice(struct state_digest *state) {
         slice->last = state->span == state->spans.count;
     } while (!slice->last && slice->size < state->size_max);
     slice->digest = state->digest;
+    slice->spans = state->span_digests;
 }
 
 static void slice_run(struct job *job) {

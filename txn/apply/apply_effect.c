@@ -6,8 +6,6 @@
 #include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
 
-enum { SPACE_EFFECT = 4 };
-
 static struct command_effect consumed_by(const struct command_mutation *mutation) {
     struct command_consume consume;
     const enum status st = command_consume_decode(mutation->value, &consume);
@@ -19,9 +17,6 @@ bool apply__has_effect(struct apply *self, const struct command_mutation *consum
     uint8_t space[OUTBOX_KEY_SIZE_MAX];
     const struct command_effect effect = consumed_by(consume);
     const struct slice key = outbox_key_encode(&effect, space);
-    if (apply_touched_has(&self->touched, SPACE_EFFECT, key) && !MUTANT(CONSUME_IN_TURN)) {
-        (void)apply_reader(self);  // writes the batch, and shows it to the merges of this commit
-    }
     const enum status st = engine_get(self->engine, ENGINE_EFFECT, key, &self->scratch);
     const bool there = st == STATUS_OK || st == STATUS_RESOURCE_EXHAUSTED;  // too large to copy
     if (!there && st != STATUS_NOT_FOUND) {
@@ -48,7 +43,6 @@ void apply__set_effect(struct apply *self, const struct apply_shard *shard,
     if (shard->effects != NULL && !(there && MUTANT(STALE_CURSOR))) {
         outbox_index_note(shard->effects, key, there);
     }
-    apply_touched_add(&self->touched, SPACE_EFFECT, key);
     if (self->on_effect != NULL && effect->topic < COMMAND_TOPIC_DEAD) {
         self->on_effect(self->on_effect_ctx, shard->id, effect, there);
     }
@@ -97,7 +91,6 @@ void apply_on_effect(struct apply *self, apply_effect_fn changed, void *ctx) {
 }
 
 struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
-    apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
     if (shard->effects == NULL && !shard->hollow) {
         struct apply__spans spans;
@@ -112,7 +105,6 @@ struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
 enum status apply_effect_record(struct apply *self, const struct command_effect *effect,
                                 struct buf *out) {
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
-    apply__write(self);
     return engine_get(self->engine, ENGINE_EFFECT, outbox_key_encode(effect, key), out);
 }
 

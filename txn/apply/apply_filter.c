@@ -213,7 +213,6 @@ static void publish(struct apply *self, struct apply_filters *table) {
 }
 
 void apply_flush_begin(struct apply *self) {
-    apply__write(self);
     apply__flatten_before_flush(self);
     self->is_flushing = true;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {

@@ -243,7 +243,6 @@ static bool copy_some(struct apply *self, struct apply_copy *copy, uint32_t *bud
 }
 
 enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bool has_room) {
-    apply__write(self);
     if (self->flattening.next_name == 0) { recover(self); }
     if (self->flattening.copy == NULL) { start_next(self, has_room); }
     struct apply_copy *copy = self->flattening.copy;

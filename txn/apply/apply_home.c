@@ -130,7 +130,6 @@ void apply__home_write(struct apply *self, const struct command_mutation *mutati
                        struct hlc_ts ts, struct hlc_ts prepared) {
     const struct slice key = mutation->key;
     struct mvcc_version own = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
-    ASSERT(!self->reader_stale);
     if (shard_key_is_progress(key)) {
         own.meta = mutation->value;
         own.retained = true;

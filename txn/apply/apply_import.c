@@ -19,7 +19,6 @@ static void import_effect(struct apply *self, const struct apply_shard *shard,
     apply__set_effect(self, shard, &effect, SLICE_EMPTY, value);
 }
 
-// Looks at the store alone: apply__outcome_find might write half of this entry.
 static void import_outcome(struct apply *self, const struct apply_shard *shard,
                            const struct command_fact *fact, struct hlc_ts now) {
     struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, fact->txn, 0};
@@ -55,7 +54,6 @@ void apply__import(struct apply *self, struct apply_shard *shard, const struct l
     const struct slice end = apply__user_bound(shard->range_end);
     struct codec_reader r;
     codec_reader_init(&r, import.records);
-    apply__write(self);
     for (struct command_record record; command_record_next(&r, &record);) {
         struct command_fact fact;
         const enum status st = command_fact_decode(&record, &fact);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// apply_internal.h - the parts of apply: shards, the gathered batch, the set of what it touches.
-// Invariants: the batch holds the effects of whole entries only whenever it may be written; every
-//             shard with effects in the batch is in the dirty list; everything the batch writes is
-//             in `touched`, or `touched` is full.
+// apply_internal.h - the parts of apply: its shards, and the writes of the current entry.
+// Invariants: between entries, `batch`, `merged` and `decided` are empty, and the readers show
+//             everything that was applied.
 // Ownership:  the apply owns all of it.
 // Thread:     the shard loop.
 // See:        txn/apply/apply.h
@@ -19,7 +18,6 @@
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_recent.h"
 #include "txn/apply/apply_record.h"
-#include "txn/apply/apply_touched.h"
 #include "txn/command/command_trace.h"
 #include "txn/command/command_txn.h"
 #include "txn/lock/lock_table.h"
@@ -49,8 +47,6 @@ struct apply {
     struct fair_pool lock_pool;
     struct engine_batch *batch;
     struct mvcc_reader *reader;
-    bool reader_stale;  // something was written since its last refresh
-    uint64_t batches;   // of log entries, written so far
     struct state_machine port;
     struct apply_budget budget;
     uint64_t ticks;           // calls of apply_collect
@@ -58,18 +54,15 @@ struct apply {
     struct apply_warm *warm;  // with jobs
     struct job *size_job;     // under way; may be NULL
     uint64_t lives;           // of shards, given out so far
-    struct apply_touched touched;
     struct apply_decided decided;
     struct apply_merged merged;
     struct apply_shard *shards;      // uthash by id
     struct apply_shard *last_shard;  // found last: entries of a shard come in runs
     struct apply_shard **ranged;     // those with a record of their range
     uint32_t ranged_count;
-    struct apply_shard *dirty;  // shards whose applied index moved since the last write
-    struct buf scratch;         // values read from ENGINE_LOCAL
-    struct buf outcomes;        // of the gathered entries: key, then value with its size
-    struct buf result;          // payload of the last apply()
-    struct buf resolved;        // shard and id of each whose locks went in this turn
+    struct buf scratch;   // values read from ENGINE_LOCAL
+    struct buf result;    // payload of the last apply()
+    struct buf resolved;  // shard and id of each whose locks went in this turn
     void (*on_resolved)(void *ctx, struct shard_id shard, struct txn_id txn);
     void *on_resolved_ctx;
     struct apply_unforgotten_sink unforgotten;
@@ -94,6 +87,7 @@ struct apply {
     bool flushed_since;  // they were listed
     bool is_flushing;
     bool disk_is_full;
+    bool is_mid_turn;  // only for the mutant APPLY_LOCAL
     struct apply_flattening flattening;
     struct hlc_ts recent[APPLY_RECENT_SLOTS];
 };
@@ -122,7 +116,6 @@ struct apply_shard {
     uint64_t size_life;
     bool size_wanted;  // by the next job
     uint64_t applied;
-    uint64_t written;          // applied index that the store holds
     struct hlc_ts timestamp;   // largest of its applied commands
     struct command_held held;  // of a sealed shard: that of its snapshot
     struct apply_garbage garbage;
@@ -133,8 +126,6 @@ struct apply_shard {
     struct hlc_ts unrecorded;    // at or above the versions from before that
     struct bytes *range_start;   // NULL = not told
     struct bytes *range_end;
-    bool dirty;
-    struct apply_shard *next_dirty;
     // Its data are no state, and no snapshot has replaced them: nothing may be applied or read.
     bool hollow;
     bool spoiled;                    // a snapshot failed on them: dropped before the next one
@@ -161,9 +152,10 @@ void apply__change_range(struct apply *self, struct apply_shard *shard, struct s
 // Drops what memory holds of a shard's records, which change in another way than by entries.
 void apply__forget(struct apply *self, struct apply_shard *shard);
 void apply__shards_destroy(struct apply *self);
-void apply__mark_dirty(struct apply *self, struct apply_shard *shard);
-// Writes the gathered batch with the applied indexes, if there is anything to write.
-void apply__write(struct apply *self);
+// Ends an entry: writes its effects and the shard's applied index atomically.
+void apply__commit(struct apply *self, const struct apply_shard *shard);
+// Returns whether no write is pending.
+bool apply__is_written(const struct apply *self);
 void apply__remove_shard(struct apply *self, struct shard_id id);
 
 // A key of ENGINE_LOCAL of one shard; out has APPLY_SHARD_KEY_SIZE bytes.
@@ -182,11 +174,11 @@ void apply__write_batch(struct apply *self);
 // --- Everything kept of one shard (apply_snapshot.c) ---
 
 enum {
-    APPLY_SPAN_OUTCOMES,
-    APPLY_SPAN_TXNS,
-    APPLY_SPAN_VERSIONS,
-    APPLY_SPAN_EFFECTS,
-    APPLY_SPAN_JOURNAL,
+    APPLY_SPAN_OUTCOMES = STATE_SPAN_OUTCOMES,
+    APPLY_SPAN_TXNS = STATE_SPAN_TRANSACTIONS,
+    APPLY_SPAN_VERSIONS = STATE_SPAN_ROWS,
+    APPLY_SPAN_EFFECTS = STATE_SPAN_OUTBOX,
+    APPLY_SPAN_JOURNAL = STATE_SPAN_JOURNAL,
     APPLY_SPAN_COUNT
 };
 
@@ -304,8 +296,7 @@ void apply__digest_port(struct state_machine *port);
 // The range that the shard is told is another: a walk under way is of no use any more.
 void apply__digest_stale(struct state_digest *state);
 
-// The outcome that counts for an entry at `now`: too old ones do not. STATUS_NOT_FOUND. What the
-// gathered batch holds is seen.
+// The outcome that counts for an entry at `now`: too old ones do not. STATUS_NOT_FOUND.
 NODISCARD enum status apply__outcome_find(struct apply *self, struct shard_id shard,
                                           struct txn_id txn, struct hlc_ts now,
                                           struct command_outcome *out);
@@ -333,18 +324,12 @@ struct apply__verdict {
 void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                      struct hlc_ts now, struct apply__verdict *out);
 // The writes of a commit, into the batch, as versions at ts that were prepared here at `prepared`.
-// A range delete looks at the store as the reader shows it: apply__evaluate has brought that up to
-// date, and whoever comes without it calls apply_reader first, before the entry has any effect.
-// Not in between: half an entry must not reach the store, where a replay would evaluate it anew.
-// Brings the store up to date for the effects of a commit that was evaluated in an earlier entry.
-// Before the entry has any effect. Returns whether those effects read the store.
-bool apply__make_ready(struct apply *self, const struct apply_shard *shard, struct slice commit);
 void apply__mutate(struct apply *self, const struct apply_shard *shard, struct slice commit,
                    struct hlc_ts ts, struct hlc_ts prepared);
 
 // --- Effects (apply_effect.c) ---
 
-// Tells whether the effect that a consume names is there. Not in the middle of an entry.
+// Tells whether the effect that a consume names was there before this entry.
 bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
 // Adds a record of two parts to the batch; without a tail, its removal.
 void apply__set_effect(struct apply *self, const struct apply_shard *shard,
@@ -362,7 +347,7 @@ void apply__change_effects(struct apply *self, const struct apply_shard *shard,
                            const struct command_mutation *mutation,
                            const struct apply__source *source, struct hlc_ts ts);
 
-// --- Merges (apply_merge.c); the reader must show the key as it stands ---
+// --- Merges (apply_merge.c) ---
 
 enum apply__merge_verdict {
     APPLY_MERGE_STANDS,

@@ -156,7 +156,6 @@ void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, s
     if (!hlc_before(*after, needed)) { return; }
     uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
     uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
-    apply__write(self);
     engine_clear(self->engine, self->batch, ENGINE_LOCAL,
                  apply__journal_bound(shard->id, *after, low),
                  apply__journal_bound(shard->id, needed, high));
@@ -204,7 +203,6 @@ static bool copy(struct apply *self, const struct apply_shard *from, const struc
 }
 
 bool apply__journal_is_small(struct apply *self, const struct apply_shard *shard) {
-    apply__write(self);
     return !apply__has_journal(shard) || copy(self, shard, NULL);
 }
 

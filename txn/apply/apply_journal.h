@@ -31,8 +31,7 @@ struct apply__journal_entry {
 NODISCARD enum status apply__journal_decode(struct slice key, struct slice value,
                                             struct apply__journal_entry *out);
 
-// Notes a change as apply__set_effect takes it. For a removal, the store must show what earlier
-// entries did to the effect.
+// Notes a change as apply__set_effect takes it.
 void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
                            const struct command_effect *effect, struct slice head,
                            struct slice tail);
@@ -44,12 +43,11 @@ void apply__journal_outcome(struct apply *self, const struct apply_shard *shard,
 struct command_fact apply__outcome_fact(const struct apply_shard *shard, struct txn_id txn,
                                         const struct command_outcome *outcome);
 
-// Starts, trims or drops the journal as the pins require. It may write the batch, so the entry must
-// not have added to that yet. The caller stores shard->held.
+// Starts, trims or drops the journal as the pins require. The caller stores shard->held.
 void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, struct hlc_ts now);
 // After an entry: drops the journal if its last pin has expired.
 void apply__journal_expire(struct apply *self, struct apply_shard *shard);
-// Returns whether an ABSORB may copy the journal. Call it before the entry has any effect.
+// Returns whether an ABSORB may copy the journal.
 bool apply__journal_is_small(struct apply *self, const struct apply_shard *shard);
 // Leaves the union with a journal from the time on at which both shards had one.
 void apply__journal_absorb(struct apply *self, struct apply_shard *left,

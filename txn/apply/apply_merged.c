@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// A hot counter gets hundreds of increments in one turn. Were the batch written before each so that
-// the store shows the number, a turn would be hundreds of batches; and within an entry of
-// resolutions it must not be written at all. So what merges make is found here until the batch is
-// written.
+// One entry may resolve hundreds of increments of a hot counter, and each must see those before it.
 //
-// The versions of a key stand in the order of their timestamps; new ones come last but for
-// transactions that are resolved out of order. Such a one changes all versions above it, so with
-// hundreds in flight most versions change many times a turn: the batch gets the last state of each,
-// once, and the store is asked for what lies above only by the first of them.
+// The versions of a key are ordered by timestamp. A transaction that is resolved out of order
+// changes all versions above it, so most change many times per entry. The batch gets only the last
+// state of each, and the store is asked only once for what lies above.
 #include "txn/apply/apply_merged.h"
 
 #include "dataplane/base/array.h"
@@ -69,10 +65,6 @@ static struct apply_merged_key *find(const struct apply_merged *self, struct sli
     return entry;
 }
 
-bool apply_merged_has(const struct apply_merged *self, struct slice key) {
-    return find(self, key) != NULL;
-}
-
 static struct apply_merged_key *find_or_add(struct apply_merged *self, struct slice key) {
     struct apply_merged_key *entry = find(self, key);
     if (entry != NULL) { return entry; }
@@ -99,7 +91,6 @@ void apply_merged_put(struct apply_merged *self, struct slice key,
                             ? 0
                             : version->value.size + version->meta.size + version->writers.size;
     self->size += size;
-    self->total_size += size;
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
     if (version->meta.size > 0) { copy.version.meta.data = copy_of(version->meta); }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// apply_merged.h - typed versions of the batch that is gathered, which the store does not show.
-// Invariants: has every version of a key that merges have made since the batch was written, and of
+// apply_merged.h - typed versions of the current entry, which the store does not show.
+// Invariants: has every version of a key that merges have made in this entry, and of
 //             two with one timestamp the later one; those that are dirty are not in the batch yet.
 //             From the timestamp up to which a key is loaded, it has all that the store shows, too.
 // Ownership:  copies keys and values.
@@ -15,11 +15,9 @@ struct apply_merged_key;
 struct apply_merged {
     struct apply_merged_key *keys;  // uthash
     uint64_t size;                  // of the values put since the last clear
-    uint64_t total_size;            // and since the start
 };
 
 void apply_merged_clear(struct apply_merged *self);
-bool apply_merged_has(const struct apply_merged *self, struct slice key);
 // dirty: the batch is to get it, once, however often it is put before.
 void apply_merged_put(struct apply_merged *self, struct slice key,
                       const struct mvcc_version *version, bool dirty);

@@ -132,7 +132,6 @@ static bool middle_of(struct engine *engine, const struct apply__spans *spans, s
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id) {
     struct apply__spans spans;
     struct key key;
-    apply__write(self);
     apply__spans(apply__shard(self, id), &spans);
     return middle_of(self->engine, &spans, &key) ? bytes_copy(view(&key)) : NULL;
 }

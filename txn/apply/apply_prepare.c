@@ -88,7 +88,6 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
 bool apply_preview_prepare(struct apply *self, struct shard_id shard, struct slice payload,
                            struct hlc_ts now, struct codec_writer *w) {
     if (MUTANT(RETRY_PREPARE_LOGGED)) { return false; }
-    apply__write(self);
     const struct command_prepare_view prepare = command_prepare_of(payload);
     struct command_txn_answer answer;
     if (!known_already(self, apply__shard(self, shard), &prepare, now, &answer)) { return false; }

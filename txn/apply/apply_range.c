@@ -218,7 +218,6 @@ void apply__range_set(struct apply *self, struct apply_shard *shard,
 }
 
 void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice start) {
-    apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->ranged && start.size > 0);
     apply__forget_state(self, shard);
@@ -241,7 +240,6 @@ void apply_await_snapshot(struct apply *self, struct shard_id id) {
 }
 
 void apply_vacate(struct apply *self, struct shard_id id) {
-    apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
     if (range_of(shard).epoch == 0) { return; }
     vacate(self, shard);
@@ -291,7 +289,6 @@ static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range
 
 static void port_rerange(void *ctx, struct shard_id id, const struct shard_range *range) {
     struct apply *self = ctx;
-    apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
     apply__rerange(self, shard, range);
     apply__forget_state(self, shard);
@@ -300,7 +297,6 @@ static void port_rerange(void *ctx, struct shard_id id, const struct shard_range
 
 static void port_set_aside(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
-    apply__write(self);
     struct apply_shard *shard = apply__shard(self, id);
     apply__leave_remnant(self, shard, bytes_slice(shard->range_start));
     vacate(self, shard);
@@ -318,7 +314,6 @@ static void port_proofs(void *ctx, struct shard_id id, struct buf *out) {
 static void port_set_proofs(void *ctx, struct shard_id id, struct slice proofs) {
     struct apply *self = ctx;
     uint8_t key[APPLY_SHARD_KEY_SIZE];
-    apply__write(self);
     engine_put(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_PROOFS, id, key), proofs);
     apply__write_batch(self);
 }
@@ -373,7 +368,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
         self, left, right,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
     apply__put_base(self, right->id, order->base);
-    apply__mark_dirty(self, right);
+    apply__put_applied(self, right);
     if (self->observer.split != NULL) {
         self->observer.split(self->observer.ctx, left->id, order->split->key, right->id);
     }
@@ -385,7 +380,7 @@ static void donate(struct apply *self, struct apply_shard *left, const struct st
     ASSERT(slice_compare(bytes_slice(left->range_start), order->split->key) <= 0);
     apply__advance(self, left, order->entry->timestamp);
     // The rest goes into one batch.
-    apply__write(self);
+    apply__commit(self, left);
     apply__space_close(self, left);
     left->garbage.census = (struct command_census){0};
     make_right(self, left, order);
@@ -398,13 +393,12 @@ static void donate(struct apply *self, struct apply_shard *left, const struct st
                                                order->split->key});
         vacate(self, left);
     }
-    apply__write(self);
+    apply__write_batch(self);
 }
 
 static void port_split(void *ctx, struct shard_id id, const struct state_split *order,
                        struct apply_result *out) {
     struct apply *self = ctx;
-    apply__write(self);
     struct apply_shard *left = apply__shard(self, id);
     ASSERT(!left->hollow);
     if (order->donates) {
@@ -416,8 +410,10 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     *out = (struct apply_result){.status = judge(left, order)};
     left->applied = order->entry->index;
     apply__advance(self, left, order->entry->timestamp);
-    apply__mark_dirty(self, left);
-    if (out->status != STATUS_OK) { return; }
+    if (out->status != STATUS_OK) {
+        apply__commit(self, left);
+        return;
+    }
     ASSERT_SLOW(overlaps_no_other(self, left));
     const struct slice key = order->split->key;
     apply__space_close(self, left);
@@ -434,9 +430,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
                      &(struct shard_range){left->epoch + 1, bytes_slice(left->range_start), key});
     self->splitting = false;
     // Both ranges and the applied index go into one batch, so a crash cannot leave half a split.
-    ASSERT(left->written + 1 == order->entry->index);
-    apply__write(self);
-    ASSERT(left->written == order->entry->index);
+    apply__commit(self, left);
     ASSERT_SLOW(overlaps_no_other(self, left));
 }
 

@@ -9,7 +9,6 @@
 // table in memory is made of the records (decisions/0009). So preparing writes once, resolving once
 // beside the versions, and a replica that starts reads the few that are prepared.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_gaps.h"
@@ -17,7 +16,6 @@
 
 #include <string.h>
 
-enum { SPACE_RECORD = 3 };
 enum { FLAG_FORGOTTEN = 1, FLAG_UNTIL = 2, FLAG_COUNTERS = 4, FLAG_RIVALS = 8 };
 
 enum status apply__record_decode(struct slice value, struct apply_record *out) {
@@ -124,11 +122,6 @@ bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
            apply__is_old(age->kept_us, record.ended, age->now);
 }
 
-bool apply__record_touched(const struct apply *self, struct shard_id shard, struct txn_id txn) {
-    return apply_touched_has(&self->touched, hash64_u64(shard.v) + SPACE_RECORD,
-                             slice_make(txn.v, sizeof(txn.v)));
-}
-
 // The record views `value`, which this initializes.
 static enum status record_read(struct apply *self, const struct apply_shard *shard,
                                struct txn_id txn, struct buf *value, struct apply_record *out) {
@@ -178,14 +171,9 @@ struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_sha
 
 enum status apply__record_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                                struct hlc_ts now, struct apply_record *out) {
-    const bool touched = apply__record_touched(self, shard->id, txn);
-    if (touched && !self->decided.open) {
-        MARK("apply.record_in_turn");
-        apply__write(self);
-    }
     struct apply_record record = {0};
     enum status st = STATUS_OK;
-    if (!touched || !apply_decided_record(&self->decided, txn, &record)) {
+    if (!apply_decided_record(&self->decided, txn, &record)) {
         st = record_get(self, shard, txn, &record);
     }
     if (st == STATUS_OK &&
@@ -224,7 +212,6 @@ void apply__record_encode(struct codec_writer *w, const struct apply_record *rec
     codec_put_raw(w, tail_of(record));
 }
 
-// The store has the current rivals, because an entry first writes out earlier changes to its ids.
 static void put_with_rivals(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                             struct apply_record record) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
@@ -257,8 +244,6 @@ static void put(struct apply *self, const struct apply_shard *shard, struct txn_
                          apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
                          buf_slice(&self->scratch), tail_of(record));
     }
-    apply_touched_add(&self->touched, hash64_u64(shard->id.v) + SPACE_RECORD,
-                      slice_make(txn.v, sizeof(txn.v)));
     struct apply_record decided = *record;
     decided.anchor = SLICE_EMPTY;  // it lies in the lock, which goes
     apply_decided_put_record(&self->decided, txn, &decided);

@@ -38,9 +38,6 @@ NODISCARD enum status apply__record_decode(struct slice value, struct apply_reco
 NODISCARD enum status apply__record_find(struct apply *self, struct apply_shard *shard,
                                          struct txn_id txn, struct hlc_ts now,
                                          struct apply_record *out);
-bool apply__record_touched(const struct apply *self, struct shard_id shard, struct txn_id txn);
-// What the gathered batch may hold of the id is written out. Not in the middle of an entry.
-void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id txn);
 void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                        const struct apply_record *record);
 // Applies FORGET to a record from apply__record_find. It loses its rivals if none is above

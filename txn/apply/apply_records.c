@@ -195,7 +195,6 @@ enum status apply_records_page(struct apply *self, struct shard_id id,
     const struct command_journal *journal = &paging.shard->held.journal;
     const bool kept = apply__has_journal(paging.shard) &&
                       !hlc_before(state ? request->at : request->after, journal->after);
-    apply__write(self);
     apply__spans(paging.shard, &paging.spans);
     if (paging.shard->hollow || paging.spans.count < APPLY_SPAN_COUNT) {
         return STATUS_UNAVAILABLE;

@@ -50,7 +50,7 @@ static void create(struct apply *self, const struct apply_shard *from, struct sl
     codec_store_u64(base, complete.v);
     apply__inherit(self, from, remnant,
                    &(struct shard_range){from->epoch, key, bytes_slice(from->range_end)});
-    remnant->applied = remnant->written = from->applied;
+    remnant->applied = from->applied;
     apply__put_applied(self, remnant);
     apply__put_base(self, id, slice_make(base, sizeof(base)));
 }
@@ -68,9 +68,7 @@ static bool record_abort(void *ctx, const struct lock_holder *holder) {
                                         .begin = holder->begin,
                                         .prepared = holder->prepared,
                                         .ended = self->shard->timestamp};
-    apply_decided_open(&self->apply->decided);
     apply__record_put(self->apply, self->shard, holder->txn, &record);
-    apply_decided_close(&self->apply->decided);
     return true;
 }
 
@@ -88,7 +86,6 @@ void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct 
                                        : hlc_smaller(shard->timestamp, before_prepared);
     if (!MUTANT(REMNANT_KEEPS_PREPARED)) {
         lock_table_each(shard->locks, record_abort, &(struct aborting){self, shard});
-        apply_touched_clear(&self->touched);  // the batch is written before the next entry
     }
     apply__space_close(self, shard);
     create(self, shard, key, complete);

@@ -23,8 +23,6 @@ static bool add_abort(void *ctx, const struct lock_holder *holder) {
 }
 
 void apply__abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now) {
-    apply__write(self);
-    apply__mark_dirty(self, shard);
     struct aborts aborts = {
         .items = mem_alloc_array(lock_table_count(shard->locks) + 1, sizeof(*aborts.items))};
     lock_table_each(shard->locks, add_abort, &aborts);
@@ -43,8 +41,7 @@ enum status apply__reshape(struct apply *self, struct apply_shard *shard,
     }
     if (!MUTANT(RESHAPE_KEEPS_LOCKS)) { apply__abort_prepared(self, shard, now); }
     // The rest goes into one batch with the applied index.
-    apply__write(self);
-    apply__mark_dirty(self, shard);
+    apply__commit(self, shard);
     apply__space_close(self, shard);
     shard->garbage.census = (struct command_census){0};
     if (trims) { apply__erase(self, reshape->end, held.end); }

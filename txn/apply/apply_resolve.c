@@ -318,7 +318,6 @@ static bool is_of_retry(struct resolving *self) {
 
 bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct slice payload,
                            struct hlc_ts now, struct codec_writer *w) {
-    apply__write(self);
     uint32_t count = 0;
     struct command_resolution *items = decode(payload, &count);
     bool is_known = items != NULL && !MUTANT(RETRY_ABORT_LOGGED);
@@ -335,35 +334,10 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
     return is_known;
 }
 
-// What committing it will look at: what its range deletes meet, and what its merges change.
-static bool make_ready(struct apply *self, const struct apply_shard *shard,
-                       const struct command_resolution *item) {
-    if (item->decision != COMMAND_DECIDE_COMMIT) { return false; }
-    const struct lock_holder *holder = lock_table_find(shard->locks, item->txn);
-    return holder != NULL &&
-           apply__make_ready(self, shard, command_prepare_of(holder->prepare).part);
-}
-
-// Whatever the entry will read is made readable before its first effect: then it is never in the
-// store by half. What its own items do shows in `decided` and `merged`, and a range delete needs to
-// see nothing of them: two transactions that are prepared together share no keys but merged ones.
-// Returns whether a commit among them reads the store.
-static bool settle(struct apply *self, const struct apply_shard *shard,
-                   const struct command_resolution *items, uint32_t count) {
-    for (uint32_t i = 0; i < count; i++) {
-        apply__settle_id(self, shard->id, items[i].txn);
-    }
-    // Only now: settling an id may write the batch, and what merges see has to be looked up after.
-    bool reads = false;
-    for (uint32_t i = 0; i < count; i++) {
-        reads = make_ready(self, shard, &items[i]) || reads;
-    }
-    return reads;
-}
-
+// Items see each other through `decided` and `merged`. That is enough, because transactions that are
+// prepared together share no keys but merged ones.
 bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
                          const struct command_resolution *items, uint32_t count) {
-    if (!settle(self, shard, items, count)) { return true; }
     apply__reads_begin(self);
     for (uint32_t i = 0; i < count; i++) {
         if (items[i].decision != COMMAND_DECIDE_COMMIT) { continue; }
@@ -379,7 +353,6 @@ bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
 void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
                             const struct command_resolution *items, uint32_t count,
                             struct hlc_ts now) {
-    (void)settle(self, shard, items, count);
     apply_decided_open(&self->decided);
     for (uint32_t i = 0; i < count; i++) {
         resolve_one(

@@ -115,7 +115,6 @@ static void reclaim(struct apply *self, enum engine_family family, struct slice 
 
 void apply_erase(struct apply *self, struct slice start, struct slice end) {
     ASSERT(end.size > 0);
-    apply__write(self);
     apply__erase(self, start, end);
     reclaim(self, ENGINE_VERSION, start, end);
     reclaim(self, ENGINE_EFFECT, start, end);
@@ -126,7 +125,6 @@ bool apply_has_state(struct apply *self, struct shard_id id) {
     static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     bool has = false;
-    apply__write(self);
     for (size_t i = 0; i < sizeof(kinds) && !has; i++) {
         has = engine_get(self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], id, key),
                          &self->scratch) != STATUS_NOT_FOUND;
@@ -227,7 +225,6 @@ static void meta_encode(const struct apply_shard *shard, struct buf *out) {
 static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
     struct apply__spans spans;
-    apply__write(self);
     const struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->hollow);
     // Programs of before version 3 know no span of effects, and none is emitted while one runs.
@@ -339,7 +336,6 @@ void apply__set_hollow(struct apply *self, struct apply_shard *shard) {
     apply__put_hollow(self, shard->id);
     shard->hollow = true;
     shard->applied = 0;
-    shard->written = 0;
     shard->timestamp = (struct hlc_ts){0};
     apply__locks_clear(self, shard);
     apply__forget(self, shard);
@@ -373,9 +369,8 @@ static void set_ingest(struct apply_shard *shard, const struct snapshot_range *r
 static void port_ingest_begin(void *ctx, struct shard_id id) {
     struct apply *self = ctx;
     struct apply__spans spans;
-    apply__write(self);
     struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
-    ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
+    ASSERT(apply__is_written(self));
     // A whole state is given up when it is wrong, and a wrong version misleads a filter.
     if (!shard->hollow && shard->garbage.used.gc.v != 0 && !MUTANT(MATERIAL_FILTERED)) {
         shard->spoiled = true;
@@ -466,7 +461,6 @@ static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     ASSERT(index > 0 && shard->hollow);
     shard->applied = index;
-    shard->written = index;
     shard->timestamp = timestamp;
     apply__put_applied(self, shard);
     apply__forget_stage(self, shard);
@@ -487,7 +481,6 @@ static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struc
     struct hlc_ts timestamp;
     struct command_held held;
     if (!is_complete(shard, &timestamp, &held)) { return; }
-    apply__write(self);
     ASSERT(shard->held.pins == NULL);
     shard->held = held;
     apply__held_put(self, shard);
@@ -509,7 +502,6 @@ static void ignore_neighbors(const struct apply_shard *shard) {
 static bool port_stage_begin(void *ctx, struct shard_id id, const struct shard_range *target) {
     struct apply *self = ctx;
     struct apply__spans spans;
-    apply__write(self);
     struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(!shard->hollow || target != NULL);
     if (target != NULL) {
@@ -534,7 +526,6 @@ static bool port_stage_seal(void *ctx, struct shard_id id, const struct shard_ra
     ASSERT(index > 0 && shard->staged && (!shard->hollow || target != NULL));
     struct command_held held;
     if (!is_complete(shard, &shard->sealed_timestamp, &held)) { return false; }
-    apply__write(self);
     uint8_t bounds[2][APPLY_SHARD_KEY_SIZE];
     skip_cache_forget(self->budget.skips, ENGINE_LOCAL,
                       apply__shard_key(APPLY_LOCAL_STAGE, id, bounds[0]),
@@ -558,7 +549,6 @@ static enum status port_stage_move(void *ctx, struct shard_id id, uint32_t size_
     stage.reader = apply_loop_store(self);  // an earlier stage may have left many tombstones
     const enum status st = snapshot_stage_move(&stage, size_max, &shard->move_next);
     if (st != STATUS_OK || shard->move_next != NULL) { return st; }
-    apply__write(self);
     become_whole(self, shard, shard->sealed, shard->sealed_timestamp);
     return STATUS_OK;
 }
@@ -568,7 +558,6 @@ static void port_stage_drop(void *ctx, struct shard_id id) {
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->hollow);
     if (!shard->staged) { return; }
-    apply__write(self);
     set_ingest(shard, NULL);
     apply__forget_stage(self, shard);
     apply__write_batch(self);

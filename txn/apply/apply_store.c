@@ -18,7 +18,6 @@
 // time: the key needs no date in it, and a commit costs one look-up. Rejected: a bucket per day in
 // the key (two look-ups per commit) and an index by time (two records per commit).
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -32,8 +31,6 @@
 #include <uthash.h>
 
 #include <string.h>
-
-enum { SPACE_TXN = 2 };
 
 // A uthash handle cannot live in the struct that the internal header shows without the header
 // including uthash everywhere.
@@ -89,7 +86,6 @@ static void load(struct apply *self, struct apply_shard *shard) {
         return;
     }
     shard->applied = get_index(self, APPLY_LOCAL_APPLIED, shard->id, &shard->timestamp);
-    shard->written = shard->applied;
     self->largest = hlc_larger(self->largest, shard->timestamp);
 }
 
@@ -149,7 +145,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
 
 void apply_unload(struct apply *self, struct shard_id shard) {
     struct shard_node *node = find_node(self, shard);
-    if (node == NULL || !node->shard.removed || node->shard.ranged || node->shard.dirty) { return; }
+    if (node == NULL || !node->shard.removed || node->shard.ranged) { return; }
     self->last_shard = NULL;
     node_destroy(self, node);
 }
@@ -184,13 +180,6 @@ void apply_set_range(struct apply *self, struct shard_id shard, struct slice sta
     if (!state->ranged) { apply__change_range(self, state, start, end); }
 }
 
-void apply__mark_dirty(struct apply *self, struct apply_shard *shard) {
-    if (shard->dirty) { return; }
-    shard->dirty = true;
-    shard->next_dirty = self->dirty;
-    self->dirty = shard;
-}
-
 static void put_index(struct apply *self, uint8_t kind, struct shard_id id, uint64_t index,
                       struct hlc_ts timestamp) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
@@ -218,56 +207,29 @@ void apply__write_batch(struct apply *self) {
         FATAL("cannot write committed log entries to the data store: %s", status_text(st));
     }
     engine_batch_clear(self->batch);
-    self->reader_stale = true;
+    mvcc_reader_refresh(self->reader);
+    if (self->budget.reader != NULL) { mvcc_reader_refresh(self->budget.reader); }
 }
 
-// Outcomes go in behind everything else of the batch: those of one shard lie beside one another in
-// the store (their ids begin with the time), and RocksDB's memtable finds the place of a key that
-// follows the one before it without a search.
-static void put_outcomes(struct apply *self) {
-    struct codec_reader r;
-    codec_reader_init(&r, buf_slice(&self->outcomes));
-    while (codec_remaining(&r) > 0) {
-        const struct slice key = codec_get_raw(&r, APPLY_OUTCOME_KEY_SIZE);
-        const struct slice value = codec_get_slice(&r, LOCAL_VALUE_SIZE_MAX);
-        ASSERT(r.status == STATUS_OK);
-        engine_put(self->batch, ENGINE_LOCAL, key, value);
-    }
-    buf_reset(&self->outcomes);
-}
-
-// The bug: the applied indexes go ahead, in a batch of their own.
-static void write_applied_apart(struct apply *self) {
+// The bug: the applied index goes ahead, in a batch of its own.
+static void write_applied_apart(struct apply *self, const struct apply_shard *shard) {
     struct engine_batch *effects = self->batch;
     self->batch = engine_batch_create(self->engine);
-    for (const struct apply_shard *shard = self->dirty; shard != NULL; shard = shard->next_dirty) {
-        apply__put_applied(self, shard);
-    }
+    apply__put_applied(self, shard);
     apply__write_batch(self);
     engine_batch_destroy(self->batch);
     self->batch = effects;
 }
 
-void apply__write(struct apply *self) {
-    if (self->dirty == NULL) {
-        ASSERT(engine_batch_count(self->batch) == 0 && self->outcomes.size == 0);
-        ASSERT(self->merged.keys == NULL);
-        return;
-    }
+void apply__commit(struct apply *self, const struct apply_shard *shard) {
+    if (MUTANT(APPLIED_APART)) { write_applied_apart(self, shard); }
     apply_merged_flush(&self->merged, self->batch);
-    put_outcomes(self);
-    if (MUTANT(APPLIED_APART)) { write_applied_apart(self); }
-    while (self->dirty != NULL) {
-        struct apply_shard *shard = self->dirty;
-        self->dirty = shard->next_dirty;
-        shard->dirty = false;
-        shard->next_dirty = NULL;
-        apply__put_applied(self, shard);
-        shard->written = shard->applied;
-    }
+    apply__put_applied(self, shard);
     apply__write_batch(self);
-    self->batches++;
-    apply_touched_clear(&self->touched);
+}
+
+bool apply__is_written(const struct apply *self) {
+    return engine_batch_count(self->batch) == 0 && self->merged.keys == NULL && !self->decided.open;
 }
 
 bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
@@ -286,21 +248,10 @@ static enum status outcome_get(struct apply *self, struct shard_id shard, struct
     return STATUS_OK;
 }
 
-static bool outcome_touched(const struct apply *self, struct shard_id shard, struct txn_id txn) {
-    // One space per shard: the same id on two shards is two records.
-    return apply_touched_has(&self->touched, hash64_u64(shard.v) + SPACE_TXN,
-                             slice_make(txn.v, sizeof(txn.v)));
-}
-
 enum status apply__outcome_find(struct apply *self, struct shard_id shard, struct txn_id txn,
                                 struct hlc_ts now, struct command_outcome *out) {
-    const bool touched = outcome_touched(self, shard, txn);
-    if (touched && !self->decided.open) {
-        MARK("apply.repeat_in_turn");
-        apply__write(self);
-    }
     enum status st = STATUS_OK;
-    if (!touched || !apply_decided_outcome(&self->decided, txn, out)) {
+    if (!apply_decided_outcome(&self->decided, txn, out)) {
         st = outcome_get(self, shard, txn, out);
     }
     if (st == STATUS_OK && apply__is_old(self->kept_us, out->timestamp,
@@ -319,26 +270,13 @@ void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id
     codec_put_u8(&w, APPLY_LOCAL_FORMAT);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);
-    codec_writer_init(&w, &self->outcomes);
-    codec_put_raw(&w, apply__space_key(APPLY_LOCAL_OUTCOME, space, txn, key));
-    codec_put_slice(&w, buf_slice(&self->scratch));
-    ASSERT(w.status == STATUS_OK);  // the touched set bounds how many gather
-    apply_touched_add(&self->touched, hash64_u64(shard.v) + SPACE_TXN,
-                      slice_make(txn.v, sizeof(txn.v)));
+    engine_put(self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_OUTCOME, space, txn, key),
+               buf_slice(&self->scratch));
     apply_decided_put_outcome(&self->decided, txn, outcome);
-}
-
-void apply__settle_id(struct apply *self, struct shard_id shard, struct txn_id txn) {
-    ASSERT(!self->decided.open);
-    if (outcome_touched(self, shard, txn) || apply__record_touched(self, shard, txn)) {
-        MARK("apply.resolved_in_turn");
-        apply__write(self);
-    }
 }
 
 enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                           struct command_outcome *out) {
-    apply__write(self);
     const struct apply_shard *state = apply__shard(self, shard);
     struct command_outcome found;
     const enum status st = outcome_get(self, shard, txn, &found);
@@ -360,7 +298,7 @@ enum status apply__outcome_decode(struct slice value, struct command_outcome *ou
 
 void apply__remove_shard(struct apply *self, struct shard_id id) {
     struct apply_shard *shard = apply__shard(self, id);
-    ASSERT(!shard->dirty && engine_batch_count(self->batch) == 0);
+    ASSERT(apply__is_written(self));
     ASSERT(shard->digest == NULL);
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(APPLY_LOCAL_PROOFS, id, key));

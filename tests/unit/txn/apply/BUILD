@@ -44,7 +44,6 @@ lightcone_cc_library(
     "apply_replay_test",
     "apply_snapshot_test",
     "apply_test",
-    "apply_touched_test",
     "apply_txn_replay_test",
     "apply_txn_test",
     "apply_writers_test",

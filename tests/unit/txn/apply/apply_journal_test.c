@@ -392,10 +392,44 @@ static void test_an_import_keeps_ids_positions_and_outcomes(void **state) {
     assert_string_equal(fixture_get(&other, "n"), "-");
 }
 
+// Regression: a consume journaled the message without a retry state from the same turn.
+static void test_consume_after_a_retry_does_not_depend_on_turns(void **state) {
+    (void)state;
+    struct fixture *replicas[] = {&f, &other};
+    for (int i = 0; i < 2; i++) {
+        (void)pin(replicas[i], 1, 0, true);
+        const uint64_t at = run(replicas[i], OPS(EMIT("a", "1job", 0)));
+        (void)act(replicas[i], COMMAND_RETRY, at);
+        f.machine->end(f.machine->ctx);  // `other` stays in its turn
+        assert_int_equal(fixture_run(replicas[i], 1, OPS(CONSUME("a", at))).status, STATUS_OK);
+    }
+    other.machine->end(other.machine->ctx);
+    assert_int_equal(sim_engine_digest(f.engine), sim_engine_digest(other.engine));
+}
+
+static void test_digest_shows_which_span_differs(void **state) {
+    (void)state;
+    (void)pin(&f, 1, 0, true);
+    const uint64_t at = run(&f, OPS(PUT("a", "1"), EMIT("a", "1job", 0)));
+    struct state_digest_slice slices[2];
+    for (int i = 0; i < 2; i++) {
+        struct state_digest *view = f.machine->digest_open(f.apply, ONE);
+        assert_int_equal(f.machine->digest_next(f.apply, view, BUF_MAX, &slices[i]), STATUS_OK);
+        f.machine->digest_close(f.apply, view);
+        (void)act(&f, COMMAND_RETRY, at);
+    }
+    for (int span = 0; span < STATE_SPAN_COUNT; span++) {
+        assert_int_equal(slices[0].spans.of[span] != slices[1].spans.of[span],
+                         span == STATE_SPAN_OUTBOX || span == STATE_SPAN_METADATA);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        TEST(test_digest_shows_which_span_differs),
+        TEST(test_consume_after_a_retry_does_not_depend_on_turns),
         TEST(test_every_past_state_and_interval_is_exact),
         TEST(test_a_consume_counts_from_its_commit_timestamp),
         TEST(test_the_journal_reaches_back_to_the_oldest_pin),

@@ -68,14 +68,11 @@ static enum status add(int64_t amount) {
     return run(&merge).status;
 }
 
-static void test_apply_merge_many_in_a_turn_are_one_batch(void **state) {
+static void test_apply_merge_many_in_a_turn_add_up(void **state) {
     (void)state;
     for (int i = 1; i <= 100; i++) {
         assert_int_equal(add(i), STATUS_OK);
     }
-    assert_int_equal(sim_engine_sequence(f.engine), 0);
-    end();
-    assert_int_equal(sim_engine_sequence(f.engine), 1);
     assert_string_equal(fixture_get(&f, "n"), "5050");
     assert_int_equal(add(-50), STATUS_OK);
     end();
@@ -449,7 +446,7 @@ static void test_apply_refuses_assignments_that_no_merge_could_have_made(void **
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        CASE(test_apply_merge_many_in_a_turn_are_one_batch),
+        CASE(test_apply_merge_many_in_a_turn_add_up),
         CASE(test_apply_merge_knows_the_type_of_a_value),
         CASE(test_apply_merge_keeps_its_bounds),
         CASE(test_apply_increment_values_survive_a_restart),

@@ -5,7 +5,6 @@
 #include "dataplane/base/mutant.h"
 #include "tests/unit/dataplane/base/death.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
-#include "txn/apply/apply_touched.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,30 +39,25 @@ static uint64_t applied(uint64_t shard) {
     return f.machine->applied(f.machine->ctx, (struct shard_id){shard});
 }
 
-static void test_apply_puts_become_visible_at_the_end_of_the_turn(void **state) {
+static void test_apply_an_entry_is_written_at_once(void **state) {
     (void)state;
     const struct command_outcome outcome = fixture_run(&f, 1, OPS(PUT("a", "1"), PUT("b", "2")));
     assert_int_equal(outcome.status, STATUS_OK);
     assert_int_equal(outcome.timestamp.v, f.clock.v);
-    assert_int_equal(sim_engine_sequence(f.engine), 0);
-    assert_int_equal(applied(1), 0);
-    end();
     assert_int_equal(sim_engine_sequence(f.engine), 1);
     assert_int_equal(applied(1), 1);
     assert_string_equal(fixture_get(&f, "a"), "1");
     assert_string_equal(fixture_get(&f, "b"), "2");
 }
 
-// One batch per turn, however many shards had entries; none when nothing was applied.
-static void test_apply_a_turn_is_one_batch(void **state) {
+static void test_apply_each_entry_is_one_batch(void **state) {
     (void)state;
     for (uint64_t shard = 1; shard <= FIXTURE_SHARDS; shard++) {
         (void)fixture_run(&f, shard, OPS(PUT("a", "1")));
         (void)fixture_run(&f, shard, OPS(PUT("b", "2")));
     }
     end();
-    end();
-    assert_int_equal(sim_engine_sequence(f.engine), 1);
+    assert_int_equal(sim_engine_sequence(f.engine), 2 * FIXTURE_SHARDS);
     for (uint64_t shard = 1; shard <= FIXTURE_SHARDS; shard++) {
         assert_int_equal(applied(shard), 2);
     }
@@ -154,17 +148,6 @@ static void test_apply_conditions_see_earlier_entries_of_the_turn(void **state) 
     assert_int_equal(run(OPS(ABSENT("a"), PUT("a", "4"))), STATUS_OK);
     end();
     assert_string_equal(fixture_get(&f, "a"), "4");
-    assert_true(mark_count("apply.look_at_gathered_key") >= 3);
-}
-
-// Conditions on keys that the turn did not touch do not break the batch.
-static void test_apply_conditions_on_other_keys_keep_the_batch(void **state) {
-    (void)state;
-    assert_int_equal(run(OPS(PUT("a", "1"))), STATUS_OK);
-    assert_int_equal(run(OPS(ABSENT("b"), PUT("b", "1"))), STATUS_OK);
-    assert_int_equal(run(OPS(ABSENT("c"), PUT("c", "1"))), STATUS_OK);
-    end();
-    assert_int_equal(sim_engine_sequence(f.engine), 1);
 }
 
 static void test_apply_delete_range_deletes_what_is_visible(void **state) {
@@ -289,7 +272,6 @@ static void test_apply_a_repeat_returns_the_first_outcome(void **state) {
         assert_string_equal(fixture_get(&f, "a"), "other");
     }
     assert_int_equal(mark_count("apply.repeat"), 2);
-    assert_true(mark_count("apply.repeat_in_turn") >= 1);
     assert_int_equal(applied(1), 5);
 }
 
@@ -328,7 +310,6 @@ static void test_apply_an_id_counts_per_shard(void **state) {
     assert_int_equal(fixture_apply(&f, 2, payload).status, STATUS_OK);
     end();
     assert_string_equal(fixture_get(&f, "b"), "1");
-    assert_int_equal(mark_count("apply.repeat_in_turn"), 0);
 }
 
 static void test_apply_outcomes_can_be_asked_for(void **state) {
@@ -438,47 +419,6 @@ static void test_apply_bytes_that_are_no_commit_are_refused(void **state) {
     assert_int_equal(mark_count("apply.not_a_commit"), 2);
 }
 
-// More keys in a turn than the set of gathered keys holds: the batch is written early, and a
-// condition on any of them still sees it.
-static void test_apply_a_turn_larger_than_the_set_of_keys_stays_right(void **state) {
-    (void)state;
-    char key[16];
-    uint64_t batches = sim_engine_sequence(f.engine);
-    assert_int_equal(batches, 0);
-    // Each entry adds an id and a key.
-    for (uint32_t i = 0; i <= APPLY_TOUCHED_COUNT_MAX / 2; i++) {
-        (void)snprintf(key, sizeof(key), "k%u", i);
-        assert_int_equal(run(OPS(PUT(key, "1"))), STATUS_OK);
-    }
-    assert_int_equal(sim_engine_sequence(f.engine), 1);
-    for (uint32_t i = 0; i <= APPLY_TOUCHED_COUNT_MAX / 2; i++) {
-        (void)snprintf(key, sizeof(key), "k%u", i);
-        assert_int_equal(run(OPS(ABSENT(key), PUT("x", "1"))), STATUS_CONDITION_FAILED);
-    }
-}
-
-static void test_apply_a_large_turn_is_written_in_parts(void **state) {
-    (void)state;
-    const size_t size = 600 * 1024;
-    uint8_t *value = mem_alloc(size);
-    for (uint32_t i = 0; i < 10; i++) {
-        const struct command_mutation put = {COMMAND_PUT, SLICE_LITERAL("\0\0\0\1k"),
-                                             .value = slice_make(value, size)};
-        const struct command_commit commit = {
-            .txn = fixture_id(i + 1), .mutations = &put, .mutation_count = 1};
-        buf_reset(&f.payload);
-        struct codec_writer w;
-        codec_writer_init(&w, &f.payload);
-        command_commit_encode(&w, &commit);
-        assert_int_equal(fixture_apply(&f, 1, buf_slice(&f.payload)).status, STATUS_OK);
-    }
-    assert_int_equal(sim_engine_sequence(f.engine), 1);
-    end();
-    assert_int_equal(sim_engine_sequence(f.engine), 2);
-    assert_int_equal(applied(1), 10);
-    mem_free(value);
-}
-
 static void test_apply_remove_drops_the_shard_and_nothing_else(void **state) {
     (void)state;
     apply_set_range(f.apply, (struct shard_id){1}, SLICE_LITERAL("\0\0\0\1a"),
@@ -516,10 +456,10 @@ static void test_apply_digest_depends_on_the_range_alone(void **state) {
     assert_true(before != after);
 }
 
-static void end_on_a_full_disk(void *ctx) {
+static void apply_on_a_full_disk(void *ctx) {
     (void)ctx;
     sim_engine_set_full(f.engine, true);
-    f.machine->end(f.machine->ctx);
+    (void)fixture_run(&f, 1, OPS(PUT("a", "2")));
 }
 
 // What the log has committed and the store has no room for is not passed over: the process ends,
@@ -527,7 +467,7 @@ static void end_on_a_full_disk(void *ctx) {
 static void test_apply_stops_where_the_disk_is_full(void **state) {
     (void)state;
     (void)fixture_run(&f, 1, OPS(PUT("a", "1")));
-    assert_true(death_by_fatal(end_on_a_full_disk, NULL));
+    assert_true(death_by_fatal(apply_on_a_full_disk, NULL));
     f.machine->end(f.machine->ctx);
     assert_string_equal(fixture_get(&f, "a"), "1");
 }
@@ -537,15 +477,14 @@ static void test_apply_stops_where_the_disk_is_full(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_apply_stops_where_the_disk_is_full),
-        TEST(test_apply_puts_become_visible_at_the_end_of_the_turn),
-        TEST(test_apply_a_turn_is_one_batch),
+        TEST(test_apply_an_entry_is_written_at_once),
+        TEST(test_apply_each_entry_is_one_batch),
         TEST(test_apply_reader_sees_what_is_gathered),
         TEST(test_apply_conditions_decide_against_the_newest_version),
         TEST(test_apply_version_of_a_deleted_key_is_that_of_its_delete),
         TEST(test_apply_passes_over_nothing),
         TEST(test_apply_first_failed_condition_is_named_and_nothing_written),
         TEST(test_apply_conditions_see_earlier_entries_of_the_turn),
-        TEST(test_apply_conditions_on_other_keys_keep_the_batch),
         TEST(test_apply_delete_range_deletes_what_is_visible),
         TEST(test_apply_conditions_see_range_deletes_of_the_turn),
         TEST(test_apply_delete_range_below_its_limit_deletes),
@@ -563,8 +502,6 @@ int main(void) {
         TEST(test_apply_another_epoch_has_no_effect),
         TEST(test_apply_empty_and_config_entries_move_the_index_only),
         TEST(test_apply_bytes_that_are_no_commit_are_refused),
-        TEST(test_apply_a_turn_larger_than_the_set_of_keys_stays_right),
-        TEST(test_apply_a_large_turn_is_written_in_parts),
         TEST(test_apply_remove_drops_the_shard_and_nothing_else),
         TEST(test_apply_digest_depends_on_the_range_alone),
     };

@@ -387,8 +387,6 @@ static void test_apply_txn_any_grouping_gives_the_same(void **state) {
     assert_true(mark_count("apply.prepare_superseded") > 100);
     assert_true(mark_count("apply.commit_locked") > 100);
     assert_true(mark_count("apply.commit_stale") > 100);
-    assert_true(mark_count("apply.record_in_turn") > 100);
-    assert_true(mark_count("apply.resolved_in_turn") > 100);
     assert_true(mark_count("apply.tombstone") > 100);
     assert_true(mark_count("apply.settled") > 10);
 }

@@ -522,18 +522,14 @@ static void test_apply_half_an_entry_is_never_in_the_store(void **state) {
     const struct command_resolution items[] = {item_of(&one_later, COMMAND_DECIDE_PROBE, 0),
                                                item_of(&one, COMMAND_DECIDE_ABORT, 0),
                                                item_of(&two, COMMAND_DECIDE_COMMIT, c)};
-    const uint64_t index = f.index[0];
-    const struct hlc_ts clock = {f.clock.v + 10};
-    for (int i = 0; i < 2; i++) {
-        f.index[0] = index;
-        f.clock = clock;
-        resolve_items(items, 3, answers);
-        assert_int_equal(answers[0].state, COMMAND_TXN_BUSY);
-        assert_refused(answers[1], COMMAND_REASON_SUPERSEDED);
-        assert_int_equal(answers[2].state, COMMAND_TXN_COMMITTED);
-        if (i == 0) { restart(); }
-    }
-    end();
+    const uint64_t batches = sim_engine_sequence(f.engine);
+    f.clock.v += 10;
+    resolve_items(items, 3, answers);
+    assert_int_equal(answers[0].state, COMMAND_TXN_BUSY);
+    assert_refused(answers[1], COMMAND_REASON_SUPERSEDED);
+    assert_int_equal(answers[2].state, COMMAND_TXN_COMMITTED);
+    assert_int_equal(sim_engine_sequence(f.engine), batches + 1);
+    restart();
     assert_prepared(prepare(&one_later, OPS(PUT("a", "1"))));
 }
 
