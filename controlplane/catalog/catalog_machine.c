@@ -600,6 +600,7 @@ static enum status machine_digest_next(void *ctx, struct state_digest *state, ui
     (void)ctx;
     (void)size_max;
     *out = (struct state_digest_slice){.size = 1, .last = true, .digest = state->digest};
+    out->spans.of[STATE_SPAN_METADATA] = state->digest;
     return STATUS_OK;
 }
 

@@ -30,6 +30,8 @@
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/shard/shard_quorum.h"
 
+#include <stdio.h>
+
 enum {
     DIGEST_LOOKS = 32,           // in an interval, so that not all shards are digested at once
     DIGEST_COST_MIN = 16 << 10,  // of a shard, however small: an entry, messages, a view
@@ -37,6 +39,7 @@ enum {
     DIGEST_PATIENCE = 4,
     DIGEST_MESSAGE_REPORT = 0,
     DIGEST_MESSAGE_VERDICT = 1,
+    SPAN_NAMES_SIZE = 80,
 };
 
 // What one member said, or was told.
@@ -44,6 +47,7 @@ struct digest_item {
     struct node_id node;
     uint64_t incarnation;
     uint64_t digest;
+    struct state_span_digests spans;
     bool told;
 };
 
@@ -64,6 +68,7 @@ struct digest_message {
     uint64_t term;
     uint64_t index;
     uint64_t digest;
+    struct state_span_digests spans;
 };
 
 void replica__digest_free(struct replica *self) {
@@ -82,6 +87,10 @@ static void post(struct replica *self, struct node_id to, const struct digest_me
     codec_put_varint(&w, message->term);
     codec_put_varint(&w, message->index);
     codec_put_u64(&w, message->digest);
+    const bool has_spans = env_has_version(table->config.env, CLUSTER_VERSION_SPAN_DIGESTS);
+    for (int i = 0; has_spans && i < STATE_SPAN_COUNT; i++) {
+        codec_put_u64(&w, message->spans.of[i]);
+    }
     ASSERT(w.status == STATUS_OK);
     env_send(table->config.env, to, PEER_DIGEST, buf_slice(&table->scratch));
 }
@@ -191,7 +200,32 @@ static bool all_voters_spoke(const struct replica_digest_round *round,
     return true;
 }
 
-static void tell(struct replica *self, struct digest_item *item, uint64_t digest) {
+// Returns a bit for each span that is known to differ.
+static uint32_t differing_spans(const struct state_span_digests *a,
+                                const struct state_span_digests *b) {
+    if (a->of[STATE_SPAN_METADATA] == 0 || b->of[STATE_SPAN_METADATA] == 0) { return 0; }
+    uint32_t spans = 0;
+    for (int i = 0; i < STATE_SPAN_COUNT; i++) {
+        spans |= (uint32_t)(a->of[i] != b->of[i]) << i;
+    }
+    return spans;
+}
+
+static const char *span_names(uint32_t spans, char out[SPAN_NAMES_SIZE]) {
+    static const char *const names[STATE_SPAN_COUNT] = {"outcomes", "transactions",   "rows",
+                                                        "outbox",   "backup_journal", "metadata"};
+    size_t size = 0;
+    for (int i = 0; i < STATE_SPAN_COUNT; i++) {
+        if ((spans >> i & 1) == 0) { continue; }
+        size += (size_t)snprintf(out + size, SPAN_NAMES_SIZE - size, ",%s", names[i]);
+    }
+    return size > 0 ? out + 1 : "unknown";
+}
+
+static void tell(struct replica *self, struct digest_item *item,
+                 const struct digest_item *majority) {
+    const uint64_t digest = majority->digest;
+    char names[SPAN_NAMES_SIZE];
     if (item->digest == digest || item->told) { return; }
     MARK("replica.digest.differs");
     item->told = true;
@@ -199,7 +233,8 @@ static void tell(struct replica *self, struct digest_item *item, uint64_t digest
     metrics_count(METRIC_digest_mismatches_total, NULL);
     LOG_ERROR("replica.digest.differs", LOG_U64("shard", self->descriptor.id.v),
               LOG_U64("node", item->node.v), LOG_U64("index", self->round->index),
-              LOG_U64("digest", item->digest), LOG_U64("majority", digest));
+              LOG_U64("digest", item->digest), LOG_U64("majority", digest),
+              LOG_STR("spans", span_names(differing_spans(&item->spans, &majority->spans), names)));
     if (node_id_equal(item->node, self->table->config.self)) {
         self->fence_wanted = true;
         replica__mark_dirty(self);
@@ -211,7 +246,8 @@ static void tell(struct replica *self, struct digest_item *item, uint64_t digest
                                      .to_incarnation = item->incarnation,
                                      .term = self->round->term,
                                      .index = self->round->index,
-                                     .digest = digest};
+                                     .digest = digest,
+                                     .spans = majority->spans};
     post(self, item->node, &verdict);
 }
 
@@ -222,16 +258,22 @@ static void judge(struct replica *self) {
         uint64_t digest = round->items[i].digest;
         if (!is_agreed(round, members, digest)) { continue; }
         for (uint32_t k = 0; k < round->count; k++) {
-            tell(self, &round->items[k], digest);
+            tell(self, &round->items[k], &round->items[i]);
         }
         return;
     }
     if (round->split || !all_voters_spoke(round, members)) { return; }
     MARK("replica.digest.split");
     round->split = true;
+    char names[SPAN_NAMES_SIZE];
+    uint32_t spans = 0;
+    for (uint32_t i = 1; i < round->count; i++) {
+        spans |= differing_spans(&round->items[0].spans, &round->items[i].spans);
+    }
     metrics_count(METRIC_digest_mismatches_total, NULL);
     LOG_ERROR("replica.digest.no_majority", LOG_U64("shard", self->descriptor.id.v),
-              LOG_U64("index", round->index), LOG_U64("own", self->digest));
+              LOG_U64("index", round->index), LOG_U64("own", self->digest),
+              LOG_STR("spans", span_names(spans, names)));
 }
 
 // Leader: a member's digest as of index. Later indexes begin a new round, earlier ones are late.
@@ -270,13 +312,15 @@ static void settle_cost(struct replica *self, const struct replica_digest_walk *
 }
 
 void replica__digest_done(struct replica *self, const struct replica_digest_walk *walk,
-                          uint64_t digest) {
+                          const struct state_digest_slice *last) {
     self->digest_index = walk->index;
-    self->digest = digest;
+    self->digest = last->digest;
+    self->digest_spans = last->spans;
     self->digest_size = walk->size;
     uint64_t term = raft_term(self->raft);
     if (raft_is_leader(self->raft)) {
-        struct digest_item own = {self->table->config.self, self->incarnation, digest, false};
+        struct digest_item own = {self->table->config.self, self->incarnation, last->digest,
+                                  last->spans, false};
         settle_cost(self, walk);
         note(self, walk->index, &own);
         return;
@@ -288,7 +332,8 @@ void replica__digest_done(struct replica *self, const struct replica_digest_walk
                                     .from_incarnation = self->incarnation,
                                     .term = term,
                                     .index = walk->index,
-                                    .digest = digest};
+                                    .digest = last->digest,
+                                    .spans = last->spans};
     post(self, leader, &report);
 }
 
@@ -303,7 +348,8 @@ static void on_report(struct replica *self, struct node_id from,
     if (message->index > raft_last_index(self->raft)) { return; }
     const struct raft_member *member = raft_membership_find(raft_members(self->raft), from);
     if (member == NULL || member->incarnation != message->from_incarnation) { return; }
-    struct digest_item said = {from, message->from_incarnation, message->digest, false};
+    struct digest_item said = {from, message->from_incarnation, message->digest, message->spans,
+                               false};
     note(self, message->index, &said);
 }
 
@@ -313,9 +359,11 @@ static void on_verdict(struct replica *self, struct node_id from,
         message->term == raft_term(self->raft) && node_id_equal(raft_leader(self->raft), from);
     if (!from_leader || message->to_incarnation != self->incarnation || self->hollow) { return; }
     if (message->index != self->digest_index || message->digest == self->digest) { return; }
+    char names[SPAN_NAMES_SIZE];
+    const uint32_t spans = differing_spans(&self->digest_spans, &message->spans);
     LOG_ERROR("replica.digest.fenced", LOG_U64("shard", self->descriptor.id.v),
               LOG_U64("index", message->index), LOG_U64("digest", self->digest),
-              LOG_U64("majority", message->digest));
+              LOG_U64("majority", message->digest), LOG_STR("spans", span_names(spans, names)));
     self->fence_wanted = true;
     replica__mark_dirty(self);
 }
@@ -331,6 +379,10 @@ enum status replica__on_digest(struct replica_table *table, struct node_id from,
     message.term = codec_get_varint(&r);
     message.index = codec_get_varint(&r);
     message.digest = codec_get_u64(&r);
+    const bool has_spans = codec_remaining(&r) > 0;
+    for (int i = 0; has_spans && i < STATE_SPAN_COUNT; i++) {
+        message.spans.of[i] = codec_get_u64(&r);
+    }
     enum status st = codec_finish(&r);
     if (st != STATUS_OK || message.kind > DIGEST_MESSAGE_VERDICT) { return STATUS_CORRUPT; }
     struct replica *self = replica_table_find(table, message.shard);

@@ -16,7 +16,7 @@ void replica__digest_on_time(struct replica_table *table, uint64_t now_ns);
 void replica__digest_applied(struct replica *self, const struct log_entry *entry);
 // The state as of the walk's index was digested.
 void replica__digest_done(struct replica *self, const struct replica_digest_walk *walk,
-                          uint64_t digest);
+                          const struct state_digest_slice *last);
 // The state is about to go: so do its digests.
 void replica__digest_forget(struct replica *self);
 enum status replica__on_digest(struct replica_table *table, struct node_id from, struct slice body);

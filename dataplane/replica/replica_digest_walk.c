@@ -127,7 +127,7 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
     ASSERT((slice.size > 0) == (st == STATUS_OK));
     walk->size += slice.size;
     if (slice.last) {
-        replica__digest_done(self, walk, slice.digest);
+        replica__digest_done(self, walk, &slice);
         replica__walk_drop(self);
         return slice.size;
     }

@@ -117,6 +117,7 @@ struct replica {
     uint64_t digest_floor;  // entries up to it are replayed after a restart: not digested again
     uint64_t digest_index;  // latest digest of this replica; 0 = none of the state it has
     uint64_t digest;
+    struct state_span_digests digest_spans;
     uint64_t digest_size;                // what the latest walk came to
     uint64_t digest_charged;             // leader: what was counted when it asked last
     struct replica_digest_walk *walk;    // of a digest under way; NULL = none

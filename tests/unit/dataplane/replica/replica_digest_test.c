@@ -3,6 +3,7 @@
 // Regression: all digests shared one due time and were proposed every 10 ms.
 
 #include "dataplane/base/mark.h"
+#include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/unit/dataplane/replica/replica_world.h"
 
@@ -10,6 +11,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -118,6 +120,42 @@ static void test_digest_without_a_majority_destroys_nothing(void **state) {
         assert_int_equal(world_frontiers(world, i).health, RAFT_WHOLE);
     }
     world_destroy(world);
+}
+
+static uint32_t matching_errors;
+
+static void count_matching_errors(void *text, enum log_level level, const char *line, size_t size) {
+    matching_errors += level == LOG_LEVEL_ERROR && memmem(line, size, text, strlen(text)) != NULL;
+}
+
+static void test_digest_mismatch_names_the_span(void **state) {
+    (void)state;
+    static struct {
+        uint32_t version;
+        uint32_t spoiled;
+        char text[16];
+        uint32_t errors;  // the leader's, and that of the replica that is rebuilt
+    } cases[] = {{CLUSTER_VERSION_SPAN_DIGESTS, 1, "spans=rows\n", 2},
+                 {CLUSTER_VERSION_SPAN_DIGESTS, 2, "spans=rows\n", 1},
+                 {CLUSTER_VERSION_12, 1, "spans=unknown\n", 2}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct world *world = start(3);
+        for (uint32_t node = 1; node <= 3; node++) {
+            world_node(world, node)->env.cluster_version = &cases[i].version;
+        }
+        world_puts(world, 10);
+        world_run(world, 1000);
+        for (uint32_t k = 0; k < cases[i].spoiled; k++) {
+            spoil(world, 3 - k, 5 + k);
+        }
+        matching_errors = 0;
+        log_set_sink(count_matching_errors, cases[i].text);
+        world_puts(world, 1);
+        world_run(world, 5000);
+        log_set_sink(NULL, NULL);
+        assert_int_equal(matching_errors, cases[i].errors);
+        world_destroy(world);
+    }
 }
 
 static bool lose_verdicts(struct world *world, const struct world_letter *letter) {
@@ -421,6 +459,7 @@ static void test_digest_is_paced(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_digest_mismatch_names_the_span),
         cmocka_unit_test(test_digest_of_equal_replicas_changes_nothing),
         cmocka_unit_test(test_digest_that_differs_has_the_follower_rebuilt),
         cmocka_unit_test(test_digest_that_differs_makes_the_leader_resign_first),

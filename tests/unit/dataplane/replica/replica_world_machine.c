@@ -276,7 +276,8 @@ static enum status machine_digest_next(void *ctx, struct state_digest *state, ui
         node->digest_records++;
     }
     out->last = state->next == WORLD_KEYS;
-    out->digest = world_digest(&state->state);
+    out->digest = out->spans.of[STATE_SPAN_ROWS] = world_digest(&state->state);
+    out->spans.of[STATE_SPAN_METADATA] = 1;
     return STATUS_OK;
 }
 
