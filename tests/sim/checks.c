@@ -28,7 +28,13 @@ void sim_checks_init(struct sim_checks *self, struct sim_world *world) {
 
 void sim_checks_deinit(struct sim_checks *self) {
     for (uint32_t i = 0; i < self->shard_count; i++) {
-        mem_free(self->shards[i].entries);
+        struct sim_shard_record *record = &self->shards[i];
+        for (uint64_t k = 0; k < record->count; k++) {
+            log_entry_unref(&record->entries[k]);
+        }
+        mem_free(record->entries);
+        bytes_unref(record->first_start);
+        bytes_unref(record->first_end);
     }
 }
 
@@ -164,8 +170,10 @@ static void first_applied(struct sim_checks *self, struct sim_shard_record *reco
         record->capacity = record->capacity == 0 ? 256 : 2 * record->capacity;
         record->entries = mem_realloc(record->entries, record->capacity * sizeof(*record->entries));
     }
-    record->entries[record->count++] =
-        (struct sim_committed){entry->term, hash64(entry->record, 0)};
+    // A copy, because a reference would keep the node's memory allocated.
+    struct log_entry *copy = &record->entries[record->count++];
+    log_entry_ref(copy, entry);
+    log_entry_seal(copy);
 }
 
 static void compare(struct sim_checks *self, struct sim_shard_record *record,
@@ -183,8 +191,8 @@ static void compare(struct sim_checks *self, struct sim_shard_record *record,
                  record->id.v, self->node->id.v, entry->index);
         return;
     }
-    const struct sim_committed *first = &record->entries[entry->index - 1];
-    if (first->term != entry->term || first->hash != hash64(entry->record, 0)) {
+    const struct log_entry *first = &record->entries[entry->index - 1];
+    if (!slice_equal(first->record, entry->record)) {
         sim_fail(self->world,
                  "shard %" PRIu64 ": node %u applied another entry %" PRIu64 ", of term %" PRIu64
                  ", than was applied first, of term %" PRIu64,
@@ -442,7 +450,12 @@ static void look(void *ctx, struct replica *replica) {
     }
     record->marks[self->node->position] = mark;
     if (record->keyspace == 0) {
-        record->keyspace = sim_shard_keyspace(replica_descriptor(replica));
+        const struct shard_descriptor *shard = replica_descriptor(replica);
+        record->keyspace = sim_shard_keyspace(shard);
+        if (record->keyspace != 0 && shard->epoch == 1) {
+            record->first_start = bytes_ref(shard->start);
+            record->first_end = bytes_ref(shard->end);
+        }
     }
     struct replica_frontiers f;
     replica_frontiers(replica, &f);

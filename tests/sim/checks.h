@@ -16,11 +16,6 @@ enum {
 };
 enum { SIM_REMOVALS_MAX = 16 };
 
-struct sim_committed {
-    uint64_t term;
-    uint64_t hash;
-};
-
 struct sim_leader {
     uint32_t node;  // 0 = none yet
     uint64_t incarnation;
@@ -41,8 +36,10 @@ struct sim_shard_record {
     struct shard_id id;
     uint32_t keyspace;
     bool split_off;
-    bool absorbed;                  // on some node
-    struct sim_committed *entries;  // entries[i] has index i + 1
+    bool absorbed;              // on some node
+    struct bytes *first_start;  // its range at epoch 1; NULL for right halves and the catalog
+    struct bytes *first_end;
+    struct log_entry *entries;  // entries[i] has index i + 1
     uint64_t count;
     uint64_t capacity;
     uint64_t last_change;                      // index of the last applied entry that is no renewal

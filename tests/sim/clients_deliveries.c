@@ -168,6 +168,56 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     }
 }
 
+// --- The worker ---
+
+static bool ask_worker(struct sim_actor *actor) {
+    struct sim_world *world = actor->call.world;
+    const struct sim_copy *copy = &world->deliveries.accepted;
+    if (copy->mail == NULL) { return false; }
+    uint8_t keys[2][SIM_KEY_SIZE];
+    const struct command_act skip = act_on(world, copy, COMMAND_SKIP, keys[0]);
+    if (prng_chance(&actor->prng, 1, 8)) {
+        struct codec_writer w = sim_call_set(&actor->call, COMMAND_ACTS, skip.effect.key);
+        command_act_encode(&w, &skip);
+        return true;
+    }
+    struct buf value;
+    buf_init(&value, VALUE_SIZE);
+    struct codec_writer w = codec_rewrite(&value);
+    command_consume_encode(&w, &(struct command_consume){TOPIC, copy->position});
+    const struct command_mutation mutations[] = {
+        {COMMAND_CONSUME, skip.effect.key, .value = buf_slice(&value)},
+        {COMMAND_PUT, sim_load_key(world, copy->mail->put_shard, 'O', SIM_MAILS_MAX, keys[1]),
+         .value = SLICE_EMPTY}};
+    struct command_commit commit = {sim_actor_id(actor), .mutations = mutations};
+    commit.mutation_count = (uint32_t)prng_between(&actor->prng, 1, 2);
+    sim_call_set_commit(&actor->call, &commit);
+    buf_deinit(&value);
+    return true;
+}
+
+static void told_worker(struct sim_actor *actor, const struct router_result *result) {
+    struct sim_copy *copy = &actor->call.world->deliveries.accepted;
+    uint8_t key[SIM_KEY_SIZE];
+    const struct command_act done = act_on(actor->call.world, copy, COMMAND_DONE, key);
+    copy->mail = NULL;
+    if (result == NULL || !sim_stream_is_open(&copy->consumer->stream)) { return; }
+    subscription_answer(copy->consumer->subscription, &done);
+    sim_node_touch(copy->consumer->stream.node);
+}
+
+// Returns whether the acknowledgment waits for the worker. Otherwise the two may race.
+static bool offer_to_worker(struct sim_world *world, const struct sim_copy *copy) {
+    struct sim_deliveries *load = &world->deliveries;
+    if (world->plan.id < SIM_PLAN_V13 || world->clients_stop || load->accepted.mail != NULL ||
+        !prng_chance(&load->worker.prng, copy->tries > 1 ? 3 : 1, 4)) {
+        return false;
+    }
+    load->accepted = *copy;
+    sim_actor_start(&load->worker);
+    return prng_chance(&load->worker.prng, 3, 4);
+}
+
 // --- The receiver ---
 
 static enum command_act_kind receive(struct sim_world *world, const struct sim_copy *copy) {
@@ -207,6 +257,7 @@ static void on_copy(struct sim_world *world, struct sim_event *event) {
     SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "mail, answer, position",
              copy->mail - world->deliveries.mails, act.kind, copy->position.commit.v);
     if (act.kind == COMMAND_WORKING) { travel(world, copy); }
+    if (act.kind == COMMAND_DONE && offer_to_worker(world, copy)) { return; }
     if (!sim_stream_is_open(&consumer->stream)) { return; }
     const bool retries = world->plan.newest_version >= CLUSTER_VERSION_RETRIES;
     if (retries && act.kind == COMMAND_LATER && prng_chance(&consumer->stream.prng, 1, 3)) {
@@ -276,6 +327,8 @@ void sim_deliveries_init(struct sim_world *world) {
     }
     load->keeper = (struct sim_actor){.ask = ask_keeper, .told = told};
     sim_actor_init(&load->keeper, world, "keeper", 0);
+    load->worker = (struct sim_actor){.ask = ask_worker, .told = told_worker};
+    sim_actor_init(&load->worker, world, "worker", 0);
     sim_deletions_init(&load->deletions, world);
 }
 
@@ -285,6 +338,7 @@ void sim_deliveries_deinit(struct sim_world *world) {
         sim_actor_deinit(&load->producers[i]);
     }
     sim_actor_deinit(&load->keeper);
+    sim_actor_deinit(&load->worker);
     sim_actor_deinit(&load->deletions.actor);
     for (uint32_t i = 0; i < SIM_CONSUMERS; i++) {
         sim_world_cancel(world, &load->consumers[i].stream.step);

@@ -52,7 +52,9 @@ struct sim_deliveries {
     struct sim_actor keeper;  // sets the topic up, and sends dead letters back
     uint32_t keeper_step;
     struct sim_deletions deletions;
-    struct sim_copy dead;  // that the keeper has found; without a mail: none
+    struct sim_copy dead;      // that the keeper has found; without a mail: none
+    struct sim_actor worker;   // removes accepted messages by a transaction, or skips them
+    struct sim_copy accepted;  // that the worker has; without a mail: none
     struct sim_consumer consumers[SIM_CONSUMERS];
     struct sim_copy copies[SIM_COPIES_MAX];
     struct command_position last[SIM_SHARDS_MAX][SIM_MAIL_KEYS];  // of the receiver

@@ -573,9 +573,7 @@ void sim_node_start(struct sim_node *self) {
         raftlog_destroy(self->log);
         return;
     }
-    if (world->plan.kept_us != 0) {
-        apply_set_kept(node_core_apply(self->core), world->plan.kept_us);
-    }
+    apply_set_kept(node_core_apply(self->core), sim_outcomes_kept_us(&world->plan));
     // The workloads have few rows. Each node caches differently, and all must still agree.
     if (world->plan.id >= SIM_PLAN_V12_SWAPS) {
         const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};

@@ -80,12 +80,15 @@ void sim_wall_clocks_entry(const struct sim_node *node, struct shard_id shard,
 // then applied twice. Runs that allow a wrong majority keep outcomes that much longer.
 void sim_wall_clocks_boot(struct sim_node *node) {
     struct sim_world *world = node->world;
-    const uint64_t error_us = world->plan.clock_error_us_max;
     world->seen.faults[SIM_FAULT_CLOCK_BOOT] |=
         llabs(node->wall_offset_us) >= HOUR_US && !world->net.calm;
-    if (error_us >= APPLY_OUTCOME_KEPT_US && !majority_is_right(&world->plan)) {
-        apply_set_kept(node_core_apply(node->core), APPLY_OUTCOME_KEPT_US + error_us);
+}
+
+uint64_t sim_outcomes_kept_us(const struct sim_plan *plan) {
+    if (plan->clock_error_us_max >= APPLY_OUTCOME_KEPT_US && !majority_is_right(plan)) {
+        return APPLY_OUTCOME_KEPT_US + plan->clock_error_us_max;
     }
+    return plan->kept_us != 0 ? plan->kept_us : APPLY_OUTCOME_KEPT_US;
 }
 
 // LIMIT: after a majority of clocks was ahead, the cluster's time stands still until the clocks

@@ -27,5 +27,7 @@ void sim_wall_clocks_entry(const struct sim_node *node, struct shard_id shard,
                            const struct log_entry *entry);
 // Called when a node has created its core.
 void sim_wall_clocks_boot(struct sim_node *node);
+// Returns how long shards keep outcomes, which allows for large clock errors.
+uint64_t sim_outcomes_kept_us(const struct sim_plan *plan);
 // Called after each turn of a node.
 void sim_wall_clocks_turn(struct sim_wall_clocks *self, const struct sim_node *node);

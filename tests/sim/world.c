@@ -15,6 +15,7 @@
 #include "tests/sim/lasting.h"
 #include "tests/sim/quorums.h"
 #include "tests/sim/recording.h"
+#include "tests/sim/replay.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -637,6 +638,7 @@ static void settle(struct sim_world *self) {
     }
     sim_archive_give_back(&self->archive);
     sim_checks_equality(&self->checks);
+    sim_replay_check(self);
 }
 
 // --- The audit ---
