@@ -88,6 +88,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "digest_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "merge_test",
     data = VERSIONS,
     tags = ["full"],
