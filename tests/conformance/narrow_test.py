@@ -69,5 +69,26 @@ class Reads(Scans):
         self.assertLess(self.received, 3.25 * MIB)
 
 
+class Unmetered:
+    """A relay passes only whole messages. Python outside Linux sees no more, nor does a client whose other calls keep getting responses."""
+
+    def test_pages_shrink_after_a_timeout_and_grow_again(self):
+        def withhold_two_pages(message):
+            if message.method != "Scan" or message.is_request or len(relay.requests("Scan")) > 2:
+                message.forward()
+            else:
+                finished.wait()
+        rows, finished = [(b"a%04d" % number, b"v") for number in range(900)], threading.Event()
+        self.stored.write(dict(rows))
+        db = self.connect(relay := self.relay(withhold_two_pages))
+        self.addCleanup(finished.set)
+        db("scan", name="scan", prefix=b"a", reverse=True, limit=801)
+        self.assertEqual(db.next("scan")["key"], rows.pop()[0])
+        self.stored.write({key: b"newer" for key, _ in rows})
+        self.assertEqual(db.rest("scan"), rows[::-1][:800])
+        self.assertEqual([request.page_rows for request in relay.requests("Scan")], [0, 32, 1, 32])
+
+
+for_clients(globals(), Unmetered, ("Python", "Asyncio", "JavaScript"), "Unmetered")
 for_clients(globals(), Reads, LIBRARIES + BATCHED)
 for_clients(globals(), Scans, COMMANDS)

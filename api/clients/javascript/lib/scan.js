@@ -4,8 +4,9 @@
 const { Missing } = require('./partial.js');
 const { pairOf } = require('./row.js');
 
-const SLOW_PAGE_MS = 1000;
-const SMALL_PAGE_ROWS = 32;
+const SLOW_PAGE_MS = 300; // Health checks give up no sooner.
+const GROW_WITHIN_MS = 1000;
+const SMALL_PAGE_ROWS = 32; // also the ratio between page sizes
 
 // Sets `request.at` to the snapshot's timestamp.
 async function* pages(call, cursor, request) {
@@ -23,11 +24,11 @@ async function* pages(call, cursor, request) {
   call.renew();
   while (!cursor.isDone) {
     let stream;
-    let began;
+    let slowAt;
     try {
       stream = await call.open('Scan', resume);
-      while (!cursor.isDone) {
-        began = performance.now();
+      for (let count = 1, since = performance.now(); !cursor.isDone; count++) {
+        slowAt = performance.now() + SLOW_PAGE_MS;
         const page = await stream.receive(call.patience(), call.limit());
         call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
@@ -39,12 +40,19 @@ async function* pages(call, cursor, request) {
         yield page;
         call.renew();
         if (stream.isSinglePage) break;
+        if (request.pageRows && count % SMALL_PAGE_ROWS === 0) {
+          if (performance.now() - since < GROW_WITHIN_MS) {
+            request.pageRows = request.pageRows === 1 ? SMALL_PAGE_ROWS : 0;
+            break;
+          }
+          since = performance.now();
+        }
       }
     } catch (error) {
       // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
-      if (stream?.link.receivingAt > began + SLOW_PAGE_MS && request.pageRows !== 1) {
+      if (performance.now() > slowAt && request.pageRows !== 1) {
         request.pageRows = request.pageRows === SMALL_PAGE_ROWS ? 1 : SMALL_PAGE_ROWS;
-        call.renew();
+        if (stream.link.receivingAt > slowAt) call.renew(); // Other calls' responses can hide this evidence.
       }
       await call.recover(error);
     } finally {

@@ -10,7 +10,7 @@ from .call import Call
 from .errors import LightconeError
 
 Item = TypeVar("Item", covariant=True)
-_SLOW_RESPONSE = 1.0  # seconds
+_SLOW_RESPONSE = 0.3  # seconds; health checks give up no sooner
 
 
 class Cursor(Protocol[Item]):
@@ -40,14 +40,15 @@ class Resumable(abc.ABC):
         """Returns the next response, or None once closed."""
         self._call.renew()
         while not self._is_closed:
-            stream, began = self._stream, time.monotonic()
+            stream, slow_at = self._stream, time.monotonic() + _SLOW_RESPONSE
             try:
                 if stream is not None:
                     return await stream.receive(self._call.patience() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
                 self._stream = await self._call.open(self._method, self._resume)
             except LightconeError as error:
                 self._disconnect()
-                if stream is not None and stream.link.meter.receiving_at > began + _SLOW_RESPONSE and self._shrink():
+                # The meter can miss a response, so only a new timeout requires its evidence.
+                if stream is not None and time.monotonic() > slow_at and self._shrink() and stream.link.meter.receiving_at > slow_at:
                     self._call.renew()
                 if not self._is_closed:
                     await self._call.recover(error)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Range scans at a single snapshot, with failover."""
+import time
 from typing import Any
 
 from . import lightcone_pb2 as pb
@@ -9,7 +10,8 @@ from .page import Page
 from .row import Row
 from .values import Key, expect, range_of, to_int
 
-_SMALL_PAGE_ROWS = 32
+_SMALL_PAGE_ROWS = 32  # also the ratio between page sizes
+_GROW_WITHIN = 1.0  # seconds
 
 
 class Remainder:
@@ -39,6 +41,7 @@ class Pages(Resumable):
         self._remainder, self._snapshot = remainder, snapshot
         self._request = pb.ScanRequest()
         self._cursor = b""
+        self._small_pages, self._counted_since = 0, 0.0
 
     def _resume(self) -> pb.ScanRequest:
         """The node's cursor keeps the scan in its keyspace after a rename. Releases up to 0.3 need the remaining range instead."""
@@ -53,7 +56,16 @@ class Pages(Resumable):
     def _shrink(self) -> bool:
         rows = self._request.page_rows
         self._request.page_rows = 1 if rows else _SMALL_PAGE_ROWS
+        self._small_pages, self._counted_since = 0, time.monotonic()
         return rows != 1
+
+    def _grow_if_fast(self) -> None:
+        self._small_pages += 1
+        if self._small_pages == _SMALL_PAGE_ROWS:
+            if time.monotonic() - self._counted_since < _GROW_WITHIN:
+                self._request.page_rows = _SMALL_PAGE_ROWS if self._request.page_rows == 1 else 0
+                self._disconnect()
+            self._small_pages, self._counted_since = 0, time.monotonic()
 
     async def _next_page(self) -> Page | None:
         page: Page | None = None if self._remainder.is_empty else await self._receive()
@@ -71,6 +83,8 @@ class Pages(Resumable):
         self._call.nodes.observe(self.timestamp)
         self._remainder.advance(len(page.rows), response)
         self._cursor = response.cursor
+        if self._request.page_rows:
+            self._grow_if_fast()
         return page
 
 
