@@ -88,6 +88,21 @@ class Unmetered:
         self.assertEqual(db.rest("scan"), rows[::-1][:800])
         self.assertEqual([request.page_rows for request in relay.requests("Scan")], [0, 32, 1, 32])
 
+    # Regression: the watch's data passed for the page, and kept extending the timeout.
+    def test_a_stuck_scan_times_out_beside_an_unread_watch(self):
+        finished = threading.Event()
+        db = self.connect(self.relay(lambda message: finished.wait() if message.method == "Scan" else message.forward()), timeout_ms=SHORT)
+        self.addCleanup(finished.set)
+        db("watch", name="watch", prefix=b"w")
+        db("scan", name="scan", prefix=b"a")
+        db.send("next", on="scan")
+        for _ in range(40):  # These fit in the watch's flow control window.
+            if not db.has_answered():
+                self.stored.write({b"w": b"v" * 1200})
+                time.sleep(0.4)
+        self.assertTrue(db.has_answered())
+        self.fails("DEADLINE_EXCEEDED", db.receive)
+
 
 for_clients(globals(), Unmetered, ("Python", "Asyncio", "JavaScript"), "Unmetered")
 for_clients(globals(), Reads, LIBRARIES + BATCHED)

@@ -47,12 +47,12 @@ class FirstPage {
     stream.hold(request.length);
   }
 
-  async receive(patienceMs, limitMs) {
+  async receive(patienceMs, limitMs, deadline = Infinity) {
     const item = newItem(0);
     let reply;
     item.scan = this.#request;
     try {
-      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, Infinity, this.#options.signal));
+      reply = await this.#stream.ask(item, item.scan.length, waiting(patienceMs, limitMs, deadline, this.#options.signal));
     } finally {
       this.#options.slot.leave(reply?.scan !== undefined);
       this.close();

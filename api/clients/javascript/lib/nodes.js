@@ -35,6 +35,7 @@ function makeLink(address, files, token, batchMode) {
     sampledBytes: 0,
     hasDelivered: false, // a call has ended or received a message since that sample
     receivingAt: -Infinity, // when a large response was last seen arriving
+    watches: new Set(), // While the program does not read one, its data looks like a large response.
     greeting: undefined,
     isGreeted: false,
     isLegacy: false, // the node runs release 0.3 or earlier

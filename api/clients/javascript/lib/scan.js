@@ -29,7 +29,8 @@ async function* pages(call, cursor, request) {
       stream = await call.open('Scan', resume);
       for (let count = 1, since = performance.now(); !cursor.isDone; count++) {
         slowAt = performance.now() + SLOW_PAGE_MS;
-        const page = await stream.receive(call.patience(), call.limit());
+        const deadline = stream.link.watches.size > 0 ? performance.now() + call.limit() : Infinity;
+        const page = await stream.receive(call.patience(), call.limit(), deadline);
         call.mayBatch = false; // Later pages need the flow control of a stream of their own.
         token = page.cursor;
         if (isResumed && token.length === 0) break; // The node has ignored it. Behind a proxy, the greeting cannot tell.
@@ -52,7 +53,7 @@ async function* pages(call, cursor, request) {
       // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
       if (performance.now() > slowAt && request.pageRows !== 1) {
         request.pageRows = request.pageRows === SMALL_PAGE_ROWS ? 1 : SMALL_PAGE_ROWS;
-        if (stream.link.receivingAt > slowAt) call.renew(); // Other calls' responses can hide this evidence.
+        if (stream.link.receivingAt > slowAt && stream.link.watches.size === 0) call.renew(); // Other calls' responses can hide this evidence.
       }
       await call.recover(error);
     } finally {

@@ -163,6 +163,7 @@ class Stream {
     this.#messages = this.#call[Symbol.asyncIterator]();
     this.#call.on('status', ({ code }) => { this.isComplete = code === grpc.status.OK; });
     link.calls.add(this.#call);
+    if (method === 'Watch') link.watches.add(this);
     this.#signal = options.signal;
     this.#unsubscribe = onAbort(options.signal, () => this.#call.cancel());
   }
@@ -181,8 +182,8 @@ class Stream {
   }
 
   // Returns the next message; the end of the stream is an error. Waits for `patienceMs`, or up to `limitMs` while other requests get responses.
-  async receive(patienceMs, limitMs = 0) {
-    const disarm = watchProgress(this.link, waiting(patienceMs, limitMs), () => {
+  async receive(patienceMs, limitMs = 0, deadline = Infinity) {
+    const disarm = watchProgress(this.link, waiting(patienceMs, limitMs, deadline), () => {
       this.#isSilent = true;
       this.#call.cancel();
     });
@@ -215,6 +216,7 @@ class Stream {
     this.#slot?.leave();
     this.#place?.leave(this.#hasResponded);
     this.#call.cancel();
+    this.link.watches.delete(this);
     this.#nodes.release(this.link, this.#call);
   }
 }

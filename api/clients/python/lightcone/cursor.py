@@ -48,8 +48,9 @@ class Resumable(abc.ABC):
             except LightconeError as error:
                 self._disconnect()
                 # The meter can miss a response, so only a new timeout requires its evidence.
-                if stream is not None and time.monotonic() > slow_at and self._shrink() and stream.link.meter.receiving_at > slow_at:
-                    self._call.renew()
+                if stream is not None and time.monotonic() > slow_at and self._shrink():
+                    if stream.link.meter.receiving_at > slow_at and not stream.link.meter.watches:
+                        self._call.renew()
                 if not self._is_closed:
                     await self._call.recover(error)
         self._disconnect()

@@ -38,6 +38,7 @@ class Meter:
     def __init__(self) -> None:
         self.has_delivered = False  # a call has ended or received a message since the last sample
         self.receiving_at = 0.0  # when a large response was last seen arriving
+        self.watches: set[int] = set()  # While the program does not read one, its data looks like a large response.
         self._tag = _USER_TIMEOUT_MS + next(_numbers) % 100000
         self._fds: list[int] | None = None
         self._bytes = 0

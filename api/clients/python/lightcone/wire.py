@@ -157,6 +157,8 @@ class Stream:
             if isinstance(error, _FAILURES):
                 raise _translate(nodes, link, method, error) from None
             raise
+        if method == "Watch":
+            link.meter.watches.add(id(self))
 
     def _nest(self, request: bytes | None, timeout: float | None) -> RawStream | None:
         nested: batched.Steps | batched.FirstPage = batched.Steps(timeout) if request is None else batched.FirstPage(timeout)
@@ -189,8 +191,9 @@ class Stream:
         if not slot and self._method == "Transact":  # A transaction that has begun goes ahead of new ones.
             slot = Slot(self._nodes.throttles.steps)
             slot.throttle.try_enter(slot, skips_queue=True)
+        deadline = time.monotonic() + limit if self._method == "Scan" and self.link.meter.watches else self._deadline
         try:
-            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit), self._deadline))
+            message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit), deadline))
         except _FAILURES as error:
             failure = _translate(self._nodes, self.link, self._method, error)
             if self.sent > _PROXY_LIMIT and isinstance(failure, Unavailable) and "RST_STREAM" in failure.message:
@@ -212,6 +215,7 @@ class Stream:
     def close(self) -> None:
         if not (sys.is_finalizing() or fork.is_unsafe) and self._closing.acquire(blocking=False):
             self._call.cancel()
+            self.link.meter.watches.discard(id(self))
             if slot := self.slot:
                 slot.leave()
             if self.place:
