@@ -22,17 +22,22 @@ struct replay {
     struct apply *machines[MACHINE_COUNT];
 };
 
-static void restart(struct replay *self, int which) {
-    const struct sim_checks *checks = &self->world->checks;
-    apply_destroy(self->machines[which]);
-    struct apply *apply = self->machines[which] = apply_create(self->stores[which]);
-    apply_set_kept(apply, sim_outcomes_kept_us(&self->world->plan));
+static struct apply *open_machine(const struct sim_world *world, struct engine *store) {
+    const struct sim_checks *checks = &world->checks;
+    struct apply *apply = apply_create(store);
+    apply_set_kept(apply, sim_outcomes_kept_us(&world->plan));
     for (uint32_t i = 0; i < checks->shard_count; i++) {
         const struct sim_shard_record *it = &checks->shards[i];
         if (it->first_start == NULL) { continue; }
         apply_set_epoch(apply, it->id, 1);
         apply_set_range(apply, it->id, bytes_slice(it->first_start), bytes_slice(it->first_end));
     }
+    return apply;
+}
+
+static void restart(struct replay *self, int which) {
+    apply_destroy(self->machines[which]);
+    self->machines[which] = open_machine(self->world, self->stores[which]);
 }
 
 // Returns the index after which the log of a split's right half begins.
@@ -133,7 +138,27 @@ static bool advance(struct replay *self, const struct sim_shard_record *record) 
     return index > first;
 }
 
+// Many runs have no consistency checks, so this adds the digest of one replica's final state. It
+// returns the index, or 0 if there is no replica.
+static uint64_t report_final_state(struct sim_world *world, struct sim_shard_record *record) {
+    if (shard_id_equal(record->id, SHARD_CATALOG)) { return 0; }
+    const struct sim_node *holder = sim_checks_holder(&world->checks, record->id);
+    if (holder == NULL) { return 0; }
+    struct apply *apply = open_machine(world, holder->data);  // the node's own may be digesting
+    const uint64_t index = apply_machine(apply)->applied(apply, record->id);
+    if (index > 0) {
+        record->reports[hash64_u64(index) % SIM_REPORTS_MAX] =
+            (struct sim_digest){index, digest_of(apply, record->id, UINT32_MAX).digest};
+    }
+    apply_destroy(apply);
+    return index;
+}
+
 void sim_replay_check(struct sim_world *world) {
+    uint64_t final_indexes[SIM_CHECK_SHARDS_MAX] = {0};
+    for (uint32_t i = 0; i < world->checks.shard_count; i++) {
+        final_indexes[i] = report_final_state(world, &world->checks.shards[i]);
+    }
     struct replay self = {.world = world};
     prng_init(&self.prng, world->plan.seed);
     for (int which = 0; which < MACHINE_COUNT; which++) {
@@ -144,6 +169,13 @@ void sim_replay_check(struct sim_world *world) {
         advanced = false;
         for (uint32_t i = 0; i < world->checks.shard_count; i++) {
             advanced |= advance(&self, &world->checks.shards[i]);
+        }
+    }
+    const struct state_machine *machine = apply_machine(self.machines[BATCHED]);
+    for (uint32_t i = 0; i < world->checks.shard_count && world->losses.disasters == 0; i++) {
+        const struct shard_id shard = world->checks.shards[i].id;
+        if (machine->applied(machine->ctx, shard) < final_indexes[i]) {
+            sim_fail(world, "replay of shard %" PRIu64 ": it did not reach the end", shard.v);
         }
     }
     for (int which = 0; which < MACHINE_COUNT; which++) {

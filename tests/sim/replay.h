@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // replay.h - applies the committed logs again, to check that only the log determines the state.
-// Invariants: uses its own stores and random stream, so it does not change the run.
+// Invariants: writes only to its own stores, and has its own random stream.
 // Ownership:  borrows the entries that the checks have recorded.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md "Checkers"

@@ -636,9 +636,9 @@ static void settle(struct sim_world *self) {
         sim_watches_finish(self);
         if (!await_rest(self)) { return; }
     }
+    if (!self->failed) { sim_replay_check(self); }
     sim_archive_give_back(&self->archive);
     sim_checks_equality(&self->checks);
-    sim_replay_check(self);
 }
 
 // --- The audit ---

@@ -522,6 +522,7 @@ static void test_apply_half_an_entry_is_never_in_the_store(void **state) {
     const struct command_resolution items[] = {item_of(&one_later, COMMAND_DECIDE_PROBE, 0),
                                                item_of(&one, COMMAND_DECIDE_ABORT, 0),
                                                item_of(&two, COMMAND_DECIDE_COMMIT, c)};
+    restart();
     const uint64_t batches = sim_engine_sequence(f.engine);
     f.clock.v += 10;
     resolve_items(items, 3, answers);
