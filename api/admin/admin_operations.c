@@ -131,7 +131,9 @@ char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_ke
                                  catalog_node_count(node_core_catalog(admin__core(call))) >= 3;
     if (operations != NULL && (with_policy || is_unreplicated)) {
         operations_check_policy(operations, keyspace, &listener);
-        operations_check_goal(operations, keyspace, call->previous_goal, &listener);
+        if (!call->keeps_goal) {
+            operations_check_goal(operations, keyspace, call->previous_goal, &listener);
+        }
     }
     if (shard_is_strict(keyspace->id) &&
         may_lead_in_several_regions(node_core_catalog(admin__core(call)), &keyspace->policy)) {

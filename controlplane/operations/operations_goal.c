@@ -204,11 +204,13 @@ void operations_check_goal(const struct operations *self, const struct catalog_k
     const enum catalog_survive higher = previous > usual ? previous : usual;
     if (goal < higher && nodes != 0 && catalog_keyspace_voters(keyspace) > 1) {
         const char *name = catalog_survive_name(higher);
+        // The regions may be restricted for data residency, so no command lifts that.
+        const char *advice = goal < usual ? "; to avoid that, add regions to --regions" : "";
+        if (goal < allowed) { advice = "; to raise it, use --survive auto"; }
         operations__say(listener->fact, listener->ctx,
                         "the survival goal is %s instead of %s, so losing one %s can stop "
-                        "the keyspace; to raise it, run `keyspace alter %s --survive %s%s`",
-                        catalog_survive_name(goal), name, name, keyspace->name, name,
-                        allowed < usual ? " --regions any" : "");
+                        "the keyspace%s",
+                        catalog_survive_name(goal), name, name, advice);
     }
     mem_free(survey);
 }

@@ -150,9 +150,9 @@ class SurvivalTest(KeyspaceCase):
         cls.command("cluster settings disks.low_percent=0 disks.full_percent=0")
 
     def test_a_lower_goal_gets_a_warning(self):
-        for line, text in (("create a", None), ("alter a --survive zone", "is zone instead of region.*alter a --survive region`"),
+        for line, text in (("create a", None), ("alter a --survive zone", "is zone instead of region.*use --survive auto"),
                            ("alter a --retention 1d", None), ("alter a --survive region", None), ("alter a --survive auto", None),
-                           ("alter a --regions region1,region2", "is zone instead of region.*--regions any`"),
+                           ("alter a --regions region1,region2", "is zone instead of region.*add regions"), ("alter a --leaders region1", None),
                            ("create b --survive node --format json", r"^\{.*is node instead of region"), ("create c --replicas 1", "with 1 voter")):
             with self.subTest(line):
                 self.assertRegex(self.command(f"keyspace {line}").stderr, text or "^$")
@@ -162,7 +162,8 @@ class SurvivalTest(KeyspaceCase):
     def test_a_goal_that_the_cluster_cannot_meet_yet_is_not_lowered_silently(self):
         with Cluster(1) as cluster:
             cli(*"keyspace create t --survive region".split(), address=cluster.found().addresses)
-            self.assertIn("is zone instead of region", cli(*"keyspace alter t --survive zone".split(), address=cluster.addresses).stderr)
+            warning = cli(*"keyspace alter t --survive zone".split(), address=cluster.addresses).stderr
+            self.assertRegex(warning, "is zone instead of region[^;]*\n")  # without advice that the cluster cannot follow
 
     # Regression: with `--survive zone`, a quorum in one of three regions went unreported.
     def test_health_names_a_region_that_would_stop_a_keyspace(self):
