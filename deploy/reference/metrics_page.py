@@ -28,7 +28,8 @@ Leaders report missing voters and replication lag, so aggregate these across nod
 in `shards_without_leader`, so take its maximum."""),
     "clock_offset_seconds": ("Clocks and peers", """
 Drift is averaged over up to two minutes. It is noisy at first, and includes steps too small to count as jumps. The
-hybrid logical clock (HLC) leads after a clock was set back, or while a peer's clock is ahead. A peer's series are
+hybrid logical clock (HLC) leads while a peer's clock is slightly ahead, or after most clocks were set back. A large
+step on one node shows in its offset instead. A peer's series are
 removed when it is decommissioned."""),
     "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are sampled in one turn of 16."),
     "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
