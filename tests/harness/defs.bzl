@@ -3,11 +3,11 @@
 
 load("//deploy/bazel:defs.bzl", "CPU_BOUND")
 
-def waiting_test(name, src, args = [], data = [], tags = [], **kwargs):
+def waiting_test(name, src, args = [], data = [], tags = [], timeout = "long", **kwargs):
     """A test that mostly waits, and so takes one slot."""
     native.sh_test(
         name = name,
-        timeout = "long",
+        timeout = timeout,
         srcs = ["//tests/harness:run"],
         args = ["--staged", "$(rootpath %s)" % src] + args,
         data = depset([src, "//tests/harness:launcher"] + data).to_list(),

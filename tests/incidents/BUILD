@@ -16,7 +16,6 @@ filegroup(
 
 DATA = [
     ":fixtures",
-    "//:docs/how-to/production-checklist.md",
     "//:docs/reference/partitions.md",
     "//:docs/how-to/incidents.md",
 ]
@@ -24,12 +23,6 @@ DATA = [
 cluster_test(
     name = "page_test",
     data = DATA,
-)
-
-cluster_test(
-    name = "go_live_test",
-    data = DATA,
-    tags = ["full"],
 )
 
 cluster_test(

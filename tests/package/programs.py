@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where the checkout and its programs are, and how the tests run a command."""
+import functools
 import os
 import pathlib
 import re
@@ -41,3 +42,26 @@ def until(what: str, probe: Callable[[], T]) -> T:
             raise AssertionError(f"waited in vain for {what}")
         time.sleep(0.1)
     return result
+
+
+@functools.cache
+def help_of(command: str) -> str:
+    return run(LIGHTCONE, "help", *command.split())
+
+
+def listed(noun: str) -> str:
+    return help_of(noun).split("\nCommands\n")[1].split("\n\n")[0]
+
+
+def nouns() -> list[str]:
+    return re.findall(r"(?m)^  (\w+)", listed(""))
+
+
+def commands_of(noun: str) -> list[str]:
+    if "\nusage: " in help_of(noun):
+        return [noun]
+    return [" ".join(name.split()) for name in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+\b(?=\s))*)", listed(noun))]
+
+
+def commands() -> list[str]:
+    return [command for noun in nouns() for command in commands_of(noun)]

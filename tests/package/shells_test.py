@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Completion in the real zsh and fish, and the pages in the real man, compared with what `lightcone help` says."""
-import functools
 import os
 import pathlib
 import pty
@@ -10,30 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
-from programs import LIGHTCONE, PATIENCE_S, run
-
-
-@functools.cache
-def help_of(command):
-    return run(LIGHTCONE, "help", *command.split())
-
-
-def listed(noun):
-    return re.search(r"\nCommands\n(.*?)\n\n", help_of(noun), re.S)[1]
-
-
-def nouns():
-    return re.findall(r"(?m)^  (\w+)", listed(""))
-
-
-def commands_of(noun):
-    if "\nusage: " in help_of(noun):
-        return [noun]
-    return [" ".join(name.split()) for name in re.findall(r"(?m)^  ([a-z-]+(?: [a-z-]+\b(?=\s))*)", listed(noun))]
-
-
-def commands():
-    return [command for noun in nouns() for command in commands_of(noun)]
+from programs import LIGHTCONE, PATIENCE_S, commands, commands_of, help_of, nouns, run
 
 
 def options_of(command):

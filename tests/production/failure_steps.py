@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Failures, from one process to the whole cluster, and the recovery from each."""
+import re
+
+from deployment import FOLLOWER, Deployment, Machine
+from programs import until
+from routine_steps import initialize, open_shop, spans_regions
+
+BACKUPS = "/var/lib/lightcone-backup"
+
+
+def ids(machines: list[Machine]) -> str:
+    return ",".join(str(it.id) for it in machines)
+
+
+def crash(site: Deployment) -> None:
+    unit = site.machines[0].unit
+    site.release(unit)
+    site.shell(f"systemctl kill --signal=SEGV --kill-whom=main {unit}")
+    until("the restart by systemd", lambda: (site.state(unit, "NRestarts"), site.state(unit, "SubState")) == ("1", "running"))
+    site.supervise(unit)
+    site.wait_healthy()
+
+
+def region_outage(site: Deployment) -> None:
+    """The lost region has the shop's leaders, and the first address of every client."""
+    def alerts() -> set[str]:
+        return {it["instance"] for it in site.prometheus.query('ALERTS{alertname="NodeDown",alertstate="firing"}')}
+
+    lost = site.region("eu")
+    site.cli("keyspace alter shop --leaders eu --wait")
+    until("leaders in eu", lambda: {it["leader"] for it in site.json("shard list shop")["shards"]} <= {it.id for it in lost})
+    shard = site.json("shard list carts@eu")["shards"][0]["id"]
+    site.cli(f"shard split {shard} m")
+    site.shows("shard list carts@eu", " m +- ")
+    began = site.json("cluster status")["hlc"]
+    site.power_off(lost)
+    site.check()
+    until("NodeDown", lambda: alerts() == {it.http for it in lost})
+    site.shows("cluster status", "nodes live +4 of 6")
+    site.cli("kv add carts@us grace pen")
+    site.cli(f"shard merge {shard} --no-wait")  # cannot proceed while its region is down
+    site.shows("shard list carts@eu", "merg")
+    site.cli(f"shard cancel {shard}")
+    site.app.wait_for_messages()
+    site.power_on(lost)
+    site.wait_healthy()
+    until("the end of NodeDown", lambda: not alerts())
+    site.shows("kv count carts@eu", "^2$")
+    assert [bool(it.get("merge")) for it in site.json("shard list carts@eu")["shards"]] == [False, False]
+    report = site.cli(f"report --from {began}")
+    assert re.search("Region eu was .*down", report) and "Replicas had converged" in report, report
+    site.cli("keyspace alter shop --leaders any")
+
+
+def point_in_time_restore(site: Deployment) -> None:
+    """The follower's log has no gap, although it ran through all the steps so far."""
+    orders = site.app.paid.copy()
+    moment = site.json("kv put shop marker before")["timestamp"]
+    site.cli("kv put shop marker after")
+    site.stop(FOLLOWER)  # saves all acknowledged commits
+    site.start(FOLLOWER)
+    assert sum(it["keyspace"] == "shop" for it in site.json(f"backup list {BACKUPS}")["backups"]) == 1
+    site.cli(f"backup restore {BACKUPS} --keyspace shop --until {moment} --into past")
+    site.app.audit("past", orders)
+    assert site.cli("kv export past") == site.cli(f"kv export shop --at {moment}")
+    site.cli("keyspace delete past")
+
+
+def cluster_restore(site: Deployment) -> None:
+    """Every disk is lost. The application resumes on a new cluster, with its restored grants and topics."""
+    site.app.stop()
+    site.stop("lightcone-mail", FOLLOWER)
+    notes = site.cli("kv export notes")
+    site.power_off(site.machines)
+    site.wipe(site.machines)
+    site.power_on(site.machines)
+    initialize(site)
+    site.cli(f"backup restore {BACKUPS} --all --until latest")
+    assert site.cli("kv export notes") == notes
+    assert site.cli("kv members carts@ap grace") == "pen\n"
+    open_shop(site)
+    site.app.wait_for_messages()
+
+
+def recover(site: Deployment, lost: list[Machine], command: str, options: str = "") -> None:
+    """Recovers from the permanent loss of some machines, and replaces them."""
+    survivor = next(it for it in site.machines if it not in lost)
+    site.expected_errors.append("starting a new chain: an unsafe recovery")
+    site.wait_healthy()
+    site.power_off(lost)
+    line = f"{command} --address {survivor.rpc} --gone {ids(lost)}"
+    until("a recovery plan", lambda: "--confirm" in site.attempt(f"lightcone {line} 2>&1").stdout)
+    site.cli(f"{line} --confirm {site.json(line)['token']} --reason fire {options}")
+    site.wipe(lost)
+    site.power_on(lost)
+    site.wait_healthy()
+    until("a voter in each region", lambda: spans_regions(site, "shop"))
+
+
+def shard_recovery(site: Deployment) -> None:
+    """A keyspace that is confined to two regions loses the one with its quorum. The shop keeps serving."""
+    site.cli("keyspace delete carts; lightcone keyspace erase carts")
+    site.cli("keyspace create local --regions us,ap --wait")
+    site.cli("kv put local a 1")
+    regions = [site.node(it["node"]).region for it in site.json("shard list local")["shards"][0]["replicas"]]
+    recover(site, site.region(max(regions, key=regions.count)), "shard unsafe-recover")
+    assert site.cli("kv get local a") == "1"
+    site.cli("keyspace delete local; lightcone keyspace erase local")
+
+
+def cluster_recovery(site: Deployment) -> None:
+    """Two regions are lost. The buyers pause first, because this recovery may lose commits that the third has not received."""
+    site.app.stop()
+    recover(site, site.region("us", "ap"), "cluster unsafe-recover", "--force")
+    site.app.start()
+    site.app.wait_for_messages()
