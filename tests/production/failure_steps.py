@@ -3,7 +3,9 @@
 import re
 
 from deployment import FOLLOWER, Deployment, Machine
-from programs import until
+from log_lines import parse
+from packages import VERSION, made
+from programs import run, until
 from routine_steps import initialize, open_shop, spans_regions
 
 BACKUPS = "/var/lib/lightcone-backup"
@@ -14,11 +16,20 @@ def ids(machines: list[Machine]) -> str:
 
 
 def crash(site: Deployment) -> None:
+    """The journal gets a stack trace, which the packaged symbols resolve."""
     unit = site.machines[0].unit
+    site.expected_errors.append(rf"\[{site.state(unit, 'MainPID')}\]: .*event=node.fatal why=SIGSEGV ")
     site.release(unit)
     site.shell(f"systemctl kill --signal=SEGV --kill-whom=main {unit}")
     until("the restart by systemd", lambda: (site.state(unit, "NRestarts"), site.state(unit, "SubState")) == ("1", "running"))
     site.supervise(unit)
+    (report,) = (it for it in parse(site.shell(f"journalctl --all --output=cat --priority=err --unit={unit}")) if it["event"] == "node.fatal")
+    assert report["version"] == VERSION, report
+    run("dpkg-deb", "--extract", made("lightcone-dbgsym_*.deb"), site.folder / "symbols")
+    (symbols,) = (site.folder / "symbols").rglob(f"{report['build_id'][2:]}.debug")
+    offsets = re.findall(r"lightconed\+(\w+)", " ".join(report.values()))
+    functions = run("addr2line", "--functions", "--exe", symbols, *offsets).splitlines()[::2]
+    assert len(functions) >= 2 and "??" not in functions, (functions, report)
     site.wait_healthy()
 
 

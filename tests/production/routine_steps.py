@@ -55,12 +55,13 @@ def deploy(site: Deployment) -> None:
 
 
 def sandbox(site: Deployment) -> None:
-    """Nodes can read the kernel's clock state, and lack the capability to change it."""
+    """Nodes can read the kernel's clock state, and lack the capability to change it. Their library hooks work."""
     clocks = site.cli("node skew")
     assert clocks.count("synchronized") == 6, clocks
     for unit in (FOLLOWER, *(it.unit for it in site.machines)):
         status = site.shell(f"cat /proc/{site.state(unit, 'MainPID')}/status")
         assert re.search(r"(?s)CapBnd:\t0+\n.*NoNewPrivs:\t1\nSeccomp:\t2", status), status
+        assert "event=daemon.unprotected" not in site.journal(unit)
 
 
 class Checklist(Reader):
