@@ -31,6 +31,7 @@ def keys(site: Deployment) -> None:
     site.cli("bench --keyspace copy --seconds 1 --unique --journal acknowledged")
     site.cli("kv verify copy acknowledged")
     assert int(site.cli("kv count copy")) > int(site.shell("wc -l <acknowledged")) > 0
+    site.cli("kv verify notes acknowledged", code=1)
 
 
 def transactions(site: Deployment) -> None:
@@ -59,7 +60,8 @@ def keyspaces(site: Deployment) -> None:
     site.cli(f"kv put copy secret {secret}")
     site.shell(search)
     site.shell(f"lightcone keyspace delete copy; lightcone keyspace erase copy; lightcone cluster purge --erased --wait-seconds {PATIENCE_S}")
-    assert site.attempt(search).returncode != 0, "the purge has left a copy"
+    code = until("a search that no deleted file interrupts", lambda: {site.attempt(search).returncode} - {2})
+    assert code == {1}, "the purge has left a copy"
     site.cli("keyspace create carts --everywhere")
     site.cli("kv add carts@eu ada book")
     site.shows("kv count carts@ap", "^1$")
@@ -101,6 +103,7 @@ def nodes(site: Deployment) -> None:
         site.shows("op list", "^node 3, drained")
         site.cli(undo)
         site.shows("node list", "^ *3 +live ")
+        until("the end of the drain", lambda: "node 3, drained" not in site.cli("op list"))
     version = site.json("cluster upgrade")["cluster_version"]
     assert [it["cluster_version"] for it in site.json("cluster status")["spoken_versions"]] == [version] * 6
 
@@ -156,10 +159,12 @@ def ledger(site: Deployment) -> None:
     for line in ("ledger keygen example.com/shop --out book", "kv put shop customer Lovelace", seal, "ledger prove book customer >proof"):
         site.cli(line)
     assert "Lovelace" in site.cli("ledger verify proof --public-key book.pub")
+    site.shell("grep -r Lovelace book")
     for line in ("kv delete shop customer", seal, "ledger erase book customer --signing-key book.key --reason request"):
         site.cli(line)
     site.shell("grep -r Lovelace book", code=1)
     site.cli("ledger verify book --public-key book.pub --live shop")
+    site.cli("ledger verify book --public-key book.pub --live notes", code=1)
     (pin,) = pins()
     site.cli(f"pin release shop {pin}")
     assert not pins()

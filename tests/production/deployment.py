@@ -39,7 +39,9 @@ class Deployment:
         self.machines = [Machine(number) for number in range(1, 7)]
         self.addresses = ",".join(it.rpc for it in self.machines)
         self.invocations: dict[str, str] = {}  # of the units that must keep running
-        self.expected_errors = [r"lightcone backup follow: .*retrying: "]  # patterns for the lines of check_logs
+        self.expected_errors: list[str] = []  # patterns for the lines of check_logs
+        self.late_errors: list[str] = []  # those of the previous step
+        self.checked_lines: set[str] = set()
         self.unused_commands = set(commands())
         self.app = BoxOffice(self.addresses, self.folder)
         self.enter = (*root.enter("--net"), f"LIGHTCONE_ADDRESS={self.addresses}", "LIGHTCONE_CERTS=/srv/certs/root")
@@ -112,6 +114,8 @@ class Deployment:
     def release(self, *units: str) -> None:
         """Announces that the units are about to stop."""
         self.check_units()
+        if any(it.unit in units for it in self.machines):
+            self.expected_errors.append(r"lightcone backup follow: .*retrying: ")
         for unit in units:
             del self.invocations[unit]
 
@@ -159,9 +163,14 @@ class Deployment:
         """A node's unit gives stray output the priority of an error. The CLI starts its errors with the command's name."""
         read = "journalctl --quiet --all --output=with-unit --unit='lightcone*'"
         lines = self.shell(f"journalctl --sync; {read} --priority=err").splitlines()
-        lines += re.findall(r".*\]: lightcone [a-z ]+: .*", self.shell(f"{read} --identifier=lightcone"))
-        unexpected = [line for line in lines if not any(re.search(pattern, line) for pattern in self.expected_errors)]
+        lines += re.findall(r".*\]: (?:lightcone [a-z ]+|warning): .*", self.shell(f"{read} --identifier=lightcone"))
+        patterns = self.expected_errors + self.late_errors
+        unexpected = [line for line in lines if line not in self.checked_lines and not any(re.search(it, line) for it in patterns)]
+        self.checked_lines.update(lines)
         assert not unexpected, "unexpected errors:\n" + "\n".join(unexpected[:30])
+
+    def begin_step(self) -> None:
+        self.late_errors, self.expected_errors = self.expected_errors, []
 
     def check(self) -> None:
         self.check_units()

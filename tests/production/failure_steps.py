@@ -112,12 +112,15 @@ def recover(site: Deployment, lost: list[Machine], command: str, options: str = 
 def shard_recovery(site: Deployment) -> None:
     """A keyspace that is confined to two regions loses the one with its quorum. The shop keeps serving."""
     site.cli("keyspace delete carts; lightcone keyspace erase carts")
+    site.cli("cluster settings balance=off")
     site.cli("keyspace create local --regions us,ap --wait")
     site.cli("kv put local a 1")
-    regions = [site.node(it["node"]).region for it in site.json("shard list local")["shards"][0]["replicas"]]
+    site.wait_healthy()
+    regions = [site.node(it["node"]).region for it in site.json("shard list local")["shards"][0]["replicas"] if it["role"] == "voter"]
     recover(site, site.region(max(regions, key=regions.count)), "shard unsafe-recover")
     assert site.cli("kv get local a") == "1"
     site.cli("keyspace delete local; lightcone keyspace erase local")
+    site.cli("cluster settings balance=default")
 
 
 def cluster_recovery(site: Deployment) -> None:
@@ -126,3 +129,12 @@ def cluster_recovery(site: Deployment) -> None:
     recover(site, site.region("us", "ap"), "cluster unsafe-recover", "--force")
     site.app.start()
     site.app.wait_for_messages()
+
+
+def restore_after_recovery(site: Deployment) -> None:
+    """The follower has resumed by itself."""
+    orders = site.app.paid.copy()
+    site.stop(FOLLOWER)
+    site.start(FOLLOWER)
+    site.cli(f"backup restore {BACKUPS} --keyspace shop --until latest --into recovered")
+    site.app.audit("recovered", orders)

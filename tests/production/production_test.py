@@ -21,7 +21,7 @@ STEPS = (
     command.scheduled_backups, command.etcd_import, command.diagnostics,
     routine.certificate_rotation, routine.rolling_restart,
     failure.crash, failure.region_outage, failure.point_in_time_restore, failure.cluster_restore,
-    routine.node_replacement, failure.shard_recovery, failure.cluster_recovery,
+    routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
     command.every_command_has_run,
 )
 
@@ -41,6 +41,7 @@ class Production(unittest.TestCase):
         if self.unfinished:
             self.skipTest(f"{self.unfinished} has failed")
         Production.unfinished = step.__name__
+        self.site.begin_step()
         try:
             step(self.site)
             self.site.check()

@@ -90,15 +90,15 @@ def restart_drained(site: Deployment, machine: Machine) -> None:
 
 def checklist(site: Deployment) -> None:
     page = Checklist(site)
-    goal = site.json("keyspace show shop")["policy"]["survive"]
     page.look("--check")
     page.look("node skew")
-    for words in ("cert show", "grant list", "cluster settings", "kv put", "node list", "keyspace alter"):
-        page.act(words)
+    for words in ("cert show", "grant list", "cluster settings", "kv put", "node list"):
+        page.look(words)
+    page.act("keyspace alter")
     page.look("op why")
     until("the audit record", lambda: re.search(r"event=audit.refused .*user=app ", site.shell("cat /var/log/lightcone/audit-*.log")))
     shop = site.json("keyspace show shop")
-    assert shop["retention_ms"] == 86_400_000 and shop["policy"]["survive"] in (goal, "region"), shop
+    assert shop["retention_ms"] == 86_400_000 and shop["policy"]["survive"] in ("auto", "region"), shop
     assert spans_regions(site, "shop")
     orders = site.app.paid.copy()
     for words in ("backup create", "backup verify", "backup restore"):
