@@ -32,7 +32,7 @@ struct admin_call {
     struct hlc_ts created;  // of a new keyspace
     struct catalog_place_shard place;
     enum catalog_survive previous_goal;  // of an altered keyspace other than a home
-    bool keeps_goal;                     // the request alters neither the goal nor the regions
+    bool keeps_goal;                     // the request alters no goal, regions or voters
     bool cancels_merge;
     uint64_t version;     // of the shard's entry in the catalogue when it was asked for
     void *progress;       // of a call that works in portions, in the call's arena

@@ -190,6 +190,7 @@ void admin__keyspace_alter(struct admin_call *call) {
     }
     if (admin__failed(call, st, &err)) { return; }
     if (!shard_is_home(keyspace->id)) { call->previous_goal = keyspace->policy.survive; }
-    call->keeps_goal = (command.sets & (CATALOG_POLICY_SURVIVE | CATALOG_POLICY_ALLOWED)) == 0;
+    call->keeps_goal = (command.sets & (CATALOG_POLICY_SURVIVE | CATALOG_POLICY_ALLOWED |
+                                        CATALOG_POLICY_VOTERS)) == 0;
     admin__alter(call, &command, reply);
 }
