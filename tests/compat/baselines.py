@@ -47,7 +47,9 @@ INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
 
 def released(name: str) -> list[str]:
     """Returns the facts of all releases."""
-    return [fact for path in FOLDER.glob(f"*/{name}.txt") for fact in path.read_text().splitlines()]
+    facts = [fact for path in FOLDER.glob(f"*/{name}.txt") for fact in path.read_text().splitlines()]
+    assert facts, f"no release has the baseline {name}"
+    return facts
 
 
 def lost(before: Iterable[str], now: Iterable[str]) -> str:
