@@ -41,7 +41,7 @@ enum state_span {
     STATE_SPAN_COUNT
 };
 
-// A digest of each span, which only explains a mismatch. Without one of the metadata, none is known.
+// A digest of each span, to explain a mismatch. They are unknown if that of the metadata is zero.
 struct state_span_digests {
     uint64_t of[STATE_SPAN_COUNT];
 };

@@ -55,8 +55,8 @@ void apply_destroy(struct apply *self);
 // ABORTED_RETRY with a command_txn_answer: a foreign lock is in the way (LOCKED: nothing is kept,
 // the same command may be proposed again), or a read has been overwritten (READ). The result of a
 // prepare is one command_txn_answer, that of resolutions one each; status OK.
-// A store that fails to read or write stops the process: a replica that skips an entry has diverged. (Taking in
-// a snapshot gives the store's error back instead: the shard is hollow then anyway.)
+// A store that fails to read or write stops the process: a replica that skips an entry has
+// diverged. (Taking in a snapshot gives the store's error back instead: the shard is hollow then.)
 // ingest_end() before the last chunk was taken changes nothing: hollow() still says so.
 const struct state_machine *apply_machine(struct apply *self);
 // Tells the epoch under which entries of the shard count, before a command of it is applied. This

@@ -334,8 +334,8 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
     return is_known;
 }
 
-// Items see each other through `decided` and `merged`. That is enough, because transactions that are
-// prepared together share no keys but merged ones.
+// Items see each other through `decided` and `merged`. That is enough, because transactions that
+// are prepared together share no keys but merged ones.
 bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
                          const struct command_resolution *items, uint32_t count) {
     apply__reads_begin(self);
