@@ -394,10 +394,16 @@ class ReplaceTest(RestoreCase):
             run.wait()
 
     def kill_after_swap(self, *source: object) -> None:
+        def home() -> bytes:
+            return self.cluster.shards(self.in_eu, self.nodes["eu"])[0].start
+
         def after_swap(method: str, _: bytes) -> bool:
             calls.append(method)
-            return "KeyspaceAlter" in calls[:-1]
-        calls = []
+            if "KeyspaceAlter" not in calls[:-1]:
+                return False
+            wait(lambda: home() != old, 60, "the swap")  # A background call can arrive while it is still in progress.
+            return True
+        calls, old = [], home()
         self.kill_restore(after_swap, *source)
 
     # Regression: with nothing left to continue, --resume started a new restore.
