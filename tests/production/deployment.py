@@ -17,6 +17,8 @@ from scraper import Scraper
 
 REGIONS = ("eu", "us", "ap")
 FOLLOWER = "lightcone-backup@--all"
+# What the follower may rightly say while nodes are down.
+OUTAGE_REPORTS = ("lightcone backup follow: .*retrying: ", "warning: the catalog may be out of date", "warning: this follower's node has lost the")
 
 
 class Machine:
@@ -115,7 +117,7 @@ class Deployment:
         """Announces that the units are about to stop."""
         self.check_units()
         if any(it.unit in units for it in self.machines):
-            self.expected_errors.append(r"lightcone backup follow: .*retrying: ")
+            self.expected_errors += OUTAGE_REPORTS
         for unit in units:
             del self.invocations[unit]
 
