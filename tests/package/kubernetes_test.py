@@ -67,7 +67,8 @@ class Pods(unittest.TestCase):
         self.follow("a user for an application")
         self.cluster.command("kubectl create secret generic app --from-file=certs/app")
         admin = self.cluster.pods["lightcone-admin"]
-        volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}, {"name": "scratch", "emptyDir": {}}]
+        volumes = [{"name": "certs", "secret": {"secretName": "app", "defaultMode": 0o440}}]
+        volumes += [{"name": it["name"], "emptyDir": {}} for it in admin.spec["volumes"] if it["name"] != "certs"]
         self.cluster.plane.call("POST", "pods", {"metadata": {"name": "app", "labels": {"app": "shop"}}, "spec": {**admin.spec, "volumes": volumes}})
         self.cluster.reconcile()
         app = (*self.cluster.pods["app"].enter(), "lightcone", "--address", "lightcone.db.svc:7401", "--timeout", PATIENCE_S * 1000)
