@@ -25,7 +25,6 @@ def update(folder: pathlib.Path, pages: Pages) -> None:
     for name in stale(folder, pages):
         path = folder / name
         if name in pages:
-            path.parent.mkdir(exist_ok=True)
             path.write_text(pages[name])
         else:
             path.unlink()

@@ -7,10 +7,14 @@ import tempfile
 import textwrap
 from typing import NamedTuple
 
-from page_kit import PAGE_SIZE_MAX, ROOT, Pages, inline, page, prose, sentence, table
+from page_kit import ROOT, Pages, inline, page, prose, sentence, table
 
 SOURCE = "the command table in api/cli"
 FOOTER = "See also the [global options and exit codes](README.md)."
+INTRO = """
+`lightcone help COMMAND` prints a command's options and examples. The packages install the same text as man pages, and
+in the folder `cli` beside this page. See also [using the CLI](../how-to/use-the-cli.md) and [exit codes](errors.md#exit-codes).
+"""
 ESCAPES = {"e": "\\", "-": "-", "(aq": "'", "(dq": '"', "(ga": "`", "(ha": "^", "(ti": "~", "&": "", "fB": "", "fI": "", "fR": ""}
 
 
@@ -18,6 +22,12 @@ class Command(NamedTuple):
     name: str
     summary: str
     body: str  # Markdown
+
+
+class Noun(NamedTuple):
+    name: str
+    summary: str
+    commands: list[Command]
 
 
 def plain(roff: str) -> str:
@@ -55,35 +65,43 @@ def command(roff: str) -> Command:
     return Command(name, summary, "\n\n".join(filter(None, blocks)))
 
 
-def noun_pages(noun: str, summary: str, commands: list[Command]) -> Pages:
-    """Returns one page or, if that would be too long, an index and a page per command."""
-    title, intro = f"lightcone {noun}", prose(sentence(summary))
-    if [each.name for each in commands] == [noun]:
-        return {f"cli/{noun}.md": page(SOURCE, title, commands[0].body, FOOTER)}
-    text = page(SOURCE, title, intro, *(f"## {each.name}\n\n{each.body}" for each in commands), FOOTER)
-    if len(text.encode()) <= PAGE_SIZE_MAX:
-        return {f"cli/{noun}.md": text}
-    files = {each.name.replace(" ", "-") + ".md": each for each in commands}
-    index = table(("Command", "Description"), ((f"[{each.name}]({file})", inline(each.summary)) for file, each in files.items()))
-    pages = {f"cli/{file}": page(SOURCE, f"lightcone {each.name}", each.body, FOOTER) for file, each in files.items()}
-    return pages | {f"cli/{noun}.md": page(SOURCE, title, intro, index, FOOTER)}
+def noun_page(noun: Noun) -> str:
+    if [each.name for each in noun.commands] == [noun.name]:
+        blocks = [noun.commands[0].body]
+    else:
+        blocks = [prose(sentence(noun.summary)), *(f"## {each.name}\n\n{each.body}" for each in noun.commands)]
+    return page(SOURCE, f"lightcone {noun.name}", *blocks, FOOTER)
 
 
-def generate() -> Pages:
+def noun_table(nouns: list[Noun], name_format: str) -> str:
+    return table(("Command", "Description", "Subcommands"),
+                 ((name_format.format(name), inline(summary), ", ".join(each.name.partition(" ")[2] for each in commands))
+                  for name, summary, commands in nouns))
+
+
+def load() -> tuple[dict[str, str], list[Noun]]:
+    """Returns the sections of lightcone(1), and the nouns that it lists."""
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([ROOT / "bazel-bin/api/cli/lightcone", "man", folder], check=True)
         manuals = {f"{path.stem}(1)": sections(path) for path in pathlib.Path(folder).iterdir()}
     overview = manuals["lightcone(1)"]
-    pages: Pages = {}
-    rows = []
+    nouns = []
     for manual, summary in items(overview["DESCRIPTION"]):
-        noun = manual.removeprefix("lightcone-").removesuffix("(1)")
         commands = [command(roff) for roff in manuals[manual]["DESCRIPTION"].split("\n.SS ")[1:]]
-        pages |= noun_pages(noun, summary, commands)
-        rows.append((f"[{noun}]({noun}.md)", inline(summary), ", ".join(each.name.partition(" ")[2] for each in commands)))
-    pages["cli/README.md"] = page(
+        nouns.append(Noun(manual.removeprefix("lightcone-").removesuffix("(1)"), summary, commands))
+    return overview, nouns
+
+
+def generate() -> Pages:
+    _, nouns = load()
+    return {"cli.md": page(SOURCE, "Commands", INTRO, noun_table(nouns, "`{0}`"))}
+
+
+def full() -> Pages:
+    overview, nouns = load()
+    index = page(
         SOURCE, "CLI reference", "These pages describe every `lightcone` command. `lightcone help COMMAND` prints the same text.",
-        code("text", plain(overview["SYNOPSIS"]).strip()), "## Commands", table(("Command", "Description", "Subcommands"), rows),
+        code("text", plain(overview["SYNOPSIS"]).strip()), "## Commands", noun_table(nouns, "[{0}]({0}.md)"),
         "## Global options", prose(plain(overview["OPTIONS"].split("\n.TP\n")[0])), item_table("Option", overview["OPTIONS"]),
         "## Exit codes", item_table("Code", overview["EXIT STATUS"]))
-    return pages
+    return {"cli/README.md": index} | {f"cli/{noun.name}.md": noun_page(noun) for noun in nouns}

@@ -10,9 +10,14 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet  # type: ignore[imp
 from page_kit import ROOT, Pages, inline, page, prose, table
 
 SOURCE = "api/proto/lightcone.proto"
+INTRO = """
+The comments of `api/proto/lightcone.proto` describe every RPC and message of `lightcone.v1`. The packages install that
+schema in `share/lightcone`, and a full reference in the folder `grpc` beside this page. See also
+[writing a client](../how-to/write-a-client.md) and [errors](errors.md).
+"""
 # Each page's title, and patterns for its RPCs and types. Any other type goes on the first page that uses it.
 TOPICS = {
-    "common": ("Headers and errors", "Data.Hello ResponseHeader ErrorDetail"),
+    "common": ("Handshake, headers and errors", "Data.Hello ResponseHeader ErrorDetail"),
     "reads": ("Reads", "Data.Read"),
     "scans": ("Scans and counts", "Data.Scan Data.Count"),
     "commits": ("Commits", "Data.Commit Data.TxnStatus"),
@@ -122,13 +127,28 @@ class Reference:
                   for topic, (title, _) in TOPICS.items())
         return page(SOURCE, "gRPC API reference",
                     "These pages describe every RPC and message. The Debian package installs the schema as\n`/usr/share/lightcone/lightcone.proto`. "
-                    "See also [writing a client](../../how-to/write-a-client.md) and\n[errors](../errors.md).",
+                    "See also the [overview](../grpc.md) and [errors](../errors.md).",
                     table(("Service", "Description"), services), "## Conventions", prose(self.comments[(SYNTAX,)]),
                     "## Topics", table(("Topic", "Contents"), topics))
 
+    def overview(self) -> str:
+        rows = []
+        for topic, (title, _) in TOPICS.items():
+            if rpcs := [name for name, home in self.roots.items() if home == topic and self.definitions[name].path[0] == SERVICE]:
+                rows.append((title, ", ".join(f"`{name}`" for name in rpcs)))
+        return page(SOURCE, "gRPC API", INTRO, table(("Topic", "RPCs"), rows))
 
-def generate() -> Pages:
+
+def load() -> Reference:
     with tempfile.NamedTemporaryFile() as out:
         subprocess.run(["protoc", "--include_source_info", f"--descriptor_set_out={out.name}", SOURCE], cwd=ROOT, check=True)
-        reference = Reference(FileDescriptorSet.FromString(out.read()).file[0])
+        return Reference(FileDescriptorSet.FromString(out.read()).file[0])
+
+
+def generate() -> Pages:
+    return {"grpc.md": load().overview()}
+
+
+def full() -> Pages:
+    reference = load()
     return {"grpc/README.md": reference.index()} | {f"grpc/{topic}.md": reference.topic_page(topic) for topic in TOPICS}

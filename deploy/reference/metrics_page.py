@@ -5,17 +5,11 @@ import re
 from page_kit import Pages, c_table, page, table
 
 INTRO = """
-Each node exports these [Prometheus metrics](../how-to/monitoring.md) at `/metrics`. Those of shards, clocks, peers,
-storage and the process are listed under [node metrics](metrics-node.md).
+Each node exports these [Prometheus metrics](../how-to/monitoring.md) at `/metrics`.
 
 Histogram buckets double from 64 us to 67 s. Gauges are refreshed every second; with 10,000 shards, shard gauges take
 4 s. A scrape never waits for the shard loop. Cardinality does not grow with shards or keys.
 """
-NODE_INTRO = """
-These metrics describe a node and its replicas. For requests, transactions, backups and the outbox, see
-[Metrics](metrics.md).
-"""
-NODE_SECTIONS = ("Shards", "Clocks and peers", "Storage", "Node")
 # The title and notes of each section, by its first metric in metrics_list.h.
 SECTIONS = {
     "rpc_requests_total": ("Requests", """
@@ -55,8 +49,7 @@ def generate() -> Pages:
         if names := re.findall(r'"(\w+)"', labels):
             series += "{" + ",".join(names) + "}"
         rows.append((f"`{series}`", kind.lower(), text))
-    blocks, node_blocks = [INTRO], [NODE_INTRO]
+    blocks = [INTRO]
     for (title, notes), rows in sections.items():
-        (node_blocks if title in NODE_SECTIONS else blocks).extend((f"## {title}", table(("Metric", "Type", "Description"), rows), notes))
-    source = "dataplane/obs/metrics_list.h"
-    return {"metrics.md": page(source, "Metrics", *blocks), "metrics-node.md": page(source, "Node metrics", *node_blocks)}
+        blocks += [f"## {title}", table(("Metric", "Type", "Description"), rows), notes]
+    return {"metrics.md": page("dataplane/obs/metrics_list.h", "Metrics", *blocks)}

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Sequence
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MARK = "<!-- Generated"
-PAGE_SIZE_MAX = 10_000
 Pages = dict[str, str]  # text by path, relative to docs/reference
 
 

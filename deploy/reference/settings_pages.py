@@ -39,7 +39,7 @@ Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`. Bi
 NODE_NOTES = """
 For background, see [TLS](../how-to/tls.md), [access control](../how-to/access-control.md),
 [disks and write throttling](../how-to/disks.md), [clock problems](../OPERATIONS.md#clockoff) and
-[log events](log-events.md).
+[logs](logs.md).
 
 ## Reloading
 
@@ -60,7 +60,7 @@ Cluster settings are stored in the catalog and apply to all nodes. Each node als
 [configuration](configuration.md).
 
 ```sh
-lightcone cluster settings                                      # list
+lightcone cluster settings                            # list
 lightcone cluster settings keyspaces.keep_ms=7d       # change
 lightcone cluster settings keyspaces.keep_ms=default  # reset
 ```

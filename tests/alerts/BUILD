@@ -18,7 +18,6 @@ cluster_test(
     name = "alerts_test",
     data = [
         ":fixtures",
-        "//:docs/reference/metrics-node.md",
         "//:docs/reference/metrics.md",
         "//:docs/OPERATIONS.md",
         "//deploy:monitoring_files",

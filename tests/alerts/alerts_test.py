@@ -236,7 +236,7 @@ class IncidentTest(unittest.TestCase):
             return {name.removesuffix("_bucket") for name in re.findall(r"\b(?:lightcone|process)_\w+", text)}
         self.assertEqual(named(" ".join(queries)), scraped)
         self.assertLessEqual(named(RULES), scraped)
-        reference = "".join(path.read_text() for path in (ROOT / "docs/reference").glob("metrics*.md"))
+        reference = (ROOT / "docs/reference/metrics.md").read_text()
         self.assertEqual(set(re.findall(r"(?m)^\| `(\w+)", reference)), scraped)
         for query in queries:
             query = query.replace("$job", "lightcone").replace("$instance", ".*").replace("$__rate_interval", "1m")

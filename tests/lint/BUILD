@@ -47,3 +47,12 @@ sh_test(
         "//deploy:count_results.py",
     ],
 )
+
+filegroup(
+    name = "page_checks",
+    srcs = [
+        "manual.py",
+        "signposts.py",
+    ],
+    visibility = ["//tests/reference:__pkg__"],
+)

@@ -37,6 +37,12 @@ class Inventory(unittest.TestCase):
         names = re.findall(r"(?m)^\| `((?:li|SHA)[^`]*)`", (SOURCE / "docs/how-to/install.md").read_text())
         self.assertEqual({name.replace("ARCH", arch) for name in names for arch in ARCHES}, {file.name for file in FOLDER.iterdir()})
 
+    def test_every_tarball_and_image_has_the_reference_of_the_debian_package(self):
+        top, reference = scratch(), "share/doc/lightcone/reference"
+        run("dpkg-deb", "--extract", FOLDER / f"lightcone_{VERSION}_amd64.deb", top)
+        for prefix, _ in bundles():
+            run("diff", "-r", top / "usr" / reference, prefix / reference)
+
     def test_every_third_party_binary_is_listed(self):
         for prefix, packages in bundles():
             listed = {file["name"]: file["hashes"][0]["content"] for package in packages for file in package["components"]}

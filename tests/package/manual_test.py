@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Debian package and the tarball contain the whole manual, and its links work there."""
+"""The Debian package and the tarball contain the whole manual with the generated reference, and its links work there."""
 import os
 import pathlib
 import re
@@ -11,6 +11,7 @@ from programs import CHECKOUT, run
 
 DOCS = pathlib.Path(os.environ.get("LIGHTCONE_CHECKOUT", CHECKOUT)) / "docs"
 NOT_MANUAL = {"LICENSE", "changelog.gz", "copyright"}
+GENERATED = re.compile(r"reference/(cli|grpc)/[\w-]+\.md")
 
 
 def dead_links(manual):
@@ -27,12 +28,23 @@ class ManualTest(unittest.TestCase):
     def setUp(self):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
 
+    def check_reference(self, reference, share):
+        """Expects a page for each installed man page, and a section for each definition of the installed schema."""
+        nouns = {path.name.split(".")[0].removeprefix("lightcone-") for path in share.glob("man/man1/lightcone-*")}
+        self.assertEqual({path.stem for path in reference.glob("cli/*")}, nouns | {"README"})
+        defined = re.findall(r"(?m)^(?:message|enum|  rpc) (\w+)", (share / "lightcone/lightcone.proto").read_text())
+        text = "".join(path.read_text() for path in reference.glob("grpc/*") if path.stem != "README")
+        self.assertCountEqual(re.findall(r"(?m)^##+ (?:\w+\.)?(\w+)$", text), defined)
+
     def check(self, manual, node_yaml):
         installed = {str(path.relative_to(manual)) for path in manual.rglob("*") if path.is_file()} - NOT_MANUAL
-        self.assertEqual(installed, set(run("git", "-C", DOCS, "ls-files").splitlines()))
-        self.assertEqual([name for name in installed if (manual / name).read_bytes() != (DOCS / name).read_bytes()], [])
+        copied = {name for name in installed if not GENERATED.fullmatch(name)}
+        self.assertEqual(copied, set(run("git", "-C", DOCS, "ls-files").splitlines()))
+        self.assertEqual([name for name in copied if (manual / name).read_bytes() != (DOCS / name).read_bytes()], [])
+        self.check_reference(manual / "reference", manual.parents[1])
         for path in manual.rglob("*"):
-            self.assertEqual(path.stat().st_mode & 0o777, 0o755 if os.access(DOCS / path.relative_to(manual), os.X_OK) else 0o644, path)
+            executable = path.is_dir() or os.access(DOCS / path.relative_to(manual), os.X_OK)
+            self.assertEqual(path.stat().st_mode & 0o777, 0o755 if executable else 0o644, path)
         cited = set(re.findall(r"doc/lightcone/(\S+\.md)", node_yaml.read_text()))
         self.assertTrue(cited and cited <= installed, cited)
         self.assertFalse(list(dead_links(manual)))

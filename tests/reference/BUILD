@@ -7,6 +7,7 @@ script_test(
     data = [
         "//:reference",
         "//deploy/reference",
+        "//tests/lint:page_checks",
     ],
 )
 

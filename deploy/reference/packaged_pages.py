@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the full CLI and gRPC reference, which the packages add to the manual. It runs the CLI in bazel-bin."""
+import argparse
+import pathlib
+
+import cli_pages
+import grpc_pages
+
+
+def write(folder: pathlib.Path) -> None:
+    for name, text in (cli_pages.full() | grpc_pages.full()).items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=pathlib.Path, help="where to create cli/ and grpc/")
+    write(parser.parse_args().folder)
