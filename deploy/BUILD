@@ -4,6 +4,11 @@ exports_files(
     visibility = ["//tests/lint:__pkg__"],
 )
 
+exports_files(
+    ["quickstart"],
+    visibility = ["//tests:__subpackages__"],
+)
+
 filegroup(
     name = "monitoring_files",
     srcs = glob(["monitoring/*"]),

@@ -70,6 +70,7 @@ DATA = {
     "tutorial_test": [
         "//:README.md",
         "//:docs/tutorial/getting-started.md",
+        "//deploy:quickstart",
     ],
     "url_test": ["//tests/libraries:fixtures"],
     "users_test": ["//:docs/how-to/audit-log.md"],

@@ -9,7 +9,6 @@ import tempfile
 import unittest
 
 from cluster import LIGHTCONE, LIGHTCONED, ROOT
-from command_case import CommandCase
 from ports import dev_port
 from topic_case import PACKAGE
 
@@ -30,12 +29,18 @@ class TutorialTest(unittest.TestCase):
                 self.assertRegex(printed, r"\A" + ".*".join(map(re.escape, shown.strip().split("..."))) + r"\s*\Z", script)
 
 
-class ReadmeTest(CommandCase):
+class ReadmeTest(unittest.TestCase):
     def test_the_example_books_one_seat_and_queues_one_message(self):
-        page = (ROOT / "README.md").read_text().replace("127.0.0.1:7401", self.node.rpc)
-        self.sh(re.search(r"(?s)```sh\neval[^\n]*(.*?)```", page)[1], says="1 of 3 replicas")
-        program = re.search(r"(?s)```python\n(.*?)```", page)[1].encode()
-        self.environment["PYTHONPATH"] = PACKAGE
-        self.assertEqual([self.sh(f"{sys.executable} -B -", program) for _ in range(2)], [b"booked\n", b"sold out\n"])
-        messages = json.loads(self.sh("lightcone outbox show shop mail --format json"))["effects"]
+        state, port = self.enterContext(tempfile.TemporaryDirectory()), dev_port()
+        environment = {"PATH": os.environ["PATH"], "LIGHTCONED": LIGHTCONED, "LIGHTCONE_QUICKSTART_DIR": state, "PYTHONDONTWRITEBYTECODE": "1"}
+
+        def sh(script):
+            return subprocess.check_output(["bash", "-ec", script], env=environment, cwd=ROOT, text=True, timeout=120)
+
+        _, example = re.findall(r"(?s)```sh\n(.*?)```", (ROOT / "README.md").read_text().replace("7401", str(port)))
+        setup = example.splitlines()[0]
+        self.addCleanup(sh, "./deploy/quickstart --stop")
+        sh(f"{setup}; lightcone dev up --nodes 3 --regions eu-north,us-east,ap-south --port {port}")  # the quickstart's cluster
+        self.assertRegex(sh(example), r"(?s)\nbooked\nsold out\n.*It is yours")
+        messages = json.loads(sh(f"{setup}; lightcone outbox show shop mail --format json"))["effects"]
         self.assertEqual([message["payload"] for message in messages], ["It is yours"])
