@@ -107,11 +107,10 @@ cluster_test(
     name = "recipes_test",
     data = [
         ":fixtures",
-        "//:docs/how-to/cache.md",
-        "//:docs/how-to/job-queue.md",
-        "//:docs/how-to/pagination.md",
-        "//:docs/how-to/rate-limiter.md",
-        "//:docs/how-to/secondary-indexes.md",
+        "//:docs/how-to/counters.md",
+        "//:docs/how-to/outbox.md",
+        "//:docs/how-to/watch.md",
+        "//:docs/reference/tuples.md",
     ],
     slow = ["FaultTest"],
 )

@@ -17,9 +17,18 @@ from job_case import Job
 from library_case import CLIENTS, HERE, NODE, node_project, run
 from stubs import pb, rpc
 
+SECTIONS = {
+    "cache": ("how-to/watch.md", "Mirrors"),
+    "job-queue": ("how-to/outbox.md", "Build a job queue"),
+    "pagination": ("reference/tuples.md", "Paginate a list"),
+    "rate-limiter": ("how-to/counters.md", "Build a rate limiter"),
+    "secondary-indexes": ("reference/tuples.md", "Maintain a secondary index"),
+}
 
-def source(page, language):
-    return re.search(rf"(?s)```{language}\n(.*?)```", (ROOT / f"docs/how-to/{page}.md").read_text())[1]
+
+def source(name, language):
+    page, heading = SECTIONS[name]
+    return re.search(rf"(?s)\n## {heading}\n.*?```{language}\n(.*?)```", (ROOT / "docs" / page).read_text())[1]
 
 
 class Recipe(Job):
@@ -40,8 +49,8 @@ class Recipe(Job):
 class LengthTest(unittest.TestCase):
     def test_the_recipes_are_short(self):
         for language in "python", "js":
-            for page, most in ("job-queue", 24), ("pagination", 24), ("cache", 24), ("rate-limiter", 5):
-                self.assertLessEqual(source(page, language).count("\n"), most, page)
+            for name, most in ("job-queue", 24), ("pagination", 24), ("cache", 24), ("rate-limiter", 5):
+                self.assertLessEqual(source(name, language).count("\n"), most, name)
 
 
 class FaultTest(unittest.TestCase):
@@ -55,12 +64,12 @@ class FaultTest(unittest.TestCase):
         self.site = node_project() / "site"
         run(sys.executable, "-m", "pip", "--isolated", "install", "--no-index", "--no-deps", "--target", self.site, CLIENTS / "python")
 
-    def load(self, page):
+    def load(self, name):
         recipes = []
         for language, suffix, program in ("python", "py", [sys.executable, "-P"]), ("js", "mjs", [NODE]):
-            file = node_project() / f"{page}.{suffix}"
+            file = node_project() / f"{name}.{suffix}"
             if not file.exists():
-                file.write_text(source(page, language))
+                file.write_text(source(name, language))
             recipe = Recipe([*program, HERE / f"recipe_host.{suffix}", file], {"LIGHTCONE_URL": self.url, "PYTHONPATH": str(self.site)})
             recipes.append(self.enterContext(contextlib.closing(recipe)))
         return recipes
