@@ -73,7 +73,7 @@ DATA = {
         "//deploy:quickstart",
     ],
     "url_test": ["//tests/libraries:fixtures"],
-    "users_test": ["//:docs/how-to/audit-log.md"],
+    "users_test": ["//:docs/how-to/access-control.md"],
 }
 
 TAGS = {

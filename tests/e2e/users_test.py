@@ -494,7 +494,7 @@ class GrantsTest(Case):
 class AuditTest(Case):
     def gaps(self, *paths):
         """Runs the check as the manual prints it."""
-        check = re.search(r"^(awk .*) audit\.log$", (ROOT / "docs/how-to/audit-log.md").read_text(), re.M)[1]
+        check = re.search(r"^(awk .*) audit\.log$", (ROOT / "docs/how-to/access-control.md").read_text(), re.M)[1]
         done = subprocess.run(["sh", "-c", check + ' "$@"', "sh", *paths], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode != 0, bool(done.stdout), done.stderr)
         return done.stdout.splitlines()
