@@ -40,7 +40,7 @@ class Operator:
             self.undo_deploy()
 
     def rebuild(self) -> None:
-        """scaling.md and lost-region.md: returns to the original topology."""
+        """scaling.md and disaster-recovery.md: returns to the original topology."""
         self.site.note("--- rebuild")
         self.replace_nodes()
         listed = [node["id"] for node in self.site.run("node", "list")["nodes"] if node["id"] in self.gone and node["state"] != "decommissioned"]
@@ -112,7 +112,7 @@ class Operator:
         lost = {split_name(keyspace["name"]) for keyspace in plan["keyspaces"] if keyspace["lost_shards"]}
         return all((name, region or None) in lost for name, region in self.without_quorum())
 
-    # --- lost-region.md
+    # --- disaster-recovery.md, "Lost homes"
 
     def remove_broken_homes(self) -> None:
         broken = sorted(region for name, region in self.without_quorum() if name == CARTS)

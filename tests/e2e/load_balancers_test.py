@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the configurations of docs/how-to/load-balancers.md, changing only their addresses and paths."""
+"""Runs the configurations of docs/how-to/deploy.md, changing only their addresses and paths."""
 import os
 import pathlib
 import re
@@ -15,7 +15,7 @@ from ports import free_ports
 from scrape import series
 from stubs import pb, rpc
 
-HAPROXY, NGINX_TCP, NGINX_GRPC = re.findall(r"```(?:haproxy|nginx)\n(.*?)```", (ROOT / "docs/how-to/load-balancers.md").read_text(), re.S)
+HAPROXY, NGINX_TCP, NGINX_GRPC = re.findall(r"```(?:haproxy|nginx)\n(.*?)```", (ROOT / "docs/how-to/deploy.md").read_text(), re.S)
 LARGE = bytes(range(256)) * 4096
 CONNECTIONS = 40
 

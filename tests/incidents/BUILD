@@ -17,7 +17,7 @@ filegroup(
 DATA = [
     ":fixtures",
     "//:docs/reference/partitions.md",
-    "//:docs/how-to/incidents.md",
+    "//:docs/how-to/troubleshooting.md",
 ]
 
 cluster_test(

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Causes each incident of docs/how-to/incidents.md, follows its runbook, and sees that the remedy works."""
+"""Causes each incident of docs/how-to/troubleshooting.md, follows its runbook, and sees that the remedy works."""
 import contextlib
 import datetime
 import json
@@ -29,7 +29,7 @@ def follows(title):
     def decorate(test):
         def run(self):
             with tempfile.TemporaryDirectory() as folder:
-                book = Reader(section("how-to/incidents.md", f"### {title}"), pathlib.Path(folder))
+                book = Reader(section("how-to/troubleshooting.md", f"### {title}"), pathlib.Path(folder))
                 test(self, book)
                 book.finish()
         return run
@@ -82,7 +82,7 @@ def writers(node, key_sets):
 
 class RunbooksTest(unittest.TestCase):
     def test_each_runbook_is_followed(self):
-        incidents = section("how-to/incidents.md", "## Incidents")
+        incidents = section("how-to/troubleshooting.md", "## Incidents")
         self.assertEqual(re.findall(r"(?m)^### (.*)", incidents), FOLLOWED)
         self.assertEqual(Reader(incidents.split("###")[0], pathlib.Path()).steps, [])
 
