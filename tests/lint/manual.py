@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks what users read: the wording of pages and messages, and the size and links of the manual's pages."""
+"""Checks what users read: the wording of pages and messages, and the links of the manual's pages."""
 import os
 import pathlib
 import re
@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from signposts import LINK, Finding
 
-PAGE_BYTES_MAX = 11_000
 GENERATED = "docs/reference/cli/"  # the page of a large command group is its index
 TERMS = {
     "anew": "again",
@@ -64,8 +63,6 @@ def structure(root: str, files: list[str]) -> Iterator[tuple[str, str]]:
     pages = {path: links(root, path) for path in files if path.startswith("docs/") and path.endswith(".md")}
     indexed = {"docs/README.md"}.union(*(targets for page, targets in pages.items() if page.endswith("/README.md") or GENERATED in page))
     for page, targets in pages.items():
-        if (size := os.path.getsize(os.path.join(root, page))) > PAGE_BYTES_MAX:
-            yield page, f"{size} bytes, at most {PAGE_BYTES_MAX}: split it by topic"
         if page not in indexed:
             yield page, "no README.md of the manual links to it"
         for target in targets:

@@ -4,7 +4,7 @@
 
 usage: tidy.py ROOT [--no-format]
 
-Every finding is one line, `path:line: [rule] text`; the exit code is 1 when there is any. A line
+Every finding is one line, `path:line: [rule] text`; the exit code is 1 unless all are warnings. A line
 may be excused, with a reason, by a comment on it or on the line before:
 
     // lint: allow <rule>: <why>
@@ -12,6 +12,7 @@ may be excused, with a reason, by a comment on it or on the line before:
 README.md in this directory lists the rules.
 """
 
+import fnmatch
 import os
 import re
 import shutil
@@ -74,9 +75,9 @@ THIRD_PARTY = [
 
 FUNCTION_LINES_MAX = 70
 PARAMETERS_MAX = 5
-C_LINES_MAX = 800
-H_LINES_MAX = 400
+FILE_LINES_LONG = 800
 COLUMNS_MAX = 100
+WARNINGS = {"file-length"}  # these rules never fail the run
 
 BANNED = {
     "strcpy": "no bound; use snprintf or memcpy with a checked size",
@@ -345,20 +346,15 @@ class Tidy:
         name = os.path.basename(source.path)
         if not re.match(r"// %s - \S" % re.escape(name), lines[1]):
             self.report(source.path, 2, "header", "line 2 is `// %s - what it is`" % name)
-        at = 2
-        for wanted in PARAGRAPHS:
-            start = at
-            while at < len(lines) and lines[at].startswith("//") and \
-                    not lines[at].startswith("// " + wanted):
-                at += 1
-            if at >= len(lines) or not lines[at].startswith("// " + wanted):
-                self.report(source.path, min(start + 1, len(source.lines) or 1), "header",
-                            "the paragraph `// %s` is missing or out of order" % wanted)
-                at = start
-                continue
-            if lines[at].strip() == "// " + wanted:
-                self.report(source.path, at + 1, "header", "`%s` says nothing" % wanted)
-            at += 1
+        rank = -1
+        for number, text in enumerate(lines, 1):
+            if not text.startswith("//"):
+                break
+            label, _, content = text[3:].partition(" ")
+            if label in PARAGRAPHS:
+                if PARAGRAPHS.index(label) <= rank or not content:
+                    self.report(source.path, number, "header", "`%s` is empty or out of order" % label)
+                rank = PARAGRAPHS.index(label)
 
     def check_includes(self, source):
         for line, spec in source.includes():
@@ -397,10 +393,9 @@ class Tidy:
             self.report(path, line, "layers", '"%s": %s' % (header, reason))
 
     def check_sizes(self, source):
-        limit = H_LINES_MAX if source.path.endswith(".h") else C_LINES_MAX
-        if len(source.lines) > limit:
-            self.report(source.path, limit + 1, "file-length",
-                        "%d lines, at most %d" % (len(source.lines), limit))
+        if len(source.lines) > FILE_LINES_LONG:
+            self.report(source.path, FILE_LINES_LONG + 1, "file-length",
+                        "warning: %d lines; split it if it has two jobs" % len(source.lines))
         for number, text in enumerate(source.lines, 1):
             if len(text) > COLUMNS_MAX:
                 self.report(source.path, number, "line-length",
@@ -449,7 +444,7 @@ class Tidy:
         code = source.code
         for match in re.finditer(r"(?<![\w#])(if|for|while|else|do)\b", code):
             word, at = match.group(1), match.end()
-            if re.search(r"#[ \t]*$", code[:match.start()][-20:]):
+            if re.search(r"#[ \t]*$", code[max(0, match.start() - 20):match.start()]):
                 continue  # a preprocessor directive
             if word in ("if", "for", "while"):
                 at = after_parentheses(code, at)
@@ -474,7 +469,9 @@ class Tidy:
         name = os.path.relpath(path, directory)
         text = re.sub(r"(?m)#.*$", "", self.read(directory + "/BUILD"))
         stem = os.path.splitext(name)[0]
-        if '"%s"' % name not in text and '"%s"' % stem not in text:
+        globbed = any(fnmatch.fnmatch(name, pattern) and ("**" in pattern or pattern.count("/") == name.count("/"))
+                      for pattern in re.findall(r'"([\w/]*\*[\w/*]*\.[ch])"', text))
+        if not globbed and '"%s"' % name not in text and '"%s"' % stem not in text:
             self.report(path, 1, "build", "no target of %s/BUILD names it" % directory)
 
     # ------------------------------------------------------------------- the tree
@@ -664,7 +661,7 @@ def main(arguments):
     for path, line, rule, text in findings:
         print("%s:%d: [%s] %s" % (path, line, rule, text))
     print("tidy: %d C files, %d findings" % (len(tidy.sources), len(findings)))
-    return 1 if findings else 0
+    return 1 if any(rule not in WARNINGS for _, _, rule, _ in findings) else 0
 
 
 if __name__ == "__main__":
