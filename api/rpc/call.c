@@ -306,6 +306,8 @@ static void rpc_stream_push(struct rpc_call *call) {
         rpc_take_gathered(&batch, call);
         call->writing = true;
         call->writing_since_ns = loop_monotonic_ns();
+        call->write_sizes[1] = call->write_sizes[0];
+        call->write_sizes[0] = grpc_byte_buffer_length(call->write_buffer);
     }
     if (call->finish_wanted && call->queue == NULL) {
         call->finish_started = true;

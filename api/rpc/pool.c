@@ -212,6 +212,7 @@ static void rpc_clear(struct rpc_call *call) {
     call->finish_retry_ms = 0;
     call->metadata_sent = false;
     call->writing = false;
+    call->write_sizes[0] = 0;
     call->broken = false;
     call->finish_wanted = false;
     call->finish_started = false;

@@ -134,6 +134,7 @@ struct rpc_call {
     bool finish_wanted;
     bool finish_started;
     uint64_t writing_since_ns;
+    uint64_t write_sizes[2];  // of the latest message and the one before it
     grpc_byte_buffer *write_buffer;
     uint64_t unsent_size;  // charged for `gathered`, `queue` and write_buffer
     enum status finish_status;

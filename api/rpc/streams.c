@@ -6,10 +6,12 @@
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
+static const uint64_t RPC_SLOWEST_BYTE_NS = 125000;  // 64 kbit/s
 static const uint64_t RPC_DEADLINE_GRACE_NS = UINT64_C(1000000000);
 static const uint64_t RPC_RECALL_PAUSE_NS = UINT64_C(250000000);
 enum { RPC_RENEWALS_MAX = 8 };  // in one pass, because each verifies a certificate
@@ -131,30 +133,39 @@ static void rpc_recall_if_due(struct rpc_call *call) {
     }
 }
 
+// gRPC reports only whole messages, so a slow link looks like a client that does not read. A write
+// therefore gets `byte_ns` for each byte, including the previous message, which may be in transit.
+static bool rpc_is_stalled(struct rpc_call *call, uint64_t now_ns, uint64_t byte_ns) {
+    (void)pthread_mutex_lock(&call->mu);
+    const uint64_t transfer_ns = (call->write_sizes[0] + call->write_sizes[1]) * byte_ns;
+    const bool stalled =
+        call->writing && now_ns > call->writing_since_ns + max_u64(RPC_WRITE_STALL_NS, transfer_ns);
+    (void)pthread_mutex_unlock(&call->mu);
+    return stalled;
+}
+
 // Returns why the stream must be canceled, or NULL. A cancellation cannot carry an ErrorDetail, and
 // trailers would wait behind the blocked write, so the reason starts the message.
-static const char *rpc_overdue_text(struct rpc_call *call, uint64_t now_ns) {
+static const char *rpc_overdue_text(struct rpc_call *call, uint64_t now_ns, uint64_t byte_ns) {
     if (rpc_call_is_nested(call)) { return NULL; }  // canceling it would end its parent
     uint64_t deadline_ns = rpc_call_deadline_ns(call);
     if (deadline_ns < now_ns && now_ns - deadline_ns > RPC_DEADLINE_GRACE_NS) {
         return "the stream has outlived the deadline that its client set";
     }
-    (void)pthread_mutex_lock(&call->mu);
-    // The write may have begun after the caller read the clock.
-    bool stalled = call->writing && now_ns > call->writing_since_ns &&
-                   now_ns - call->writing_since_ns > RPC_WRITE_STALL_NS;
-    (void)pthread_mutex_unlock(&call->mu);
-    return stalled ? PROTO_REASON_STREAM_STALLED
-               ": the client has not read a response for 30 s; read faster, or resume the stream"
-                   : NULL;
+    if (!rpc_is_stalled(call, now_ns, byte_ns)) { return NULL; }
+    return PROTO_REASON_STREAM_STALLED
+        ": the client has not read a response for 30 s or more; read faster, or resume the stream";
 }
 
 // Cancelling only queues completions, so it may be done with the list's mutex held; a call in the
 // list still has its grpc_call.
 void rpc__streams_sweep(struct rpc_server *server, uint64_t now_ns) {
+    // Slow links get extra time only while nobody else needs the memory.
+    const struct rpc_pool_stats replies = rpc_pool_stats(server, RPC_POOL_REPLIES);
+    const uint64_t byte_ns = replies.used < replies.capacity / 2 ? RPC_SLOWEST_BYTE_NS : 0;
     (void)pthread_mutex_lock(&server->mu);
     for (struct rpc_call *call = server->streams; call != NULL; call = call->next) {
-        const char *text = rpc_overdue_text(call, now_ns);
+        const char *text = rpc_overdue_text(call, now_ns, byte_ns);
         if (text != NULL) {
             MARK("rpc.stream.overdue");
             const bool may_resume = call->slot->method.listener->config.has_lasting_streams &&

@@ -14,14 +14,14 @@ RATE = 250000  # bytes per second
 PAGE = [(b"a%03d" % number, b"v" * 4096) for number in range(256)]  # takes longer than SHORT
 
 
-class Scans:
+class Link:
     def setUp(self):
         # The node advertises the tunnel, so that no client bypasses it.
         self.link, (peer,) = self.keep(Tunnel(None, on_download=self.carry)), free_ports(1)
         self.cluster = start_cluster(self.enterContext, 1, self.program, advertise=[(f"127.0.0.1:{peer}", self.link.address)])
         self.stored = Keyspace(self.cluster)
         self.stored.write(dict(PAGE))
-        self.received, self.fault = 0, lambda: None
+        self.received, self.rate, self.fault = 0, RATE, lambda: None
         self.link.lead_to(self.stored.node.rpc)
 
     def carry(self, size, total):
@@ -29,8 +29,10 @@ class Scans:
         if total > 0.7 * MIB:
             self.fault()
         self.received += size
-        time.sleep(size / RATE)
+        time.sleep(size / self.rate)
 
+
+class Scans(Link):
     def test_a_page_may_take_longer_than_the_timeout(self):
         self.assertEqual(self.connect(self.link, timeout_ms=SHORT).scan(), PAGE)
         self.assertLess(self.received, 1.25 * MIB)
@@ -69,6 +71,17 @@ class Reads(Scans):
         self.assertLess(self.received, 3.25 * MIB)
 
 
+class Trickle(Link):
+    # Regression: the node ended a stream whose message took 30 s, however large it was.
+    def test_one_value_may_take_longer_than_the_node_waits_for_a_stalled_reader(self):
+        rows, self.rate = [(b"b", b"v" * MIB), (b"bb", b"w" * (MIB // 8))], MIB / 45
+        self.stored.write(dict(rows))
+        db = self.connect(self.link)
+        db("scan", name="scan", prefix=b"b")
+        self.assertEqual(db.rest("scan"), rows)
+        self.assertLess(self.received, 1.4 * MIB)
+
+
 class Unmetered:
     """A relay passes only whole messages. Python outside Linux sees no more, nor does a client whose other calls keep getting responses."""
 
@@ -105,5 +118,6 @@ class Unmetered:
 
 
 for_clients(globals(), Unmetered, ("Python", "Asyncio", "JavaScript"), "Unmetered")
+for_clients(globals(), Trickle, ("JavaScript",), "Trickle")
 for_clients(globals(), Reads, LIBRARIES + BATCHED)
 for_clients(globals(), Scans, COMMANDS)

@@ -63,13 +63,21 @@ class SlowTest(unittest.TestCase):
 
     # Regression: the message blamed the stream's age.
     def test_a_reader_that_stalls(self):
-        node = self.enterContext(Cluster(1, http=True)).found().create("t", 1, 1).nodes[0]
-        for number in range(16):
-            put(node, "t", b"%d" % number, bytes(1 << 20))
+        self.stall(readers=1, value_size=64 << 10)
+
+    def test_large_responses_get_no_extra_time_when_memory_is_short(self):
+        self.stall(readers=16, value_size=1 << 20)
+
+    def stall(self, readers, value_size):
+        node = self.enterContext(Cluster(1, "  memory_mb: 512", http=True)).found().create("t", 1, 1).nodes[0]
+        for number in range((16 << 20) // value_size):
+            put(node, "t", b"%d" % number, bytes(value_size))
         link = self.enterContext(grpc.insecure_channel(node.rpc, [("grpc.http2.bdp_probe", 0)]))
-        scan = rpc.DataStub(link).Scan(pb.ScanRequest(keyspace="t"), timeout=300)
-        next(scan)
-        wait(lambda: series(node)["rpc_in_flight_requests"] == 0, 120, "the end of the stream")
+        scans = []
+        for _ in range(readers):
+            scans.append(rpc.DataStub(link).Scan(pb.ScanRequest(keyspace="t", page_rows=1), timeout=300))
+            next(scans[-1])
+        wait(lambda: series(node)["rpc_in_flight_requests"] < readers, 120, "the end of a stream")
         with self.assertRaises(grpc.RpcError) as caught:
-            list(scan)
+            list(scans[0])
         self.assertEqual((caught.exception.code(), caught.exception.details().split(":")[0]), (grpc.StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED"))

@@ -58,8 +58,7 @@ func (f *feed) next(response proto.Message) bool {
 	return false
 }
 
-// shrink asks for smaller pages, if possible. A slow one may never arrive whole: a node, for one,
-// gives up after 30 s.
+// shrink asks for smaller pages, if possible. A proxy or a busy node may not wait for a slow one.
 func (f *feed) shrink() bool {
 	scan, ok := f.request.(*pb.ScanRequest)
 	switch {
