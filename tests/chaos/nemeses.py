@@ -113,8 +113,7 @@ class Pause(Nemesis):
     name = "pause"
 
     def round(self, cluster, loads):
-        shard = self.chance.choice(Cluster.shards("t", cluster.nodes[0])).id
-        leader = cluster.leader_of(shard, cluster.nodes[0])
+        leader = cluster.random_leader("t", self.chance)
         leader.pause()
         try:
             time.sleep(PAUSE)
@@ -309,8 +308,7 @@ class Partition(Nemesis):
     def round(self, cluster, loads):
         order = self.chance.sample(range(self.nodes), self.nodes)
         if self.chance.random() < 0.7:  # mostly a leader stands in the first place
-            shard = self.chance.choice(Cluster.shards("t", cluster.nodes[0])).id
-            leader = cluster.nodes.index(cluster.leader_of(shard, cluster.nodes[0]))
+            leader = cluster.nodes.index(cluster.random_leader("t", self.chance))
             order.remove(leader)
             order.insert(0, leader)
         self.net.drop(self.pairs(order))

@@ -267,6 +267,16 @@ class Cluster:
         wait(known, 30, f"a leader of shard {shard}")
         return self.node_ids()[found[0]]
 
+    def random_leader(self, keyspace, chance):
+        """Returns the leader of a random shard. One listing gives both, because a shard may be merged at any time."""
+        leaders = []
+
+        def known():
+            leaders[:] = [shard.leader for shard in Cluster.shards(keyspace, self.nodes[0]) if shard.leader]
+            return leaders
+        wait(known, 30, f"a leader in keyspace {keyspace}")
+        return self.node_ids()[chance.choice(leaders)]
+
 
 def table_megabytes(node: Node) -> int:
     """Returns the size of the tables and blobs of the node's data store."""
