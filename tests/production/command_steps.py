@@ -5,7 +5,7 @@ import os
 import tarfile
 from typing import Any
 
-from deployment import FOLLOWER, Deployment
+from deployment import BACKUPS, FOLLOWER, Deployment
 from programs import PATIENCE_S, run, until
 
 # These contact no node, or only those of a development cluster.
@@ -189,13 +189,15 @@ def scheduled_backups(site: Deployment) -> None:
 
 
 def etcd_import(site: Deployment) -> None:
-    site.expected_errors.append("keyspace etcd: starting a new chain")  # An import discards the keyspace's history.
+    # An import replaces the keyspace, which ends the backup log of the empty one.
+    site.expected_errors += ["keyspace etcd is not being saved: .*; its log ends at", "keyspace etcd: starting a new chain"]
     site.start("etcd")
     run("etcdctl", "--endpoints=127.0.0.1:2379", f"--command-timeout={PATIENCE_S}s", "put", "color", "green")
     site.shell("lightcone keyspace create etcd --etcd; lightcone etcd import etcd --from http://127.0.0.1:2379")
     site.stop("etcd")
     assert run("etcdctl", f"--endpoints=https://{site.machines[1].host}:7402", f"--command-timeout={PATIENCE_S}s", "--cacert=ca.crt",
                "--cert=client.crt", "--key=client.key", "get", "color", cwd=site.folder / "certs/root").endswith("color\ngreen\n")
+    until("a backup of the import", lambda: any(it["keyspace"] == "etcd" and it["rows"] for it in site.json(f"backup list {BACKUPS}")["backups"]))
 
 
 def diagnostics(site: Deployment) -> None:

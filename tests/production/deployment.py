@@ -16,6 +16,7 @@ from root import Root
 from scraper import Scraper
 
 REGIONS = ("eu", "us", "ap")
+BACKUPS = "/var/lib/lightcone-backup"
 FOLLOWER = "lightcone-backup@--all"
 # What the follower may rightly say while nodes are down.
 OUTAGE_REPORTS = ("lightcone backup follow: .*retrying: ", "warning: the catalog may be out of date", "warning: this follower's node has lost the")

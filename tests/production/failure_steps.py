@@ -2,13 +2,11 @@
 """Failures, from one process to the whole cluster, and the recovery from each."""
 import re
 
-from deployment import FOLLOWER, Deployment, Machine
+from deployment import BACKUPS, FOLLOWER, Deployment, Machine
 from log_lines import parse
 from packages import VERSION, made
 from programs import run, until
 from routine_steps import initialize, open_shop, spans_regions
-
-BACKUPS = "/var/lib/lightcone-backup"
 
 
 def ids(machines: list[Machine]) -> str:
