@@ -349,7 +349,7 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     self->client->map_wanted = true;
     if (!told && st == STATUS_UNAVAILABLE) { lc__node_failed(self->node, lc__now_ns()); }
     (void)pthread_mutex_unlock(&self->client->mu);
-    // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
+    // The page may never arrive whole: a proxy or a busy node may not wait for it.
     if (self->node->receiving_ns > self->read_ns + LC_SCAN_SLOW_PAGE_NS) {
         const uint32_t rows = self->options.page_rows;
         self->options.page_rows =

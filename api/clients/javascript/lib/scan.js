@@ -50,7 +50,7 @@ async function* pages(call, cursor, request) {
         }
       }
     } catch (error) {
-      // The page may never arrive whole: a node, for one, gives up on a message after 30 s.
+      // The page may never arrive whole: a proxy or a busy node may not wait for it.
       if (performance.now() > slowAt && request.pageRows !== 1) {
         request.pageRows = request.pageRows === SMALL_PAGE_ROWS ? 1 : SMALL_PAGE_ROWS;
         if (stream.link.receivingAt > slowAt && stream.link.watches.size === 0) call.renew(); // Other calls' responses can hide this evidence.

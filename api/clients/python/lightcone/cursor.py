@@ -33,7 +33,7 @@ class Resumable(abc.ABC):
         """Returns the request for a new stream."""
 
     def _shrink(self) -> bool:
-        """Asks for smaller responses, if possible. A slow one may never arrive whole: a node, for one, gives up after 30 s."""
+        """Asks for smaller responses, if possible. A proxy or a busy node may not wait for a slow one."""
         return False
 
     async def _receive(self) -> Any:
