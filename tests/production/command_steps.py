@@ -189,7 +189,7 @@ def scheduled_backups(site: Deployment) -> None:
 
 
 def etcd_import(site: Deployment) -> None:
-    # An import replaces the keyspace, which ends the backup log of the empty one.
+    # An import hides the keyspace meanwhile and discards its history, which ends its backup log.
     site.expected_errors += ["keyspace etcd is not being saved: .*; its log ends at", "keyspace etcd: starting a new chain"]
     site.start("etcd")
     run("etcdctl", "--endpoints=127.0.0.1:2379", f"--command-timeout={PATIENCE_S}s", "put", "color", "green")
