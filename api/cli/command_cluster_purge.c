@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes all nodes through the phases of a purge (docs/internals/protocols/purge.md).
+// Takes all nodes through the phases of a purge (docs/internals/protocols/retention.md).
 #include "api/cli/backup/backup_call.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"

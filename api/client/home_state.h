@@ -3,7 +3,7 @@
 // Invariants: as for `home_state` in ScanRequest and WatchRequest.
 // Ownership:  a state lives as long as the row's value.
 // Thread:     as for other scans and watches.
-// See:        docs/internals/protocols/home-restore.md
+// See:        docs/internals/protocols/restore.md
 #pragma once
 
 #include "api/client/lightcone.h"

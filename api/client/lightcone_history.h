@@ -3,7 +3,7 @@
 // Invariants: needs cluster version 12. Nodes up to release 0.3 ignore notes.
 // Ownership:  notes are copied. Writers live as long as their change or version.
 // Thread:     as for the commit, transaction or watch. lc_history waits.
-// See:        docs/how-to/provenance.md
+// See:        docs/how-to/ledger.md
 #pragma once
 
 #include "api/client/lightcone_stream.h"

@@ -4,7 +4,7 @@
 //             it cannot be mistaken for a key that does not exist. Transactions are never partial.
 // Ownership:  the caller frees a reply and closes a scan; rows and ranges belong to those.
 // Thread:     the calls block, so they must not be made from a callback.
-// See:        docs/how-to/partial-reads.md
+// See:        docs/tutorial/consistency.md
 #pragma once
 
 #include "api/client/lightcone.h"

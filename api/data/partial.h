@@ -4,7 +4,7 @@
 // Invariants: each part of a scan's range is either read or reported as missing, once and in order.
 // Ownership:  the caller owns the struct, which begins zeroed, and frees `token`.
 // Thread:     decoding and opening on a poller, the rest on the loop.
-// See:        docs/how-to/partial-reads.md; txn/gateway/gateway_partial.h
+// See:        docs/tutorial/consistency.md; txn/gateway/gateway_partial.h
 #pragma once
 
 #include "api/data/data_internal.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_repair.c - replaces a corrupt data store at startup, and deletes it once peers have sent
-// every replica again. See docs/internals/decisions/0048-data-store-repair.md.
+// every replica again. See docs/internals/protocols/storage.md.
 //
 // Corruption often stops the process before it can ask its peers, so two empty files in the store
 // carry the decision to the next start. They move into quarantine with it.

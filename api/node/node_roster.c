@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_roster.c - the lines that say which nodes joined and where they listen
-// (docs/reference/log-events.md).
+// (docs/reference/logs.md).
 //
 // A node tells of itself when it gets its id and at each start, and of the others when the
 // catalogue changes. What the catalogue holds when it is first current after a start is no news.

@@ -6,7 +6,7 @@
 //             base name. All needs CLUSTER_VERSION_HOMES.
 // Ownership:  as in catalog.h.
 // Thread:     as in catalog.h.
-// See:        docs/internals/protocols/home-membership.md;
+// See:        docs/internals/protocols/active-active.md;
 //             tests/unit/controlplane/catalog/catalog_homes_test.c
 #pragma once
 

@@ -6,7 +6,7 @@
 //             only while it is deleted.
 // Ownership:  values.
 // Thread:     as in catalog.h.
-// See:        docs/internals/decisions/0025-deletion-and-recovery.md;
+// See:        docs/internals/protocols/recovery.md;
 //             tests/unit/controlplane/catalog/catalog_removal_test.c
 #pragma once
 

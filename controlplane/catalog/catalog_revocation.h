@@ -4,7 +4,7 @@
 //             again; a later cutoff for root always fits.
 // Ownership:  a list owns its items. That of the catalog is valid until the next change.
 // Thread:     as in catalog.h.
-// See:        docs/how-to/lost-key.md; tests/unit/controlplane/catalog/catalog_access_test.c
+// See:        docs/how-to/tls.md; tests/unit/controlplane/catalog/catalog_access_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog_access.h"

@@ -3,7 +3,7 @@
 // Invariants: the Raft log is only read, so the node keeps its votes and acknowledged entries.
 // Ownership:  everything is borrowed for the call.
 // Thread:     the shard loop, or startup.
-// See:        docs/internals/decisions/0048-data-store-repair.md; tests/sim/corruption_test.c
+// See:        docs/internals/protocols/storage.md; tests/sim/corruption_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

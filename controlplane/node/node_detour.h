@@ -4,7 +4,7 @@
 //             nothing extra is sent while all links work.
 // Ownership:  the core owns the state; bodies are borrowed for the call.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/detours.md; tests/sim/progress_test.c
+// See:        docs/internals/protocols/replication.md; tests/sim/progress_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -4,7 +4,7 @@
 //             older catalog. Without a record of what it confirmed, it waits for a catalog quorum.
 // Ownership:  one record in the data store.
 // Thread:     the shard loop.
-// See:        docs/internals/decisions/0027-grants-fail-closed.md; tests/sim/isolation_test.c
+// See:        docs/internals/protocols/cluster.md; tests/sim/isolation_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -5,7 +5,7 @@
 //             sealed until the next change.
 // Ownership:  the caller owns the struct, and does not move it. The core is borrowed.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-membership.md; tests/sim/home_operator.c
+// See:        docs/internals/protocols/active-active.md; tests/sim/home_operator.c
 #pragma once
 
 #include "controlplane/catalog/catalog_homes.h"

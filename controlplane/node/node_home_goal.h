@@ -4,7 +4,7 @@
 //             whatever the clocks show. All needs CLUSTER_VERSION_HOME_STATES.
 // Ownership:  the caller owns the list of requests that this node is serving.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-membership.md; tests/sim/home_opening_test.c
+// See:        docs/internals/protocols/active-active.md; tests/sim/home_opening_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -3,7 +3,7 @@
 // Invariants: the home then has every commit that an open home acknowledged before it was added.
 // Ownership:  the caller owns a list with one entry per initializing home that this node has led.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-membership.md; tests/sim/home_opening_test.c
+// See:        docs/internals/protocols/active-active.md; tests/sim/home_opening_test.c
 #pragma once
 
 #include "controlplane/node/node_home_goal.h"

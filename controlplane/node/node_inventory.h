@@ -3,7 +3,7 @@
 // Invariants: taking an inventory changes nothing; its keys are never NULL.
 // Ownership:  an inventory owns its copies and their keys, and begins zeroed.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/survivors.md "Choosing the ranges"
+// See:        docs/internals/protocols/recovery.md "Choosing the ranges"
 #pragma once
 
 #include "controlplane/node/node_core.h"

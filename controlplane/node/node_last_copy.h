@@ -3,7 +3,7 @@
 // Invariants: what it keeps never blocks a reachable shard.
 // Ownership:  the replicas and the remnants are those of the core.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/survivors.md "Last copies"; tests/sim/last_copy_test.c
+// See:        docs/internals/protocols/recovery.md "Last copies"; tests/sim/last_copy_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

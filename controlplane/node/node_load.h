@@ -3,7 +3,7 @@
 // Invariants: nothing is measured without config.samples_heat and CLUSTER_VERSION_SHARD_LOAD.
 // Ownership:  results are views, valid until the next turn.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/load.md; tests/unit/controlplane/node/node_load_test.c
+// See:        docs/internals/protocols/cluster.md; tests/unit/controlplane/node/node_load_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

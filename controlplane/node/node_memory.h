@@ -3,7 +3,7 @@
 // Invariants: the budgets of an owner add up to its share in memory_shares.h.
 // Ownership:  nothing is allocated.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/budgets.md
+// See:        docs/internals/protocols/admission.md
 #pragma once
 
 #include "controlplane/node/node_core.h"

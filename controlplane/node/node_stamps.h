@@ -4,7 +4,7 @@
 //             NODE_STAMPS_WINDOW_US above the keyspace's mark.
 // Ownership:  the core owns one small entry for each record keyspace that it has led a write in.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/records.md; tests/sim/records_test.c
+// See:        docs/internals/protocols/strict-keyspaces.md; tests/sim/records_test.c
 #pragma once
 
 #include "controlplane/node/node_core.h"

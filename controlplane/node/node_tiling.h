@@ -4,7 +4,7 @@
 //             alone; the epoch of a key never falls, on any node that has answered.
 // Ownership:  a tiling borrows the catalog and the inventory, which it sorts, and owns its ranges.
 // Thread:     any; it reads nothing else.
-// See:        docs/internals/protocols/survivors.md; tests/model/survivors.py
+// See:        docs/internals/protocols/recovery.md; tests/model/survivors.py
 #pragma once
 
 #include "controlplane/catalog/catalog_recover.h"

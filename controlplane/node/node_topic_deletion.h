@@ -3,7 +3,7 @@
 // Invariants: no committed message is discarded. The caller may stop after any request.
 // Ownership:  the caller owns the struct, and does not move it.
 // Thread:     pure.
-// See:        docs/internals/protocols/outbox-retries.md; tests/sim/topic_deletion_test.c
+// See:        docs/internals/protocols/outbox.md; tests/sim/topic_deletion_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

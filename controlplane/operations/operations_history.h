@@ -3,7 +3,7 @@
 // Invariants: it is derived from heartbeats and successive shard maps, and lives only in memory.
 // Ownership:  the operations are borrowed, and outlive it; a range lives during its visit.
 // Thread:     confined to the shard loop.
-// See:        docs/how-to/hot-shards.md; tests/unit/controlplane/operations/operations_load_test.c
+// See:        docs/how-to/scaling.md; tests/unit/controlplane/operations/operations_load_test.c
 #pragma once
 
 #include "controlplane/operations/operations.h"

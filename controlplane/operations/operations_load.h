@@ -5,7 +5,7 @@
 //             a load is in microseconds of shard loop time per second.
 // Ownership:  as in operations.h.
 // Thread:     as in operations.h.
-// See:        docs/internals/protocols/load.md;
+// See:        docs/internals/protocols/cluster.md;
 //             tests/unit/controlplane/operations/operations_load_test.c
 #pragma once
 

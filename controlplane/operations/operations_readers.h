@@ -4,7 +4,7 @@
 //             Learners outside present and former read regions are the operator's.
 // Ownership:  none.
 // Thread:     as in operations.h.
-// See:        docs/how-to/read-replicas.md; tests/unit/controlplane/operations
+// See:        docs/how-to/placement.md; tests/unit/controlplane/operations
 #pragma once
 
 #include "controlplane/operations/operations_internal.h"

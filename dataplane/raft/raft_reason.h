@@ -3,7 +3,7 @@
 // Invariants: reasons explain and decide nothing; their names are stable, for logs and metrics.
 // Ownership:  plain values.
 // Thread:     confined to the shard loop, like the core.
-// See:        docs/reference/log-events.md; tests/unit/dataplane/replica/replica_events_test.c
+// See:        docs/reference/logs.md; tests/unit/dataplane/replica/replica_events_test.c
 #pragma once
 
 #include "dataplane/shard/shard.h"

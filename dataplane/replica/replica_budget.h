@@ -4,7 +4,7 @@
 //             Heartbeats, entries without a command, and the catalog are never held back.
 // Ownership:  the table copies the budgets.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/budgets.md; tests/sim/budgets_test.c
+// See:        docs/internals/protocols/admission.md; tests/sim/budgets_test.c
 #pragma once
 
 #include <stdint.h>

@@ -7,7 +7,7 @@
 // A follower stores whatever its leaders admit, so its debt slows their large writes too, but never
 // stops them. A stalled store is not written to: committed entries stay in the log, as if their
 // commit were not known yet, and reads go on below them
-// (docs/internals/decisions/0030-stall-before-apply.md).
+// (docs/internals/protocols/admission.md).
 #include "dataplane/replica/replica_debt.h"
 
 #include "dataplane/base/assert.h"

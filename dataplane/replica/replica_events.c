@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_events.c - the lines that say which node led which shard in which term, and why that
-// changed (docs/reference/log-events.md). Each event is logged at one place.
+// changed (docs/reference/logs.md). Each event is logged at one place.
 //
 // A campaign is one event however often its pre-vote is repeated, so a node that is cut off does
 // not fill its log. Members are told by the leader alone and when they are committed, so there is

@@ -4,7 +4,7 @@
 //             at most.
 // Ownership:  a part of the replica.
 // Thread:     confined to the shard loop.
-// See:        docs/reference/log-events.md; tests/unit/dataplane/replica/replica_events_test.c
+// See:        docs/reference/logs.md; tests/unit/dataplane/replica/replica_events_test.c
 #pragma once
 
 #include "dataplane/raft/raft.h"

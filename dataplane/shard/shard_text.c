@@ -5,7 +5,7 @@
 #include "dataplane/base/assert.h"
 
 // Keys in a thousand that begin with each character:
-// docs/internals/decisions/0021-default-split-keys.md.
+// docs/internals/protocols/splits.md.
 static const char characters[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 static const uint8_t shares[sizeof(characters) - 1] = {
     10, 60, 39, 31, 27, 23, 21, 21, 19, 19, 15, 15, 13, 7,  4, 3,  8,  7,  4,  4,  14,

@@ -3,7 +3,7 @@
 // Invariants: the keys for one shard count are strictly ascending.
 // Ownership:  a key is a view of the caller's array.
 // Thread:     pure.
-// See:        docs/internals/decisions/0021-default-split-keys.md
+// See:        docs/internals/protocols/splits.md
 #pragma once
 
 #include "dataplane/base/bytes.h"

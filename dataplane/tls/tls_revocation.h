@@ -3,7 +3,7 @@
 // Invariants: a cutoff never covers the certificate that it was taken from, or a later one.
 // Ownership:  values.
 // Thread:     any.
-// See:        docs/how-to/lost-key.md
+// See:        docs/how-to/tls.md
 #pragma once
 
 #include "dataplane/tls/tls_name.h"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Continuous backup of the keyspace `shop` to S3. It needs the secrets lightcone-root and lightcone-backup: see docs/how-to/point-in-time-recovery.md.
+# Continuous backup of the keyspace `shop` to S3. It needs the secrets lightcone-root and lightcone-backup: see docs/how-to/backup.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -4,7 +4,7 @@
 //             filling the disk has little to take.
 // Ownership:  the caller destroys it after closing the store. The file stays.
 // Thread:     any. ballast_status never waits for the disk.
-// See:        docs/internals/decisions/0047-full-disks.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/storage/engine/rocksdb_io_test.c
 #pragma once
 

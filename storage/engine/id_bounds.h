@@ -4,7 +4,7 @@
 //             The owner reports every write to the store after it has succeeded.
 // Ownership:  borrows the store.
 // Thread:     any. Its mutex is never held during a call to the store.
-// See:        docs/internals/decisions/0044-lookups-from-memory.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/storage/engine/id_bounds_test.c
 #pragma once
 

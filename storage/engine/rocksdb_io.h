@@ -4,7 +4,7 @@
 //             keeps accepting batches into its memtables.
 // Ownership:  the caller owns the struct. The path and the ballast are borrowed until deinit.
 // Thread:     any.
-// See:        docs/internals/decisions/0047-full-disks.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/storage/engine/rocksdb_io_test.c
 #pragma once
 

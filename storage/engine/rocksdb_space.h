@@ -3,7 +3,7 @@
 // Invariants: no file is read, changed or removed here; the end of the process frees all space.
 // Ownership:  the caller destroys it, which frees the rest at once.
 // Thread:     one of its own after start; until then the caller's.
-// See:        docs/internals/decisions/0033-gradual-file-deletion.md
+// See:        docs/internals/protocols/storage.md
 #pragma once
 
 #include <stdint.h>

@@ -5,7 +5,7 @@
 //             observed batch or is followed by skip_cache_forget.
 // Ownership:  borrows the store and the batch; a running job frees itself after destroy.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/bounded-turns.md
+// See:        docs/internals/protocols/reads.md
 #pragma once
 
 #include "dataplane/port/job.h"

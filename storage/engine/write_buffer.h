@@ -6,7 +6,7 @@
 // Ownership:  borrows the store, which nobody else may write to. engine_close drains the buffer and
 //             leaves the store open.
 // Thread:     engine_write: one thread at a time. Everything else: any. It starts no thread.
-// See:        docs/internals/decisions/0042-write-buffer.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/storage/engine/write_buffer_test.c
 #pragma once
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Several nodes per machine, as in docs/how-to/nodes-per-machine.md."""
+"""Several nodes per machine, as in docs/how-to/deploy.md."""
 import re
 import unittest
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A home with its sender and receiver (docs/internals/protocols/home-replication.md)."""
+"""A home with its sender and receiver (docs/internals/protocols/active-active.md)."""
 
 from dataclasses import dataclass, field
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks etcd leases on every small history; see docs/internals/protocols/etcd-leases.md.
+"""Checks etcd leases on every small history; see docs/internals/protocols/etcd.md.
 
 The store is strictly serializable: a transaction reads a snapshot, and commits at any later time, even after its
 node has crashed, unless a row that it validates has changed. There is one lease id, which is granted again and again.

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Exhaustive models of records and of unique timestamps (docs/internals/protocols/records.md).
+"""Exhaustive models of records and of unique timestamps (docs/internals/protocols/strict-keyspaces.md).
 
 Each must hold as designed, and fail with each of its mutants.
 """

@@ -3,7 +3,7 @@
 // Invariants: plans before v12 keep the default budgets, and syncs whose time ignores their size.
 // Ownership:  embedded in the node.
 // Thread:     one.
-// See:        docs/internals/protocols/budgets.md
+// See:        docs/internals/protocols/admission.md
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -3,7 +3,7 @@
 // Invariants: nobody consumes the topic, so a round with a committed emit must need force.
 // Ownership:  the deliveries load owns it.
 // Thread:     confined to the world.
-// See:        tests/sim/README.md; docs/internals/protocols/outbox-retries.md
+// See:        tests/sim/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
 #include "controlplane/node/node_topic_deletion.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of docs/internals/protocols/etcd-watch.md on simulated nodes. The client checks the
+// The rules of docs/internals/protocols/etcd.md on simulated nodes. The client checks the
 // order of every message. Keys are single letters, so a string describes the events of a watch.
 #include "txn/etcd/etcd_watch.h"
 

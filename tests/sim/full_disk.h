@@ -3,7 +3,7 @@
 // Invariants: a disk stays full across restarts, until its time is over or the faults end.
 // Ownership:  the state is part of the node.
 // Thread:     confined to the simulation run.
-// See:        tests/sim/README.md; docs/internals/decisions/0047-full-disks.md
+// See:        tests/sim/README.md; docs/internals/protocols/storage.md
 #pragma once
 
 #include "dataplane/base/prng.h"

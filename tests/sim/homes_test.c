@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Directed cases for docs/internals/protocols/home-replication.md.
+// Directed cases for docs/internals/protocols/active-active.md.
 #include "tests/sim/homes_fixture.h"
 
 // --- Streaming ---

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The rules of docs/internals/protocols/records.md on simulated nodes.
+// The rules of docs/internals/protocols/strict-keyspaces.md on simulated nodes.
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/catalog/catalog_slot.h"

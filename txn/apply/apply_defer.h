@@ -4,7 +4,7 @@
 // Invariants: a deferred entry has had no effect; results are dropped whenever their shard changes.
 // Ownership:  the shard owns the results; an abandoned job frees its own.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/bounded-turns.md; tests/unit/txn/apply/apply_defer_test.c
+// See:        docs/internals/protocols/reads.md; tests/unit/txn/apply/apply_defer_test.c
 #pragma once
 
 #include "storage/engine/engine_view.h"

@@ -4,7 +4,7 @@
 //             may be delayed anyway, so later entries and leaders do not invalidate it.
 // Ownership:  arguments are borrowed for the call.
 // Thread:     the shard loop.
-// See:        docs/internals/decisions/0047-full-disks.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/txn/participant/participant_room_test.c
 #pragma once
 

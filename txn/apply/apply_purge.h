@@ -4,7 +4,7 @@
 //             read it and found no such garbage.
 // Ownership:  the caller owns a walk, and sets only its segment size.
 // Thread:     functions of `struct apply` on the shard loop; a walk on any other thread.
-// See:        docs/internals/protocols/purge.md; tests/unit/txn/apply/apply_purge_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_purge_test.c
 #pragma once
 
 #include "txn/apply/apply.h"

@@ -4,7 +4,7 @@
 //             tell, but never in the verdict.
 // Ownership:  the state is part of `struct apply` and of its shards.
 // Thread:     the shard loop.
-// See:        docs/internals/decisions/0044-lookups-from-memory.md;
+// See:        docs/internals/protocols/storage.md;
 //             tests/unit/txn/apply/apply_recent_test.c
 #pragma once
 

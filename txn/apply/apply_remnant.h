@@ -4,7 +4,7 @@
 //             rows; it overlaps no other shard of the store, and yields to every snapshot.
 // Ownership:  as in apply.h. The port's remove() drops a remnant.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/survivors.md "Last copies"; tests/sim/last_copy_test.c
+// See:        docs/internals/protocols/recovery.md "Last copies"; tests/sim/last_copy_test.c
 #pragma once
 
 #include "dataplane/port/env.h"

@@ -3,7 +3,7 @@
 // Invariants: the epoch only grows, and the range only shrinks.
 // Ownership:  as in apply.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/survivors.md "Choosing the ranges"
+// See:        docs/internals/protocols/recovery.md "Choosing the ranges"
 #pragma once
 
 #include "dataplane/shard/shard_recovery.h"

@@ -3,7 +3,7 @@
 // Invariants: a walk uses only its arguments, so it gives the same result on any thread.
 // Ownership:  a query borrows its keys; a result owns its rows.
 // Thread:     any, one at a time.
-// See:        docs/internals/protocols/bounded-turns.md
+// See:        docs/internals/protocols/reads.md
 #pragma once
 
 #include "dataplane/codec/codec.h"

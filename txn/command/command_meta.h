@@ -4,7 +4,7 @@
 //             Commit timestamps there convert to revisions and back without loss.
 // Ownership:  values, and views into the caller's arrays.
 // Thread:     pure.
-// See:        docs/internals/protocols/records.md
+// See:        docs/internals/protocols/strict-keyspaces.md
 #pragma once
 
 #include "dataplane/codec/codec.h"

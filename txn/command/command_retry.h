@@ -3,7 +3,7 @@
 // Invariants: each delivery counts at most once, however often its outcome is reported.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/internals/protocols/outbox-retries.md
+// See:        docs/internals/protocols/outbox.md
 #pragma once
 
 #include "dataplane/codec/codec.h"

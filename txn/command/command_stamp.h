@@ -4,7 +4,7 @@
 //             size limit. A list of writers is complete, or ends with the unknown writer.
 // Ownership:  views point into their input.
 // Thread:     pure.
-// See:        docs/internals/protocols/provenance.md; tests/unit/txn/apply/apply_writers_test.c
+// See:        docs/internals/protocols/transactions.md; tests/unit/txn/apply/apply_writers_test.c
 #pragma once
 
 #include "dataplane/codec/codec.h"

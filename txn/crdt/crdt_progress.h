@@ -4,7 +4,7 @@
 //             at most its vector.
 // Ownership:  a progress owns a copy of its encoding, which its spans point into.
 // Thread:     pure.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "txn/crdt/crdt_vector.h"

@@ -5,7 +5,7 @@
 //             of two keys each are kept, which is about 2 MiB.
 // Ownership:  a listing takes its entry out, frees it with mem_free, and adds the next one.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-kv.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd.h"

@@ -5,7 +5,7 @@
 // Ownership:  the caller owns the struct, which must not move. Events last until the caller
 //             consumes them, or returns to the loop.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-watch.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_store.h"

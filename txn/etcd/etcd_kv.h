@@ -4,7 +4,7 @@
 //             applied is never reported as refused.
 // Ownership:  see etcd_call.h. `done` may free the call, or start another.
 // Thread:     the shard loop, outside the callbacks of the gateway and the router.
-// See:        docs/internals/protocols/etcd-kv.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_call.h"

@@ -4,7 +4,7 @@
 //             failure. No key is both put and otherwise written in one execution.
 // Ownership:  the run owns its steps, keys and rows, and charges them to etcd.memory.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-kv.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_store.h"

@@ -3,7 +3,7 @@
 // Invariants: this layout is on disk. Every value is a record, also under a reserved key.
 // Ownership:  results are views into `out`. They are full keys; shard_user_key strips the keyspace.
 // Thread:     pure.
-// See:        docs/internals/protocols/etcd-kv.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "dataplane/hlc/hlc.h"

@@ -4,7 +4,7 @@
 //             keep-alive, unless it is revoked. Once it is reported gone, so are its keys.
 // Ownership:  see etcd_call.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-leases.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_call.h"

@@ -4,7 +4,7 @@
 //             timer, and the outcome is in the op's status.
 // Ownership:  callers own the structs, which start zeroed apart from their op.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-leases.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_lease_rows.h"

@@ -3,7 +3,7 @@
 // Invariants: this layout is on disk. A lease has one row in the queue, at its deadline.
 // Ownership:  mutations point into the caller's etcd_lease_rows.
 // Thread:     pure.
-// See:        docs/internals/protocols/etcd-leases.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/command/command.h"

@@ -4,7 +4,7 @@
 //             the lowest create revision holds the lock or leads, as in the Go client's recipes.
 // Ownership:  see etcd_call.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-leases.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_call.h"

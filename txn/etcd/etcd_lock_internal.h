@@ -3,7 +3,7 @@
 // Invariants: a name is checked before its bounds are used.
 // Ownership:  requests point into themselves and into the given keys, so they must not move.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-leases.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_lease_internal.h"

@@ -4,7 +4,7 @@
 //             its events up to the source's `resolved`.
 // Ownership:  the hub owns its sources, and exists as long as any cursor does.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-watch.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_cursor.h"

@@ -3,7 +3,7 @@
 // Invariants: a wait ends once, from a timer, unless it is canceled. It checks no permission.
 // Ownership:  the caller owns the struct, and may free or restart it in its callback.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-watch.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -4,7 +4,7 @@
 //             fragments divide a revision. No event is sent before its commit is published.
 // Ownership:  `struct etcd` owns the shared state; a stream owns its watches.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/etcd-watch.md
+// See:        docs/internals/protocols/etcd.md
 #pragma once
 
 #include "txn/etcd/etcd_call.h"

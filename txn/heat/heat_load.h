@@ -3,7 +3,7 @@
 // Invariants: follower reads count for the node, but not for a shard or its split key.
 // Ownership:  the caller stops each search before it destroys the heat.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/load.md; tests/unit/txn/heat/heat_load_test.c
+// See:        docs/internals/protocols/cluster.md; tests/unit/txn/heat/heat_load_test.c
 #pragma once
 
 #include "txn/heat/heat.h"

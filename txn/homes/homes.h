@@ -3,7 +3,7 @@
 // Invariants: all durable state is in the homes; any sender or receiver may stop at any time.
 // Ownership:  owns its senders, receivers and loans.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "dataplane/support/support.h"

@@ -3,7 +3,7 @@
 // Invariants: a key's news cover all of its changes; iteration follows the order of first arrival.
 // Ownership:  copies keys and states.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "dataplane/base/tables.h"

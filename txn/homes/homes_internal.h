@@ -3,7 +3,7 @@
 // Invariants: callbacks and messages only record what happened; timers act on it.
 // Ownership:  as homes.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "dataplane/base/timers.h"

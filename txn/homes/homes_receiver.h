@@ -3,7 +3,7 @@
 // Invariants: `progress` is the stored one at `version`, advanced by pages that had no news.
 // Ownership:  it frees itself when the node no longer leads the home's first shard.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "txn/homes/homes_internal.h"

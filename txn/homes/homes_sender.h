@@ -3,7 +3,7 @@
 // Invariants: its memory is bounded by the window, one page and one timestamp's changes.
 // Ownership:  it frees itself when the receiver has been silent for HOMES_TIMEOUT_NS.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "txn/homes/homes_internal.h"

@@ -3,7 +3,7 @@
 // Invariants: only the node that leads the home's first shard knows it.
 // Ownership:  values.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "dataplane/hlc/hlc.h"

@@ -3,7 +3,7 @@
 // Invariants: a page describes itself, so lost, repeated and reordered messages cost only time.
 // Ownership:  decoded messages hold views into their input.
 // Thread:     pure.
-// See:        docs/internals/protocols/home-replication.md
+// See:        docs/internals/protocols/active-active.md
 #pragma once
 
 #include "txn/crdt/crdt_vector.h"

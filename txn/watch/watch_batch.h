@@ -4,7 +4,7 @@
 //             spans messages ends at the first such point, so a busy watch still gets cursors.
 // Ownership:  values.
 // Thread:     pure.
-// See:        docs/internals/protocols/watch-modes.md; tests/unit/txn/watch/watch_batch_test.c
+// See:        docs/internals/protocols/watch.md; tests/unit/txn/watch/watch_batch_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

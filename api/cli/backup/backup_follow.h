@@ -5,7 +5,7 @@
 //             before the segment is.
 // Ownership:  borrows what it points to.
 // Thread:     one. Others may use the atomic fields.
-// See:        docs/how-to/point-in-time-recovery.md "Point-in-time recovery";
+// See:        docs/how-to/backup.md "Point-in-time recovery";
 //             tests/e2e/backup_follow_test.py
 #pragma once
 

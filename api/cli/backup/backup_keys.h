@@ -3,7 +3,7 @@
 // Invariants: a list that outgrows its bound is dropped, and stands for all keys from then on.
 // Ownership:  keys are copied. A source borrows the list, which must not change meanwhile.
 // Thread:     one.
-// See:        docs/internals/protocols/replace.md; tests/unit/api/cli/backup_replace_test.c
+// See:        docs/internals/protocols/restore.md; tests/unit/api/cli/backup_replace_test.c
 #pragma once
 
 #include "api/cli/backup/backup_live.h"

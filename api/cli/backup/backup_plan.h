@@ -4,7 +4,7 @@
 // Invariants: the first plan stored for a restore is final.
 // Ownership:  a value.
 // Thread:     pure.
-// See:        docs/internals/protocols/replace.md; tests/unit/api/cli/backup_replace_test.c
+// See:        docs/internals/protocols/restore.md; tests/unit/api/cli/backup_replace_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -5,7 +5,7 @@
 //             cluster is an error, and so is a user who may not see all keyspaces.
 // Ownership:  a recorder borrows its session and its store, which nobody else may use.
 // Thread:     any.
-// See:        docs/internals/protocols/catalog-history.md;
+// See:        docs/internals/protocols/backup.md;
 //             tests/e2e/backup_catalog_test.py
 #pragma once
 

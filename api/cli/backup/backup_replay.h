@@ -4,7 +4,7 @@
 //             in a gap, during an in-place restore or beyond the end of the log is an error.
 // Ownership:  borrows the shelf. The caller closes a replay, whatever the status.
 // Thread:     one.
-// See:        docs/how-to/point-in-time-recovery.md "Point-in-time recovery";
+// See:        docs/how-to/backup.md "Point-in-time recovery";
 //             tests/e2e/backup_follow_test.py
 #pragma once
 

@@ -4,7 +4,7 @@
 //             existed is never left out without one. None is chosen by an ambiguous name.
 // Ownership:  arguments are borrowed. The shelf's manifests get the names of that time, in memory.
 // Thread:     one.
-// See:        docs/how-to/restore-renamed.md;
+// See:        docs/how-to/restore.md;
 //             tests/e2e/backup_catalog_test.py
 #pragma once
 

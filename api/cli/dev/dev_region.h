@@ -4,7 +4,7 @@
 //             time of light, which nodes take as a floor.
 // Ownership:  constants.
 // Thread:     any.
-// See:        docs/how-to/local-cluster.md; tests/unit/api/cli/dev_cluster_test.c
+// See:        docs/how-to/use-the-cli.md; tests/unit/api/cli/dev_cluster_test.c
 #pragma once
 
 #include "dataplane/base/err.h"

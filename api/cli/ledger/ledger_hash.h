@@ -3,7 +3,7 @@
 // Invariants: an array of hashes has the layout of a tile.
 // Ownership:  values.
 // Thread:     any.
-// See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -3,7 +3,7 @@
 // Invariants: parsers accept any bytes, and return CORRUPT for malformed ones.
 // Ownership:  values. Text is appended to the caller's buffer.
 // Thread:     any.
-// See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
 #pragma once
 
 #include "api/cli/ledger/ledger_hash.h"

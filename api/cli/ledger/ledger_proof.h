@@ -3,7 +3,7 @@
 // Invariants: a proof reveals no other record.
 // Ownership:  the caller deinits the record, whatever the status.
 // Thread:     one.
-// See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
 #pragma once
 
 #include "api/cli/ledger/ledger_record.h"

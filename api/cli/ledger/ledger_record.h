@@ -4,7 +4,7 @@
 // Invariants: parsers accept any bytes, and return CORRUPT for malformed ones.
 // Ownership:  the caller releases returned JSON, and deinits a record whatever the status.
 // Thread:     any.
-// See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
 #pragma once
 
 #include "api/cli/base/cli.h"

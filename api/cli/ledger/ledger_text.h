@@ -3,7 +3,7 @@
 // Invariants: each value has only one accepted spelling.
 // Ownership:  fields are views into the text.
 // Thread:     any.
-// See:        docs/reference/ledger-format.md
+// See:        docs/how-to/ledger.md
 #pragma once
 
 #include "api/cli/base/text.h"

@@ -3,7 +3,7 @@
 // Invariants: beyond one file, it holds two bits per record up to the last erased one.
 // Ownership:  the caller releases `gaps`, whatever the status.
 // Thread:     one. Another process may append to the ledger or erase from it meanwhile.
-// See:        docs/reference/ledger-format.md; tests/unit/api/cli/ledger_test.c
+// See:        docs/how-to/ledger.md; tests/unit/api/cli/ledger_test.c
 #pragma once
 
 #include "api/cli/ledger/ledger_reader.h"

@@ -4,7 +4,7 @@
 //             between two entries states its evidence; none rests on the order of lines.
 // Ownership:  sources are borrowed for the call; the caller owns the result.
 // Thread:     confined to its owner.
-// See:        api/cli/report/README.md; docs/how-to/incident-report.md
+// See:        api/cli/report/README.md; docs/how-to/debug-bundle.md
 #pragma once
 
 #include "dataplane/base/err.h"
@@ -39,7 +39,7 @@ void report_destroy(struct report *self);
 NODISCARD enum status report_read(struct report *self, const struct report_source *source,
                                   struct err *err);
 void report_add_absent(struct report *self, uint32_t node, const char *why);
-// Call it once. docs/reference/report.md describes the result.
+// Call it once. docs/how-to/debug-bundle.md describes the result.
 json_t *report_finish(struct report *self);
 
 void report_write_text(const json_t *report, FILE *out);

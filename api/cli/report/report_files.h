@@ -3,7 +3,7 @@
 // Invariants: one file is open at a time.
 // Ownership:  a source is valid during the callback.
 // Thread:     the main thread.
-// See:        docs/how-to/incident-report.md "Saved logs"
+// See:        docs/how-to/debug-bundle.md "Saved logs"
 #pragma once
 
 #include "api/cli/base/cli.h"

@@ -3,7 +3,7 @@
 // Invariants: each file is a complete snapshot of one kind, so losing one does not affect others.
 // Ownership:  the caller drops the snapshots that it gets, whatever the status.
 // Thread:     one.
-// See:        docs/internals/protocols/catalog-history.md;
+// See:        docs/internals/protocols/backup.md;
 //             tests/e2e/backup_catalog_test.py
 #pragma once
 

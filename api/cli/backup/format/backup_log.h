@@ -4,7 +4,7 @@
 //             backup of their keyspace.
 // Ownership:  a log borrows its store. The caller ends it, whatever the status.
 // Thread:     one.
-// See:        docs/how-to/point-in-time-recovery.md "Point-in-time recovery";
+// See:        docs/how-to/backup.md "Point-in-time recovery";
 //             tests/e2e/backup_follow_test.py
 #pragma once
 

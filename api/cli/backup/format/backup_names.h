@@ -3,7 +3,7 @@
 // Invariants: keyspaces that are not deleted have distinct names.
 // Ownership:  the caller ends the result. Its sources are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/catalog-history.md;
+// See:        docs/internals/protocols/backup.md;
 //             tests/unit/api/cli/backup_names_test.c
 #pragma once
 

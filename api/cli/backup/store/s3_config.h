@@ -4,7 +4,7 @@
 //             value of a setting.
 // Ownership:  a config owns its values; the caller ends it, whatever the status.
 // Thread:     any. The credentials and the region may change, and are guarded by `mutex`.
-// See:        docs/how-to/s3.md; tests/unit/api/cli/s3_test.c
+// See:        docs/how-to/backup.md; tests/unit/api/cli/s3_test.c
 #pragma once
 
 #include "dataplane/base/err.h"
