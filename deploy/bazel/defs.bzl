@@ -112,7 +112,7 @@ def lightcone_cc_binary(
     `whole_program`: optimised across files when it is linked. It makes the simulator a fifth
     faster; for the programs whose speed somebody feels.
 
-    `fast_start`: the test build links gRPC statically. Loading its 45 shared libraries takes a third
+    `fast_start`: the default build links gRPC statically. Loading its 45 shared libraries takes a third
     of a short run, and the tests start such a program thousands of times. The daemon cannot use
     this, because api/rpc/uploads.c interposes functions of the shared library.
     """

@@ -54,7 +54,7 @@ class Inventory(unittest.TestCase):
     def test_code_that_is_compiled_in_is_listed(self):
         build = (SOURCE / "deploy/bazel/sys/BUILD").read_text()
         expected = [f"{name}-dev" for name in re.findall(r"file-name=(\w+)\.a", build) + re.findall(r'"(\w+)": \[\],', build)]
-        expected.remove("libgrpc-dev")  # only the test build links it statically
+        expected.remove("libgrpc-dev")  # only the default build links it statically
         for packages in (LISTED[f"lightcone_{VERSION}_amd64.deb"]["components"], *(packages for _, packages in bundles())):
             self.assertCountEqual([each["name"] for each in packages if not each["components"]], expected)
 
