@@ -7,7 +7,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -206,8 +205,7 @@ enum status access_check_login(struct access *self, struct rpc_call *call, const
     pass->access = self;
     pass->caller.proof = ACCESS_NONE;
     access__identify_token(pass, self, token);
-    if (pass->fault == NULL && strcmp(pass->caller.name, user) != 0 &&
-        !MUTANT(LOGIN_IGNORES_USER)) {
+    if (pass->fault == NULL && strcmp(pass->caller.name, user) != 0) {
         pass->caller.proof = ACCESS_NONE;
         pass->fault = &ACCESS__WRONG_TOKEN;
     }

@@ -6,7 +6,6 @@
 #include "api/rpc/nested.h"
 #include "api/rpc/peer.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_revoked.h"
 
@@ -112,7 +111,7 @@ bool access__identify(struct access_pass *pass, struct access *access) {
     if (parent != NULL) {  // Each view still checks the grants, and that a token is valid.
         const struct access_pass *known = rpc_call_pass(parent);
         ASSERT(known->method->access != PROTO_ACCESS_PUBLIC);  // or it was never identified
-        if (!MUTANT(NESTED_CALLER_LOST)) { pass->caller = known->caller; }
+        pass->caller = known->caller;
         pass->fault = known->fault;
         return pass->caller.proof != ACCESS_PLAIN;
     }
@@ -142,7 +141,6 @@ bool access_is_revoked(struct rpc_call *call) {
     const uint64_t generation = tls_revoked_generation(revoked);
     if (generation == 0) { return false; }
     if (rpc_call_parent(call) != NULL) { pass = rpc_call_pass(rpc_call_parent(call)); }
-    if (MUTANT(REVOKE_SPARES_STREAMS) && pass->checked_generation != 0) { return pass->is_revoked; }
     if (pass->checked_generation != generation) {
         const struct slice pem = rpc_call_certificate(pass->call);
         if (pem.size > 0 && tls_revoked_has_pem(revoked, pem)) { pass->is_revoked = true; }

@@ -11,7 +11,6 @@
 #include "controlplane/node/node_corruption.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "txn/gateway/gateway_rate.h"
 
@@ -43,7 +42,7 @@ struct admin_owner {
 void admin__fail_with(struct admin_call *call, struct rpc_error error) {
     const enum proto_action usual = proto_action_of(error.status, false, false);
     if ((usual == PROTO_ACTION_NEXT_NODE || usual == PROTO_ACTION_RESOLVE) &&
-        !proto_method_may_resend(call->traits, call->request) && !MUTANT(CHANGE_SENT_ELSEWHERE)) {
+        !proto_method_may_resend(call->traits, call->request)) {
         error.action = PROTO_ACTION_GIVE_UP;
     }
     admin__log_failure(call, error.status);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // RecordExport and RecordImport: each is one request to the leader of one shard.
 #include "api/admin/admin_internal.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_records.h"
 
 static ProtobufCBinaryData binary(struct slice bytes) {
@@ -36,7 +35,7 @@ static void exported(struct router_call *router, const struct router_result *res
     }
     Lightcone__V1__RecordExportResponse response = LIGHTCONE__V1__RECORD_EXPORT_RESPONSE__INIT;
     const Lightcone__V1__RecordExportRequest *request = (const void *)call->request;
-    const bool strips = !request->origins && !MUTANT(ORIGINS_FOR_OLD_CLI);
+    const bool strips = !request->origins;
     struct buf stripped;
     buf_init(&stripped, page.records.size + 1);
     const enum status st = strips ? strip_origins(page.records, &stripped) : STATUS_OK;

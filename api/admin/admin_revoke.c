@@ -9,7 +9,6 @@
 #include "api/rpc/peer.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/hex.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "dataplane/tls/tls_revoked.h"
 
@@ -131,7 +130,7 @@ static enum status check_nodes(struct admin_call *call, const struct tls_revocat
 static enum status check_root(struct admin_call *call, const struct tls_revocation *rule,
                               struct err *err) {
     if (strcmp(rule->subject, CATALOG_ROOT_SUBJECT) != 0 || call->admin->tls == NULL ||
-        access_caller_is_root(access_caller_of(call->call)) || MUTANT(REVOKE_ROOT_BY_ANY_ADMIN)) {
+        access_caller_is_root(access_caller_of(call->call))) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,

@@ -5,7 +5,6 @@
 #include "api/admin/admin_permit.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/node_topic_deletion.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
 #define REOPEN_NS UINT64_C(3000000000)
@@ -255,7 +254,7 @@ static enum status check_removed_homes(struct admin_call *call, struct err *err)
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
-        if (catalog_home_is_removed(home) && !MUTANT(REMOVED_HOME_UNCOUNTED) &&
+        if (catalog_home_is_removed(home) &&
             shard_keyspace_serial(home->id) == shard_keyspace_serial(call->keyspace_id)) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "the removed home %s may have messages of the topic; recover them with "

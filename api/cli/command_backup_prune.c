@@ -14,7 +14,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <string.h>
@@ -51,7 +50,7 @@ static bool goes_with_keyspace(const struct pruning *self, const struct backup_m
 // Such a keyspace keeps a backup even if another has taken its name.
 static bool needs_backup(const struct pruning *self, const struct backup_manifest *backup) {
     const enum backup_fate fate = backup_deleted_verdict(&self->deleted, backup)->fate;
-    return fate == BACKUP_FATE_NEEDED || (fate == BACKUP_FATE_MISSING && !MUTANT(PRUNE_AGES_LOST));
+    return fate == BACKUP_FATE_NEEDED || fate == BACKUP_FATE_MISSING;
 }
 
 static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
@@ -230,7 +229,7 @@ static enum status spare_ancestors(struct pruning *self) {
         backup_cluster_spare_older(self->cli, shelf, shelf->unreadable_until, &shelf->why,
                                    self->victims);
     }
-    for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_TAKES_PARENT); i++) {
+    for (size_t i = 0; i < shelf->count; i++) {
         const struct backup_manifest *it = &shelf->items[i];
         if (is_victim(self, it)) { continue; }
         while ((it = backup_shelf_find(shelf, it->parent)) != NULL && is_victim(self, it)) {

@@ -2,7 +2,6 @@
 #include "api/client/batch_reply.h"
 
 #include "api/proto/wire.h"
-#include "dataplane/base/mutant.h"
 
 enum { FIELD_TAG = 1, FIELD_PART = 8, FIELD_MORE_PARTS = 9, JOINED_SIZE_MAX = 32 << 20 };
 
@@ -33,7 +32,7 @@ enum status lc__batch_reply_decode(struct lc_parts *parts, struct slice message,
     if (out->tag != parts->tag) { return STATUS_CORRUPT; }
     out->field = 0;
     st = buf_append(&parts->joined, out->body);
-    if (st != STATUS_OK || (more && !MUTANT(CLIENT_TAKES_FIRST_PART))) { return st; }
+    if (st != STATUS_OK || more) { return st; }
     st = decode(buf_slice(&parts->joined), out, &more);
     return out->tag == parts->tag && out->field != 0 ? st : STATUS_CORRUPT;
 }

@@ -13,7 +13,6 @@
 #include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 
 #include <grpc/byte_buffer_reader.h>
@@ -173,7 +172,7 @@ static bool lc_is_repeatable(const struct lc_admin_call *call) {
 
 // Changes carry no id, and even a node's own UNAVAILABLE may follow one that was applied.
 static bool lc_may_resend(const struct lc_admin_call *call, enum status st) {
-    return st == STATUS_UNAVAILABLE && (lc_is_repeatable(call) || MUTANT(ADMIN_RESENT));
+    return st == STATUS_UNAVAILABLE && lc_is_repeatable(call);
 }
 
 static bool lc_is_replaced(struct lc_node *node) {
@@ -185,7 +184,6 @@ static bool lc_is_replaced(struct lc_node *node) {
 
 // Checks a node before a change is sent to it. Returns false if another should get the change.
 static bool lc_check(struct lc_node *node, uint64_t until_ns) {
-    if (MUTANT(ADMIN_UNCHECKED)) { return true; }
     const struct lc_blocking check = {.link = node->link,
                                       .node = node,
                                       .path = "/grpc.health.v1.Health/Check",
@@ -209,7 +207,7 @@ static uint64_t lc_share_end_ns(uint64_t until_ns) {
 uint32_t lc__first_serving(struct lc_link *const *links, uint32_t count, uint64_t until_ns) {
     ASSERT(count <= LC_TARGETS_MAX);
     const uint32_t first = lc_first_ready(links, count, until_ns);
-    if (first == count || MUTANT(CLIENT_STAYS_ISOLATED)) { return first; }
+    if (first == count) { return first; }
     for (;;) {
         struct lc_link *silent[LC_TARGETS_MAX];
         uint32_t left = 0;

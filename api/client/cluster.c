@@ -4,7 +4,6 @@
 #include "api/client/admin.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <grpc/slice.h>
 
@@ -84,11 +83,11 @@ bool lc__cluster_admits(struct lc_cluster *self, struct slice id) {
     (void)pthread_mutex_lock(&mu);
     if (!self->known) { adopt(self, id.data); }
     (void)pthread_mutex_unlock(&mu);
-    return memcmp(self->id, id.data, id.size) == 0 || MUTANT(CLIENT_ANY_CLUSTER);
+    return memcmp(self->id, id.data, id.size) == 0;
 }
 
 grpc_op lc__cluster_open(struct lc_cluster *self) {
-    const bool known = self->known && !MUTANT(CLIENT_NAMES_NO_CLUSTER);
-    return (grpc_op){GRPC_OP_SEND_INITIAL_METADATA,
-                     .data.send_initial_metadata = {.count = known, .metadata = &self->header}};
+    return (grpc_op){
+        GRPC_OP_SEND_INITIAL_METADATA,
+        .data.send_initial_metadata = {.count = self->known, .metadata = &self->header}};
 }

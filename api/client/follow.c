@@ -5,7 +5,6 @@
 #include "api/client/stale.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 #include <grpc/slice.h>
@@ -166,7 +165,7 @@ static struct lc_node *next_node(struct lc_follow *self) {
     // Nodes end old streams, which must not push a stream away from the nearest node. They also
     // end a stream whose shards they cannot reach, so it does not return twice in a row.
     const bool was_good = self->failures == 1 && now_ns < self->silent_ns &&
-                          (now_ns >= self->return_ns || MUTANT(STREAM_RETURNS_ALWAYS)) &&
+                          now_ns >= self->return_ns &&
                           now_ns - self->dialled_ns > GOOD_CALL_MS * UINT64_C(1000000);
     if (self->calls > 0) { self->return_ns = now_ns + RETURN_INTERVAL_MS * UINT64_C(1000000); }
     const bool starts_over = self->calls == 0 || was_good;

@@ -4,7 +4,6 @@
 #include "api/client/homes.h"
 
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -77,7 +76,7 @@ uint32_t lc__home_cached(struct lc_client *self, const char *name) {
         if (home != NULL && home->is_chosen) { id = remember(self, it->id, it->name)->id; }
     }
     (void)pthread_mutex_unlock(&self->mu);
-    return MUTANT(CLIENT_CHANGES_HOME) ? 0 : id;
+    return id;
 }
 
 // A node lists the homes when it refuses the bare name.
@@ -97,7 +96,7 @@ static enum status ask_nearest(struct lc_client *self, const char *name, uint32_
 // Chooses `*id`, unless a home of its keyspace was chosen before. The mutex is held.
 static enum status decide(struct lc_client *self, const Lightcone__V1__MapGetResponse *map,
                           uint32_t *id, struct err *err) {
-    const struct lc_home *before = MUTANT(CLIENT_CHANGES_HOME) ? NULL : self->homes;
+    const struct lc_home *before = self->homes;
     while (before != NULL && !(before->is_chosen &&
                                shard_keyspace_serial(before->id) == shard_keyspace_serial(*id))) {
         before = before->next;

@@ -7,8 +7,6 @@
 // The last stage lets the node catch up when all nodes, or the client's network, stalled together.
 #include "api/client/liveness.h"
 
-#include "dataplane/base/mutant.h"
-
 enum {
     PROBE_TICKS = 3,
     SUSPECT_TICKS = 5,
@@ -20,7 +18,7 @@ enum {
 };
 
 static uint32_t ticks_of(const struct lc_liveness *self, uint32_t round_trips) {
-    return MUTANT(CLIENT_FIXED_TIMEOUT) ? 0 : round_trips * self->round_trip_ms / LC_TICK_MS;
+    return round_trips * self->round_trip_ms / LC_TICK_MS;
 }
 
 static void stop_waiting(struct lc_liveness *self) {
@@ -32,15 +30,13 @@ enum lc_liveness_action lc__liveness_tick(struct lc_liveness *self, bool any_ans
     if (!self->awaited && !self->frozen) { return LC_LIVENESS_WAIT; }
     const uint32_t suspect_ticks = SUSPECT_TICKS + ticks_of(self, SUSPECT_ROUND_TRIPS);
     const uint32_t frozen_ticks = FROZEN_TICKS + ticks_of(self, FROZEN_ROUND_TRIPS);
-    if (self->silent_ticks == suspect_ticks && !any_answered && !MUTANT(CLIENT_NO_WITNESS)) {
-        return LC_LIVENESS_PROBE_OTHERS;
-    }
+    if (self->silent_ticks == suspect_ticks && !any_answered) { return LC_LIVENESS_PROBE_OTHERS; }
     if (self->awaited) { self->silent_ticks++; }
     if (self->silent_ticks == suspect_ticks) { return LC_LIVENESS_PROBE_OTHERS; }
-    if (self->silent_ticks >= frozen_ticks && !MUTANT(CLIENT_STAYS)) {
+    if (self->silent_ticks >= frozen_ticks) {
         stop_waiting(self);
         self->frozen = true;
-        self->probe_spans_freeze = !MUTANT(CLIENT_MEASURES_FREEZE);
+        self->probe_spans_freeze = true;
         return LC_LIVENESS_LEAVE;
     }
     self->unprobed_ticks++;
@@ -48,7 +44,7 @@ enum lc_liveness_action lc__liveness_tick(struct lc_liveness *self, bool any_ans
         return LC_LIVENESS_WAIT;
     }
     self->unprobed_ticks = 0;
-    return MUTANT(CLIENT_NO_PROBE) ? LC_LIVENESS_WAIT : LC_LIVENESS_PROBE;
+    return LC_LIVENESS_PROBE;
 }
 
 void lc__liveness_answered(struct lc_liveness *self) {

@@ -13,7 +13,6 @@
 #include "api/client/standby.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 
 #include <grpc/slice.h>
@@ -385,8 +384,7 @@ static enum status lc_scan_read_shared(struct lc_scan *self, struct err *err) {
     enum status st = STATUS_OK;
     if (reply.outcome == LC_GUEST_ANSWERED) {
         struct proto_fields page;
-        self->finished = proto_fields_of(reply.body, &page) &&
-                         (page.values[3] == 0 || MUTANT(CLIENT_SCANS_ONE_PAGE));  // `more`
+        self->finished = proto_fields_of(reply.body, &page) && page.values[3] == 0;  // `more`
         const char *data = (const char *)reply.body.data;
         st = lc_scan_take_page(self, grpc_slice_from_copied_buffer(data, reply.body.size), err);
     }

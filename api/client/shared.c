@@ -11,7 +11,6 @@
 #include "api/client/failover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 #include <semaphore.h>
@@ -147,7 +146,7 @@ static void enqueue(struct lc_guest *guest) {
     guest->state = QUEUED;
     DL_APPEND(self->queue, guest);
     self->size += bytes_slice(guest->body).size + ITEM_OVERHEAD;
-    if (self->size > STREAM_SIZE_MAX && !MUTANT(CLIENT_KEEPS_FULL_STREAM)) { retire(self); }
+    if (self->size > STREAM_SIZE_MAX) { retire(self); }
     send_unless_more_follow(self);
 }
 
@@ -367,8 +366,7 @@ static struct lc_guest_reply reply_of(const struct lc_guest *self) {
 // `why` is the reason for leaving the node, or NULL. Mutex held.
 static struct lc_guest_reply loss_of(const struct lc_guest *self, const char *why) {
     struct lc_shared *shared = self->shared;
-    struct lc_guest_reply out = {LC_GUEST_LOST, .unread = !self->handed || shared->unread ||
-                                                          MUTANT(CLIENT_LOSS_IS_ABORT)};
+    struct lc_guest_reply out = {LC_GUEST_LOST, .unread = !self->handed || shared->unread};
     retire(shared);
     if (shared->is_over) {
         lc__error_of_call(&shared->stream->ending, &out.error);
@@ -420,7 +418,7 @@ void lc__guest_leave(struct lc_guest *self, bool abandon) {
     HASH_DEL(shared->guests, self);
     shared->used_ns = lc__now_ns();
     if (shared->guests == NULL && node->shared != shared) { lc__wake_for(node->client, 0); }
-    if (abandon && !shared->is_over && !MUTANT(CLIENT_ABANDONS_SILENTLY)) {
+    if (abandon && !shared->is_over) {
         bytes_unref(self->body);
         self->body = NULL;
         enqueue(self);

@@ -3,7 +3,6 @@
 #include "api/client/standby.h"
 
 #include "api/client/lookup.h"
-#include "dataplane/base/mutant.h"
 
 enum { CONNECTS_PER_TICK = 3 };
 static const uint64_t CHECK_INTERVAL_NS = UINT64_C(1000000000);
@@ -15,9 +14,7 @@ static bool may_stand_in(const struct lc_node *other, const struct lc_node *node
 }
 
 bool lc__standby_replaces(const struct lc_node *node) {
-    if (lc__link_health(node->link) != LC_NOT_SERVING || MUTANT(CLIENT_STAYS_ISOLATED)) {
-        return false;
-    }
+    if (lc__link_health(node->link) != LC_NOT_SERVING) { return false; }
     const struct lc_client *client = node->client;
     const uint64_t now_ns = lc__now_ns();
     for (uint32_t i = 0; i < client->node_count; i++) {
@@ -72,7 +69,7 @@ static uint32_t stall_slot(struct lc_node *node, uint32_t keyspace) {
 }
 
 void lc__standby_timed_out(struct lc_node *node, uint32_t keyspace) {
-    if (keyspace == 0 || MUTANT(CLIENT_REPEATS_TIMEOUT)) { return; }
+    if (keyspace == 0) { return; }
     (void)pthread_mutex_lock(&node->client->mu);
     const uint32_t slot = stall_slot(node, keyspace);
     node->stalled[slot] = keyspace;

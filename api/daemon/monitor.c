@@ -11,7 +11,6 @@
 #include "controlplane/node/node_ready.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/release.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
@@ -93,9 +92,7 @@ static bool write_readiness(void *ctx, struct buf *body) {
 static bool write_service(const struct monitor *self, const char *service, struct buf *body) {
     if (self->stopping) { return answer(body, false, "the node is stopping\n"); }
     if (self->node == NULL) { return answer(body, false, "the node is opening its stores\n"); }
-    if (rpc_health_is_serving(self->server, service) || MUTANT(ISOLATED_NODE_BALANCED)) {
-        return answer(body, true, "ok\n");
-    }
+    if (rpc_health_is_serving(self->server, service)) { return answer(body, true, "ok\n"); }
     return answer(
         body, false,
         rpc_health_is_serving(self->server, MONITOR_READ_SERVICE)

@@ -23,7 +23,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
@@ -153,7 +152,7 @@ static bool data_reply_charge(struct data_stream *stream, const struct data_answ
     if (answer == NULL || answer->kind != COMMAND_READ) { return true; }
     const size_t size = answer->result->payload.size;
     if (stream->unasked + size <= RPC_SMALL_SIZE) {
-        stream->unasked += MUTANT(SMALL_READS_PASS_POOL) ? 0 : size;
+        stream->unasked += size;
         return true;
     }
     const bool admitted = rpc_pool_try_resize(rpc_call_of(stream), RPC_POOL_REPLIES,

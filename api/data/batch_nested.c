@@ -10,7 +10,6 @@
 #include "api/data/batch_internal.h"
 #include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 enum {
@@ -116,7 +115,7 @@ static void on_changed(void *ctx) {
 // Returns false if the request has to wait for the next turn.
 static bool deliver(struct data_nested *self, struct slice request) {
     struct data_stream *stream = self->stream;
-    if (stream->turn_size >= TURN_SIZE && !MUTANT(STEPS_IN_ONE_TURN)) {
+    if (stream->turn_size >= TURN_SIZE) {
         data__stream_wants_flush(stream);
         on_changed(self);
         return false;
@@ -136,7 +135,7 @@ static void advance(struct data_nested *self) {
         take_response(self);
         if (has_finished) {
             // If the call ended before the item's first request, its error is the response.
-            self->awaits_response |= self->response_count == 0 && !MUTANT(UNSTARTED_STEP_SUCCEEDS);
+            self->awaits_response |= self->response_count == 0;
             cancel(self);
             reply(self, error);
         } else if (self->awaits_response || rpc_call_is_cancelled(self->call)) {
@@ -236,7 +235,7 @@ static void start_scan(struct data_item *item) {
         data__item_ended(item);
         return;
     }
-    stream->turn_size += MUTANT(SCANS_IN_ONE_TURN) ? 0 : SCAN_OVERHEAD;
+    stream->turn_size += SCAN_OVERHEAD;
     run(create(item, stream->scan_method, item->call.payload), item);
 }
 
@@ -265,12 +264,12 @@ void data__nested_resume(struct data_stream *stream) {
 void data__nested_abort(const struct data_item *item) {
     struct data_nested *self = NULL;
     HASH_FIND(hh, item->batch->stream->transactions, &item->transaction, sizeof(self->id), self);
-    if (self != NULL && !MUTANT(REFUSED_STEP_KEEPS_TRANSACTION)) { cancel(self); }
+    if (self != NULL) { cancel(self); }
 }
 
 void data__nested_cancel(struct data_stream *stream, bool only_idle) {
     for (struct data_nested *self = stream->nested; self != NULL; self = self->next) {
-        if (!only_idle || self->item == NULL || MUTANT(HALF_CLOSE_CANCELS_STEPS)) { cancel(self); }
+        if (!only_idle || self->item == NULL) { cancel(self); }
     }
 }
 

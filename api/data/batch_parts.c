@@ -5,7 +5,6 @@
 #include "api/data/batch_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 #include <string.h>
@@ -44,10 +43,7 @@ static void detach(struct data_large_reply *large, struct buf *out, size_t offse
 
 void data__parts_divert(struct data_stream *stream, uint64_t tag, size_t offset) {
     const size_t size = stream->out.size - offset;
-    if (size <= (offset < BACKLOG_SIZE ? DATA_PART_SIZE : TINY_SIZE) ||
-        MUTANT(LARGE_REPLY_BLOCKS_STREAM)) {
-        return;
-    }
+    if (size <= (offset < BACKLOG_SIZE ? DATA_PART_SIZE : TINY_SIZE)) { return; }
     struct proto_fields response;
     const bool is_valid = proto_fields_of(slice_make(stream->out.data + offset, size), &response);
     ASSERT(is_valid);

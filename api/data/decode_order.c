@@ -3,7 +3,6 @@
 // transactions reduces the mutations to their net effect. The result depends only on the request,
 // so a retry is recognized.
 #include "api/data/data_internal.h"
-#include "dataplane/base/mutant.h"
 
 #include <stdio.h>
 
@@ -37,7 +36,7 @@ enum status data__order_mutations(struct data_scratch *scratch, struct interacti
     const size_t at = scratch->encoded.size;
     codec_writer_init(&w, &scratch->encoded);
     for (uint32_t i = 0; i < net.mutation_count; i++) {
-        codec_put_u32(&w, MUTANT(ORDER_LOSES_POSITIONS) ? i : buffer->positions[i]);
+        codec_put_u32(&w, buffer->positions[i]);
     }
     st = data__span_since(scratch, at, &w, out_positions, refusal);
     if (st != STATUS_OK) { return st; }

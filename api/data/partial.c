@@ -4,7 +4,6 @@
 #include "api/data/partial.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_partial.h"
 
 #define TOKEN_FORMAT SLICE_LITERAL("\1")
@@ -79,7 +78,7 @@ static struct slice gaps_of(struct slice token) {
 
 enum status data__partial_open(struct data_partial *self, struct data_scan_request *request,
                                struct data_refusal *refusal) {
-    const bool resumes = request->partial_token.size > 0 && !MUTANT(RESUME_FORGETS_GAPS);
+    const bool resumes = request->partial_token.size > 0;
     const struct slice token = resumes ? request->partial_token : TOKEN_FORMAT;
     if (token.size > TOKEN_SIZE_MAX || !slice_has_prefix(token, TOKEN_FORMAT) ||
         !gateway_gaps_are_valid(gaps_of(token), shard_keyspace_of(request->scan.start))) {
@@ -111,7 +110,6 @@ bool data__partial_is_due(struct data_partial *self, struct command_scan *scan) 
         return true;
     }
     // After a merge, the shard's boundary no longer stops the page.
-    if (MUTANT(PAGE_ENTERS_GAP)) { return false; }
     self->stop = scan->reverse ? gap.end : gap.start;
     *(scan->reverse ? &scan->start : &scan->end) = self->stop;
     return false;

@@ -23,7 +23,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
 #include "txn/gateway/gateway_partial.h"
 #include "txn/gateway/gateway_rate.h"
@@ -266,7 +265,7 @@ static void data_scan_send_notice(struct data_scan *state) {
 static bool data_scan_skip(struct data_scan *state, const struct router_result *result) {
     struct data_scan_request *request = &state->request;
     if (request->partial_ms == 0 || request->pins || !gateway_partial_tolerates(result) ||
-        (gateway_rate_is_refusal(result) && !MUTANT(RATE_MAKES_GAP))) {
+        gateway_rate_is_refusal(result)) {
         return false;
     }
     struct codec_writer w;

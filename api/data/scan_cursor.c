@@ -6,7 +6,6 @@
 #include "api/data/scan_cursor.h"
 
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mutant.h"
 
 enum { FORMAT = 1, FIELD_CURSOR = 7, CHECKSUM_SIZE = 8, CURSOR_OVERHEAD = 40 };
 
@@ -69,7 +68,7 @@ static enum status resume(struct data_scan_request *request, const struct cursor
                             "too many ranges are missing to fit in a cursor; send the latest "
                             "partial_token as well");
     }
-    if (scan->snapshot.at.v == 0 && cursor->at.v != 0 && !MUTANT(CURSOR_FORGETS_SNAPSHOT)) {
+    if (scan->snapshot.at.v == 0 && cursor->at.v != 0) {
         scan->snapshot = (struct command_snapshot){.consistency = COMMAND_AT,
                                                    .at = cursor->at,
                                                    .ignores_fence = scan->snapshot.ignores_fence};

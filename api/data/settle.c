@@ -7,7 +7,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_records.h"
 #include "txn/command/command_text.h"
 
@@ -47,8 +46,7 @@ static void resolve(struct data_settle *self, struct router_call *call) {
 static bool is_of_request(const struct command_outcome *outcome, const struct router_call *commit) {
     struct command_origin origin = outcome->origin;
     if (origin.keyspace == 0) { origin.keyspace = shard_keyspace_of(commit->key); }
-    return command_origin_matches(&origin, commit->payload, outcome->request_hash) ||
-           MUTANT(SETTLE_TAKES_ANY_OUTCOME);
+    return command_origin_matches(&origin, commit->payload, outcome->request_hash);
 }
 
 // Turns the result of TXN_STATUS into what a retry of the commit would get.

@@ -20,7 +20,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_share.h"
 
 #include <stddef.h>
@@ -511,7 +510,7 @@ static void data_transact_message(void *ctx, struct rpc_call *call, struct slice
     // What was read and written before must still be granted, above all at the commit.
     enum status st = state->refusal.status = access_need_again(call, &state->refusal.err);
     // A nested call borrows its request from a message that the parent has already charged.
-    if (st == STATUS_OK && (!rpc_call_is_nested(call) || MUTANT(NESTED_REQUEST_CHARGED_TWICE)) &&
+    if (st == STATUS_OK && !rpc_call_is_nested(call) &&
         !data_transact_resize(state, RPC_POOL_REQUESTS, &state->request_size, message.size)) {
         st = STATUS_OVERLOADED;
         rpc_drop_message(call);

@@ -8,7 +8,6 @@
 // and a key without a write grant is skipped.
 #include "api/data/transact_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -40,9 +39,9 @@ void data__transact_lock(struct data_transact *state) {
     struct slice keys[INTERACTIVE_RETRY_KEYS_MAX + COMMAND_READ_KEYS_MAX];
     uint32_t count = 0;
     // Locks cannot help a snapshot that the client has chosen.
-    if (!state->has_read && state->snapshot.v == 0 && !MUTANT(RETRY_TAKES_NO_LOCKS)) {
+    if (!state->has_read && state->snapshot.v == 0) {
         count = automatic_keys(state, keys);
-        state->hold.extra_keys = MUTANT(AUTOMATIC_LOCKS_COUNT) ? 0 : count;
+        state->hold.extra_keys = count;
     }
     state->has_read = true;
     for (uint32_t i = 0; i < count && !state->must_catch_up; i++) {

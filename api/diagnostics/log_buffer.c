@@ -3,7 +3,6 @@
 #include "api/diagnostics/log_buffer.h"
 
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -37,7 +36,7 @@ static struct slice line_tail(struct slice line) {
 static uint64_t lines_represented(struct slice line) {
     const size_t stamp = stamp_size(line);
     const struct slice rest = slice_make(line.data + stamp, line.size - stamp);
-    if (!slice_has_prefix(rest, SLICE_LITERAL(LOST)) || MUTANT(LOST_LINES_UNCOUNTED)) { return 1; }
+    if (!slice_has_prefix(rest, SLICE_LITERAL(LOST))) { return 1; }
     return strtoull((const char *)rest.data + strlen(LOST), NULL, 10);
 }
 

@@ -5,7 +5,6 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -109,7 +108,7 @@ static enum status remove_torn_line(struct listing *self, struct err *err) {
     if (fd < 0) { return failed("open", err); }
     enum status st = STATUS_OK;
     uint64_t end = file->size;
-    for (size_t kept = 0; kept == 0 && end > 0 && !MUTANT(TORN_LINE_KEPT);) {
+    for (size_t kept = 0; kept == 0 && end > 0;) {
         uint8_t block[4096];
         const uint64_t start = end - min_u64(end, sizeof(block));
         const ssize_t size = pread(fd, block, end - start, (off_t)start);
@@ -230,7 +229,7 @@ static void read_page(const struct listing *self, uint64_t cursor, struct log_pa
         // The page may start exactly at the end of the stream, if the last file is still empty.
         if (cursor == file->start + file->size) { page->skipped = false; }
         if (offset >= file->size) { continue; }
-        page->skipped = cursor != 0 && cursor < file->start && !MUTANT(ROTATION_UNREPORTED);
+        page->skipped = cursor != 0 && cursor < file->start;
         const uint64_t next = read_lines(self, file, offset, page);
         if (next < file->size || i + 1 < self->count) { page->next_cursor = file->start + next; }
         return;

@@ -7,7 +7,6 @@
 #include "api/diagnostics/log_buffer.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/obs/log_format.h"
 
@@ -61,7 +60,6 @@ static void page_init(struct log_page *page) {
 }
 
 static void add_unwritten(const struct retained_log *self, struct log_page *page) {
-    if (MUTANT(UNWRITTEN_LINES_OMITTED)) { return; }
     memcpy(page->lines.data + page->lines.size, self->buffer.text, self->buffer.size);
     buf_filled(&page->lines, self->buffer.size);
 }

@@ -11,7 +11,6 @@
 #include "api/rpc/admission.h"
 #include "api/rpc/metadata.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/etcd/etcd_lease.h"
 
@@ -106,7 +105,7 @@ static bool permits(void *ctx, enum etcd_access access, struct slice start, stru
                                 ? access_view_covers(&view, &span, use)
                                 : access_need(&view, &span, use, &err) == STATUS_OK;
     access_view_close(&view);
-    return is_granted || MUTANT(ETCD_GRANTS_UNCHECKED);
+    return is_granted;
 }
 
 void etcd__job_abort(struct etcd_job *self, struct rpc_error failure) {
@@ -148,7 +147,7 @@ static enum status admit(struct etcd_job *self, struct err *err) {
     access_view_open(&view, rpc_call_of(self));
     if (!access_view_is_free(&view)) { self->call.caller.permits = permits; }
     enum status st = access_need_keyspace(&view, etcd->keyspace, err);
-    if (st == STATUS_OK && changes_leases(self->method) && !MUTANT(ETCD_READER_LEASES)) {
+    if (st == STATUS_OK && changes_leases(self->method)) {
         st = access_need_writer(&view, etcd->keyspace, err);
     }
     access_view_close(&view);

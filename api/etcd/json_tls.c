@@ -4,7 +4,6 @@
 #include "api/etcd/json_tls.h"
 
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 #include <gnutls/gnutls.h>
@@ -68,7 +67,7 @@ static const char *verify(struct tls_keeper *keeper, STACK_OF(X509) * chain) {
     struct tls_set *set = tls_keeper_get(keeper, &number);
     const char *fault = tls_set_verify_client(set, chain);
     tls_set_unref(set);
-    return MUTANT(JSON_CERT_UNVERIFIED) ? NULL : fault;
+    return fault;
 }
 
 static void name_client(const struct rpc_listener *listener, const X509 *certificate,

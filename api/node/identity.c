@@ -14,7 +14,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -115,7 +114,7 @@ static void identity_encode(const struct identity *self, struct buf *out) {
     if (versioned && self->needed_version >= CLUSTER_VERSION_3) {
         codec_put_varint(&w, self->support_ns);
     }
-    if (versioned && !MUTANT(ORDER_VOLATILE)) { catalog_rebuild_put(&w, &self->cluster.rebuild); }
+    if (versioned) { catalog_rebuild_put(&w, &self->cluster.rebuild); }
     ASSERT(w.status == STATUS_OK);
     const uint8_t format = versioned ? FORMAT_VERSION_VERSIONED : FORMAT_VERSION;
     enum status st = codec_seal(out, format, FORMAT_KIND, buf_slice(&payload));
@@ -405,7 +404,7 @@ static enum status start(struct identity *self, struct err *err) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "%.*s: has reached the limit of %u starts",
                        DIR_SHOWN_SIZE_MAX, self->path, UINT32_MAX);
     }
-    if (self->boot == 0 || !MUTANT(OLD_BOOT)) { self->boot++; }
+    self->boot++;
     return identity_store(self, err);
 }
 

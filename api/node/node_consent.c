@@ -7,7 +7,6 @@
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 
 #define SILENT_NS UINT64_C(2500000000)
@@ -38,7 +37,6 @@ static void ask(struct node *self, struct transport_connection_id to) {
 void node__consent_ask(struct node *self) {
     self->consent.asked_ns = loop_monotonic_ns();
     self->consent.awaited_count = 0;
-    if (MUTANT(INIT_WITHOUT_CONSENT)) { return; }
     for (uint32_t i = 0; i < self->options.join_count; i++) {
         ask(self, self->join_dialled[i]);
     }
@@ -95,7 +93,7 @@ enum status node__check_consent(const struct node *self, struct err *err) {
                        hello->address);
     }
     // A node that has yielded must ask again, however long ago that was.
-    if (!is_asking(self) && !(consent->asked_ns == 0 && MUTANT(REFUSAL_EXPIRES))) {
+    if (!is_asking(self)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the other nodes responded too late; run `cluster init` again");
     }

@@ -6,8 +6,6 @@
 // one than the node had told under an earlier boot began with an older state.
 #include "api/node/node_origin.h"
 
-#include "dataplane/base/mutant.h"
-
 static struct node_origin *find(const struct node_origins *self, struct node_id node) {
     for (uint32_t i = 0; i < self->count; i++) {
         if (node_id_equal(self->items[i].node, node)) {
@@ -55,8 +53,7 @@ void node_origins_introduce(struct node_origins *self, struct node_id node, uint
 
 bool node_origins_is_old_copy(const struct node_origins *self, struct node_id node) {
     const struct node_origin *origin = find(self, node);
-    return origin != NULL && origin->is_introduced && hlc_before(origin->opened, origin->before) &&
-           !MUTANT(OLD_COPY_SERVES);
+    return origin != NULL && origin->is_introduced && hlc_before(origin->opened, origin->before);
 }
 
 void node_origins_forget_boot(struct node_origins *self, struct node_id node) {

@@ -18,7 +18,6 @@
 #include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 #include <fcntl.h>
@@ -174,7 +173,7 @@ void node__on_refused(void *ctx, struct node_id peer, enum transport_refusal ref
         (self->core != NULL &&
          catalog_generation(catalog_version(node_core_catalog(self->core))) > 0);
     const bool distrusted = peer.v == 0 ? was_rebuilt : node__is_removed(ctx, peer);
-    if (distrusted && !MUTANT(FORMER_PEER_STOPS)) { return; }
+    if (distrusted) { return; }
     bool is_old = refusal == TRANSPORT_REFUSAL_OLD_BOOT || refusal == TRANSPORT_REFUSAL_OLD_COPY;
     if (is_old) { stop_as_old_copy(ctx); }
     if (refusal == TRANSPORT_REFUSAL_REMOVED) { stop_as_gone(ctx); }

@@ -7,7 +7,6 @@
 #include "controlplane/node/node_grants.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/tls/tls_revoked.h"
 
@@ -84,7 +83,7 @@ void node__revoked_follow(struct node *self) {
     const struct catalog_revocations *list = catalog_revocations(catalog);
     if (self->options.tls == NULL || list->version == self->revoked.version) { return; }
     // After a recovery, even the current catalog may be behind the file.
-    if (catalog_version(catalog) < self->revoked.version && !MUTANT(REVOKE_STEPS_BACK) &&
+    if (catalog_version(catalog) < self->revoked.version &&
         !(node_core_is_confirmed_current(self->core) && node_grants_are_trusted(self->core))) {
         return;
     }

@@ -2,8 +2,6 @@
 // The retry policy of all clients. The switch has no default, so a new status needs a decision.
 #include "api/proto/errors.h"
 
-#include "dataplane/base/mutant.h"
-
 #define READ_AGE_PREFIX "the replica may be older than the keyspace's maximum read age"
 
 enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_homes) {
@@ -12,8 +10,7 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
         return PROTO_ACTION_RESOLVE;
     case STATUS_CANCELLED:
         // Only a shard that has aborted the transaction names it.
-        return has_txn_id || MUTANT(CANCELLED_GETS_NEW_ID) ? PROTO_ACTION_NEW_ID
-                                                           : PROTO_ACTION_RESOLVE;
+        return has_txn_id ? PROTO_ACTION_NEW_ID : PROTO_ACTION_RESOLVE;
     case STATUS_UNAVAILABLE:
     case STATUS_DEADLINE_EXCEEDED:
     case STATUS_NOT_LEADER:

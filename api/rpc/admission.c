@@ -8,7 +8,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 
@@ -154,8 +153,7 @@ bool rpc_refuse_reply(struct rpc_call *call, uint64_t size) {
 // The replies of nested calls outlive them, so the pool of calls does not bound their number. They
 // count in the parent's `held` too, and share its allowance of RPC_SMALL_SIZE.
 static bool counts_in_parent(const struct rpc_call *call, enum rpc_pool pool) {
-    return pool == RPC_POOL_REPLIES && call->nesting.parent != NULL &&
-           !MUTANT(NESTED_REPLIES_PASS_POOL);
+    return pool == RPC_POOL_REPLIES && call->nesting.parent != NULL;
 }
 
 static bool admits(const struct rpc_call *call, enum rpc_pool pool, uint64_t amount) {

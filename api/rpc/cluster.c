@@ -8,7 +8,6 @@
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 
 #include <stdio.h>
@@ -68,15 +67,10 @@ static void explain(const struct rpc_cluster *own, struct slice wanted, struct e
 }
 
 bool rpc__cluster_refuses(const struct rpc_call *call, struct err *err, struct rpc_error *out) {
-    const size_t count = rpc_call_metadata_count(call, SLICE_LITERAL(CLUSTER_KEY));
-    if (count == 0 || (count > 1 && MUTANT(REPEATED_CLUSTER_IGNORED))) { return false; }
+    if (rpc_call_metadata_count(call, SLICE_LITERAL(CLUSTER_KEY)) == 0) { return false; }
     const struct slice wanted = rpc_call_metadata(call, SLICE_LITERAL(CLUSTER_KEY));
     const struct rpc_cluster *own = cluster_of(call->server);
-    if (own != NULL
-            ? slice_equal(wanted, slice_make(own->hex, HEX_SIZE)) || MUTANT(WRONG_CLUSTER_SERVED)
-            : MUTANT(UNJOINED_NODE_SERVES)) {
-        return false;
-    }
+    if (own != NULL && slice_equal(wanted, slice_make(own->hex, HEX_SIZE))) { return false; }
     metric_add(refusals(), 1);
     if (!is_well_formed(wanted)) {
         *out = (struct rpc_error){

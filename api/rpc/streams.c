@@ -7,7 +7,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 static const uint64_t RPC_WRITE_STALL_NS = UINT64_C(30000000000);
@@ -108,12 +107,10 @@ static bool rpc_check_age(struct rpc_call *call) {
     if (age_ns == 0 || method->ignores_age || server->recalled_ns <= call->renewed_ns + age_ns) {
         return true;
     }
-    if (!method->listener->config.has_lasting_streams || MUTANT(LASTING_STREAM_EXPIRES)) {
-        return false;
-    }
+    if (!method->listener->config.has_lasting_streams) { return false; }
     if (++server->renewal_count > RPC_RENEWALS_MAX) { return true; }
     call->renewed_ns = server->recalled_ns;
-    return rpc__peer_is_valid(call) || MUTANT(LASTING_STREAM_UNCHECKED);
+    return rpc__peer_is_valid(call);
 }
 
 static void rpc_recall_if_due(struct rpc_call *call) {
@@ -125,8 +122,7 @@ static void rpc_recall_if_due(struct rpc_call *call) {
         atomic_load_explicit(&call->finishing, memory_order_relaxed)) {
         return;
     }
-    if (rpc_call_is_nested(call) && rpc_call_deadline_ns(call) < call->server->recalled_ns &&
-        !MUTANT(NESTED_CALL_NEVER_EXPIRES)) {
+    if (rpc_call_is_nested(call) && rpc_call_deadline_ns(call) < call->server->recalled_ns) {
         rpc__stream_recall(call, &(struct rpc_error){.status = STATUS_DEADLINE_EXCEEDED});
     } else if ((gate != NULL && !gate->keeps(gate->ctx, call, &reason)) || !rpc_check_age(call)) {
         rpc__stream_recall(call, &reason);

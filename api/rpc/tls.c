@@ -3,7 +3,6 @@
 // a client's certificate, and lets in a client without one, which brings a token.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/tls/tls_keeper.h"
 
 #include <grpc/grpc_security.h>
@@ -22,7 +21,6 @@ static void on_context(void *context, void *data, CRYPTO_EX_DATA *all, int index
 // A resumed session is not verified again, and earns a new ticket, so its certificate would never
 // expire. gRPC has no option for this, so OpenSSL applies it to each new context of the process.
 static void disable_resumption(void) {
-    if (MUTANT(TLS_RESUMES)) { return; }
     const int index = SSL_CTX_get_ex_new_index(0, NULL, on_context, NULL, NULL);
     ASSERT(index >= 0);
 }

@@ -9,7 +9,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -58,14 +57,13 @@ static bool is_lock(struct slice value) {
 // --- Events ---
 
 static void learn(struct lock_wait *self, const struct command_row *row, struct hlc_ts at) {
-    if (hlc_before(at, self->at) && !MUTANT(LOCK_STATE_GOES_BACK)) { return; }
+    if (hlc_before(at, self->at)) { return; }
     const bool is_held = row->found && is_lock(row->value);
     const struct slice owner =
         is_held ? slice_make(row->value.data, LOCK_OWNER_DIGITS) : SLICE_EMPTY;
     if (self->turns == 0 || !slice_equal(owner, lock_value_owner(&self->holder))) {
         self->turns++;
-        if (self->id == LOCK_ID_UNUSED && slice_equal(owner, lock_value_owner(&self->mine)) &&
-            !MUTANT(LOCK_WAITS_FOR_ITSELF)) {
+        if (self->id == LOCK_ID_UNUSED && slice_equal(owner, lock_value_owner(&self->mine))) {
             self->id = LOCK_ID_UNCHECKED;
         }
     }
@@ -108,7 +106,7 @@ void lock_wait_on_busy(struct lock_wait *self) {
 static enum lock_step await_expiry(const struct lock_wait *self, uint64_t now_ns,
                                    struct hlc_ts clock, uint64_t *out_wake_ns) {
     uint64_t wake_ns = UINT64_MAX;
-    if (self->expires.v == 0 || MUTANT(LOCK_EXPIRY_MISSED)) {
+    if (self->expires.v == 0) {
         // Only a change can free it.
     } else if (hlc_before(clock, self->expires)) {
         const uint64_t left_us = hlc_wall_us(self->expires) - hlc_wall_us(clock);
@@ -128,16 +126,11 @@ enum lock_step lock_wait_next(struct lock_wait *self, uint64_t now_ns, struct hl
     const bool may_try = self->mine.size > 0 && self->attempt == LOCK_UNTRIED;
     if (may_try &&
         (self->state == LOCK_FREE || self->id == LOCK_ID_USED || now_ns >= self->until_ns)) {
-        if (self->state == LOCK_HELD && self->id != LOCK_ID_USED && MUTANT(LOCK_ID_LEFT_OPEN)) {
-            return LOCK_GIVE_UP;
-        }
         self->attempt = LOCK_TRYING;
         return LOCK_COMMIT;
     }
     if (self->state == LOCK_UNKNOWN) { return LOCK_READ; }
-    if (may_try && self->id == LOCK_ID_UNCHECKED && !MUTANT(LOCK_RESEND_WAITS)) {
-        return LOCK_CHECK_ID;
-    }
+    if (may_try && self->id == LOCK_ID_UNCHECKED) { return LOCK_CHECK_ID; }
     if (self->state == LOCK_FOREIGN) { return LOCK_REFUSE; }
     if (self->attempt == LOCK_TRIED) { return LOCK_GIVE_UP; }
     return await_expiry(self, now_ns, clock, out_wake_ns);

@@ -7,7 +7,6 @@
 #include "api/stream/stream_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <stddef.h>
 #include <string.h>
@@ -282,9 +281,7 @@ static void step(void *ctx) {
     case LOCK_COMMIT:
         close_watch(self);
         // The client renews, releases and settles by name.
-        if (!MUTANT(LOCK_NAME_UNCHECKED) && stream__awaits_reopening(&self->stream, true)) {
-            break;
-        }
+        if (stream__awaits_reopening(&self->stream, true)) { break; }
         if (access_need_again(rpc_call_of(self), &err) == STATUS_OK) {
             call(self, COMMAND_COMMIT);
         } else {

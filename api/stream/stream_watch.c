@@ -10,7 +10,6 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_meta.h"
 #include "txn/command/command_stamp.h"
 #include "txn/watch/watch_batch.h"
@@ -206,8 +205,7 @@ static enum status take(struct stream *stream, struct slice message, struct err 
     if (st == STATUS_OK) { st = permit_range(self, err); }
     if (st == STATUS_OK) { st = check_after(stream, config->after, err); }
     if (st != STATUS_OK) { return st; }
-    const bool resumes = request->cursor.keyspace == keyspace->id ||
-                         (request->cursor.keyspace != 0 && MUTANT(CURSOR_OF_ANY_KEYSPACE));
+    const bool resumes = request->cursor.keyspace == keyspace->id;
     if (request->cursor.keyspace != 0 && !resumes && !request->initial) {
         return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
                        "cursor: it belongs to another keyspace, which may have had this name; "

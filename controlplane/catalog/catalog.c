@@ -12,7 +12,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -259,8 +258,7 @@ struct name_times {
 
 static struct name_times name_times(const struct catalog *self,
                                     const struct catalog_keyspace *keyspace) {
-    if (self->applying.v == 0 ||
-        (self->cluster_version < CLUSTER_VERSION_NAME_TIMES && !MUTANT(NAME_TIMES_UNGATED))) {
+    if (self->applying.v == 0 || self->cluster_version < CLUSTER_VERSION_NAME_TIMES) {
         return (struct name_times){keyspace->named_at, keyspace->previously_named_at};
     }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(self, keyspace->id);

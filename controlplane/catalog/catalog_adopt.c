@@ -10,7 +10,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 uint64_t catalog_shard_next(const struct catalog *self) {
     return self->next_shard;
@@ -177,8 +176,7 @@ enum status catalog__apply_recover_ranges(struct catalog *self,
 
 void catalog_begin_generation(struct catalog *self, const struct catalog_rebuild *order,
                               struct shard_id largest_shard) {
-    self->next_shard = max_u64(self->next_shard, largest_shard.v + 1) +
-                       (MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP);
+    self->next_shard = max_u64(self->next_shard, largest_shard.v + 1) + CATALOG_REBUILD_ID_LEAP;
     catalog__leap(self, order);
     self->cluster_version =
         (uint32_t)max_u64(self->cluster_version, CLUSTER_VERSION_RANGE_RECOVERY);

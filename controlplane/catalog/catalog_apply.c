@@ -5,7 +5,6 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -83,7 +82,7 @@ static enum status catalog_apply_register(struct catalog *self,
             return catalog_refuse_former(known->id, err);
         }
         node.id = known->id;
-        node.slot_shift = MUTANT(SLOT_FORGOTTEN) ? 0 : known->slot_shift;
+        node.slot_shift = known->slot_shift;
         if (!catalog_node_takes_name(known, node.certificate)) {
             memcpy(node.certificate, known->certificate, sizeof(node.certificate));
         }
@@ -137,7 +136,7 @@ static enum status catalog_apply_raise(struct catalog *self,
     }
     self->version++;
     self->cluster_version = command->cluster_version;
-    for (uint32_t i = 0; i < self->node_count && !MUTANT(SLOT_NOT_UPGRADED); i++) {
+    for (uint32_t i = 0; i < self->node_count; i++) {
         catalog__assign_slot(self, &self->nodes[i]);
     }
     return STATUS_OK;

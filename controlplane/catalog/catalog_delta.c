@@ -26,7 +26,7 @@ enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };  // 
 
 // Such a copy may have changes that the rebuilt catalog never saw, so it is replaced as a whole.
 static bool precedes_rebuild(uint64_t copy, uint64_t version) {
-    return catalog_generation(copy) < catalog_generation(version) && !MUTANT(REBUILD_MENDS_CATALOG);
+    return catalog_generation(copy) < catalog_generation(version);
 }
 
 static void put_removals(const struct catalog *self, struct codec_writer *w) {
@@ -58,7 +58,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     const bool versioned = self->cluster_version > CLUSTER_VERSION_1;
     const bool settings = self->settings.version > since;
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
-    const bool removes = self->removals.version > since && !MUTANT(DELETION_MISSED);
+    const bool removes = self->removals.version > since;
     const bool access = self->access.version > since;
     const uint64_t forgotten = self->absorbed.forgotten;
     codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |

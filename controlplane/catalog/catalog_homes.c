@@ -5,7 +5,6 @@
 
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -43,7 +42,7 @@ struct shard_homes catalog_siblings(const struct catalog *self, uint32_t keyspac
 static void find_stock_owners(const struct catalog_home_history *history,
                               struct shard_homes *homes) {
     uint32_t passed_on = 0;
-    for (uint32_t number = 0; number < history->count && !MUTANT(STOCK_HAS_TWO_OWNERS); number++) {
+    for (uint32_t number = 0; number < history->count; number++) {
         passed_on |= history->inherited[number];
     }
     memcpy(homes->inherited, history->inherited, sizeof(homes->inherited));

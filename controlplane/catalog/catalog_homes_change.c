@@ -5,7 +5,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -74,7 +73,7 @@ static enum status select_home(const struct catalog *catalog, struct addition *s
     // A shard without a quorum cannot be repaired, whereas a small one grows to its policy.
     const uint32_t fit = catalog__fit_node_count(catalog, &self->layout);
     if (catalog->cluster_version >= CLUSTER_VERSION_HOME_QUORUM && self->layout.replicas == 0 &&
-        fit > 0 && 2 * fit < home->replicas && !MUTANT(HOME_WITHOUT_QUORUM)) {
+        fit > 0 && 2 * fit < home->replicas) {
         home->replicas = 2 * fit - 1;
     }
     return STATUS_OK;
@@ -240,8 +239,7 @@ static enum status plan_change(const struct catalog *catalog,
     const bool changes = out->model.homes.count > out->first_number ||
                          filter(catalog, command, false).count > 0 ||
                          catalog__changes_home_states(catalog, command);
-    if (st == STATUS_OK && changes && out->model.version != command->version &&
-        !MUTANT(HOME_REMOVED_LATE)) {
+    if (st == STATUS_OK && changes && out->model.version != command->version) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the keyspace was modified concurrently; try again");
     }
@@ -263,8 +261,7 @@ enum status catalog__apply_set_homes(struct catalog *self, const struct catalog_
     struct addition addition = {0};
     struct slice *splits = mem_alloc_array(self->shard_count + 1, sizeof(*splits));
     enum status st = plan_change(self, command, &addition, splits, err);
-    if (st == STATUS_OK &&
-        (addition.model.version == command->version || MUTANT(HOME_REMOVED_LATE))) {
+    if (st == STATUS_OK && addition.model.version == command->version) {
         const struct shard_homes removed = catalog_set_homes_removed(self, command);
         addition.model.version = ++self->version;
         shard_map_note_version(self->map, self->version);

@@ -3,7 +3,6 @@
 // they refuse.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -21,7 +20,7 @@ static const char *generation_of(const struct catalog_home_history *history, uin
         generation += slice_equal(slice_from_string(history->regions[i]), region);
     }
     (void)snprintf(out, GENERATION_SIZE, "~%u", generation);
-    return generation > 1 && !MUTANT(HOME_NAME_REUSED) ? out : "";
+    return generation > 1 ? out : "";
 }
 
 void catalog__name_home(struct catalog_keyspace *home, struct slice base) {
@@ -43,7 +42,6 @@ enum status catalog__put_shared(struct catalog *self, const struct catalog_keysp
          (held = catalog__next_home(self, keyspace->id, held)) != NULL;) {
         struct catalog_keyspace home = *keyspace;
         if (held->id != keyspace->id) {
-            if (MUTANT(HOMES_DISAGREE)) { continue; }
             home.id = held->id;
             home.replicas = held->replicas;
             home.policy = held->policy;
@@ -156,8 +154,7 @@ enum status catalog_home_recovery_check(const struct catalog *self,
                        "cannot recover home %s: it was removed; run `keyspace restore` first",
                        home->name);
     }
-    if (home == NULL || home->homes.detached || catalog_siblings(self, home->id).count == 1 ||
-        MUTANT(HOME_RECOVERED_AMONG_OTHERS)) {
+    if (home == NULL || home->homes.detached || catalog_siblings(self, home->id).count == 1) {
         return STATUS_OK;
     }
     return err_set(
@@ -168,7 +165,7 @@ enum status catalog_home_recovery_check(const struct catalog *self,
 }
 
 void catalog__detach_homes(struct catalog *self, uint32_t keyspace) {
-    if (!shard_is_home(keyspace) || MUTANT(RECOVERED_HOME_REPLICATES)) { return; }
+    if (!shard_is_home(keyspace)) { return; }
     struct catalog_keyspace home = *catalog_keyspace_by_id(self, keyspace);
     home.homes.detached = true;
     home.version = self->version;

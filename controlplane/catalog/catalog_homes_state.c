@@ -8,7 +8,6 @@
 //                 +-- REMOVED, ONLY_COPY -> erased, like a deleted keyspace
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -138,7 +137,7 @@ static void name_heir(struct catalog *self, uint32_t id) {
     pass_on(self, &heir.homes, catalog_frozen_homes(self, id), id);
     const enum status st = catalog__put_shared(self, &heir);
     ASSERT(st == STATUS_OK);
-    ASSERT(catalog_frozen_homes(self, id) == 0 || MUTANT(HOMES_DISAGREE));
+    ASSERT(catalog_frozen_homes(self, id) == 0);
 }
 
 // --- States
@@ -149,11 +148,10 @@ void catalog__remove_home(struct catalog *self, const struct catalog_set_homes *
     const uint32_t heir = command->heirs[number];
     if (heir != 0) {
         // The home may have spent what it inherited, so its heir must take over those homes too.
-        const uint32_t earlier = MUTANT(HEIR_SKIPS_EARLIER) ? 0 : history->inherited[number];
+        const uint32_t earlier = history->inherited[number];
         pass_on(self, history, earlier | (has_heir(history, number) ? 0 : 1U << number), heir);
     }
-    if (heir != 0 || self->cluster_version < CLUSTER_VERSION_HOME_STATES ||
-        MUTANT(REMOVED_HOME_ERASED)) {
+    if (heir != 0 || self->cluster_version < CLUSTER_VERSION_HOME_STATES) {
         catalog__erase(self, id);
         return;
     }

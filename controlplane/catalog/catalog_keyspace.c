@@ -5,7 +5,6 @@
 #include "controlplane/catalog/catalog_options.h"
 #include "controlplane/placement/placement.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <string.h>
@@ -28,7 +27,7 @@ bool catalog__is_placed_creation(const struct catalog_create_keyspace *command) 
 }
 
 static bool is_unfit(const struct catalog_create_keyspace *command, struct node_id node) {
-    for (uint32_t i = 0; i < command->unfit_count && !MUTANT(CREATED_ON_UNFIT); i++) {
+    for (uint32_t i = 0; i < command->unfit_count; i++) {
         if (node_id_equal(command->unfit[i], node)) { return true; }
     }
     return false;
@@ -37,7 +36,7 @@ static bool is_unfit(const struct catalog_create_keyspace *command, struct node_
 static enum tier tier_of(const struct catalog *self, const struct catalog_create_keyspace *command,
                          const struct catalog_node *node) {
     const char *allowed = command->policy.allowed;
-    if (allowed[0] != '\0' && !MUTANT(CREATED_ANYWHERE) &&
+    if (allowed[0] != '\0' &&
         catalog_region_place(allowed, slice_from_string(node->region)) == CATALOG_REGIONS_MAX) {
         return TIER_EXCLUDED;
     }
@@ -88,9 +87,7 @@ static bool may_be_down(const struct catalog_create_keyspace *command,
 // therefore replace the worst candidates until there is one.
 static void secure_quorum(const struct catalog *self, const struct catalog_create_keyspace *command,
                           struct placement_node *nodes, uint32_t count) {
-    if (self->cluster_version < CLUSTER_VERSION_FIRST_QUORUM || MUTANT(CREATED_WITHOUT_QUORUM)) {
-        return;
-    }
+    if (self->cluster_version < CLUSTER_VERSION_FIRST_QUORUM) { return; }
     for (const struct catalog_node *spare = self->nodes; spare < self->nodes + self->node_count;
          spare++) {
         bool usable =

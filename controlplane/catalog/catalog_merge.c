@@ -65,7 +65,7 @@ static bool lacks_voter_of(const struct shard_descriptor *shard,
 }
 
 bool catalog_merge_is_stalled(const struct catalog *self, const struct shard_descriptor *right) {
-    if (right->merge != SHARD_MERGE_CEDED || MUTANT(ABSORB_AWAITS_DEAD)) { return false; }
+    if (right->merge != SHARD_MERGE_CEDED) { return false; }
     const struct shard_descriptor *left = catalog_shard_before(self, bytes_slice(right->start));
     return left != NULL && left->target_count == 0 && right->target_count == 0 &&
            (lacks_voter_of(right, left) || lacks_voter_of(left, right));
@@ -182,7 +182,7 @@ static enum status absorb(struct catalog *self, const struct catalog__merge *com
     struct shard_descriptor merged = *left;  // keys are borrowed
     merged.end = right->end;
     merged.epoch = command->epoch;
-    merged.recovery = shard_recovery_merge(left, MUTANT(MERGE_HIDES_RECOVERY) ? left : right);
+    merged.recovery = shard_recovery_merge(left, right);
     if (merged.merge == SHARD_MERGE_PLANNED) { merged.merge = SHARD_MERGE_NONE; }
     self->version++;
     struct shard_descriptor absorbed = catalog__tombstone(self, right);

@@ -3,7 +3,6 @@
 #include "controlplane/catalog/catalog_options.h"
 
 #include "controlplane/catalog/catalog_internal.h"
-#include "dataplane/base/mutant.h"
 
 enum { MAX_SIZE_MIN = 1 << 20 };
 
@@ -38,7 +37,6 @@ enum status catalog__options_check(const struct catalog *catalog,
 }
 
 void catalog__options_inherit(struct shard_options *options, const struct shard_options *replaced) {
-    if (MUTANT(SWAP_DROPS_OPTIONS)) { return; }
     options->provenance |= replaced->provenance;
     if (options->max_size == 0) { options->max_size = replaced->max_size; }
     if (options->max_ops == 0) { options->max_ops = replaced->max_ops; }

@@ -4,7 +4,6 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "controlplane/catalog/catalog_options.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_staging.h"
 #include "txn/command/command_expiry.h"
 
@@ -126,7 +125,7 @@ static void append_regions(const char *list, const char *except, char out[CATALO
 // A descriptor does not say who placed a learner, so the policy remembers the regions it has left.
 static void set_readers(struct catalog_policy *policy, const char readers[CATALOG_REGIONS_SIZE]) {
     char former[CATALOG_REGIONS_SIZE] = "";
-    if (!MUTANT(FORMER_READERS_KEPT)) { append_regions(policy->readers, readers, former); }
+    append_regions(policy->readers, readers, former);
     append_regions(policy->former_readers, readers, former);
     memcpy(policy->former_readers, former, sizeof(former));
     memcpy(policy->readers, readers, sizeof(policy->readers));
@@ -141,7 +140,7 @@ void catalog__note_manual_learners(struct catalog *self, const struct catalog_pl
         const struct catalog_node *node = catalog_node(self, target->node);
         const struct catalog_keyspace *held = catalog_keyspace_by_key(self, start);
         if (target->role != SHARD_LEARNER || (member != NULL && member->role == SHARD_LEARNER) ||
-            node == NULL || held == NULL || MUTANT(MANUAL_LEARNER_DROPPED) ||
+            node == NULL || held == NULL ||
             catalog_region_place(held->policy.former_readers, slice_from_string(node->region)) ==
                 CATALOG_REGIONS_MAX) {
             continue;
@@ -272,14 +271,13 @@ static enum status check_name(const struct catalog *catalog,
             "and rename the new one");
     }
     if (holder != NULL && self->replaced_version != 0 &&
-        holder->version != self->replaced_version && !MUTANT(SWAP_AFTER_UNDO)) {
+        holder->version != self->replaced_version) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        holder->name);
     }
     // A swap and its undo expect the name to be taken.
     if (self->replaced_version != 0 && catalog->cluster_version >= CLUSTER_VERSION_SWAP_HOLDER &&
-        catalog_keyspace_or_home(catalog, slice_from_string(self->name)) == NULL &&
-        !MUTANT(SWAP_TAKES_FREE_NAME)) {
+        catalog_keyspace_or_home(catalog, slice_from_string(self->name)) == NULL) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "keyspace %s was renamed or deleted concurrently; see `keyspace list`",
                        self->name);

@@ -8,7 +8,6 @@
 
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 void catalog_rebuild_put(struct codec_writer *w, const struct catalog_rebuild *self) {
     if (self->token == 0) { return; }
@@ -137,7 +136,7 @@ static enum status complete(const struct catalog *self, const struct catalog__re
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "a surviving shard does not match its keyspace");
     }
-    next_id += MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP;
+    next_id += CATALOG_REBUILD_ID_LEAP;
     for (uint32_t i = 0; i < self->shard_count; i++) {
         add_lost_parts(command->shards, &self->shards[i], &next_id);
     }
@@ -207,12 +206,11 @@ static void replace_nodes(struct catalog *self, const struct catalog_rebuild *or
 }
 
 void catalog__leap(struct catalog *self, const struct catalog_rebuild *order) {
-    const uint32_t leap = MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_ID_LEAP;
     self->version += UINT64_C(1) << CATALOG_REBUILD_VERSION_SHIFT;
-    self->next_keyspace += leap;
+    self->next_keyspace += CATALOG_REBUILD_ID_LEAP;
     self->access.version = self->version;
-    self->access.last_grant += leap;
-    self->access.last_token += leap;
+    self->access.last_grant += CATALOG_REBUILD_ID_LEAP;
+    self->access.last_token += CATALOG_REBUILD_ID_LEAP;
     replace_nodes(self, order);
 }
 

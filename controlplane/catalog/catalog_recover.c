@@ -3,7 +3,6 @@
 // silent, the node that proposes has asked (controlplane/node/node_recover.c).
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_quorum.h"
 
 #include <assert.h>
@@ -118,7 +117,7 @@ enum status catalog__apply_recover(struct catalog *self, const struct catalog_re
         struct shard_descriptor changed = *shard;  // keys are borrowed
         changed.recovery = record;
         // The survivor may lack the CEDE. If it has the entry, it reports it again.
-        if (!MUTANT(RECOVERY_STAYS_CEDED)) { changed.merge = SHARD_MERGE_NONE; }
+        changed.merge = SHARD_MERGE_NONE;
         changed.target_count = 0;
         changed.targets_epoch = 0;
         changed.map_version = ++self->version;

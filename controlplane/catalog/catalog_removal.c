@@ -6,7 +6,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -25,8 +24,7 @@ bool catalog_shard_is_deleted(const struct catalog *self, const struct shard_des
 
 // Returns the id of the next home to be added. This node may get its data before it hears of it.
 static uint32_t next_home(const struct catalog_keyspace *home) {
-    return home->id - shard_home_number(home->id) +
-           (MUTANT(FUTURE_HOME_ERASED) ? SHARD_HOME_NUMBERS : home->homes.count);
+    return home->id - shard_home_number(home->id) + home->homes.count;
 }
 
 bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id) {
@@ -65,7 +63,7 @@ struct catalog_gap catalog_erased_before(const struct catalog *self, uint32_t po
         gap.high[i] = shard_mode_keyspace(tag, last_strict) + 1;
     }
     for (uint32_t i = 0; i < CATALOG_GAP_RANGES; i++) {
-        if (!MUTANT(GAP_COVERS_EARLIER)) { gap.low[i] = (uint32_t)max_u64(gap.low[i], gap.low[0]); }
+        gap.low[i] = (uint32_t)max_u64(gap.low[i], gap.low[0]);
         gap.high[i] = (uint32_t)max_u64(gap.low[i], min_u64(gap.high[i], end));
     }
     return gap;
@@ -231,7 +229,7 @@ enum status catalog_retire_check(const struct catalog *catalog, const struct cat
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
     const uint64_t version =
         self->step == CATALOG_RETIRE_DELETE ? held->version : held->deletion.version;
-    if (version != self->deletion.version && !MUTANT(ERASE_UNGUARDED)) {
+    if (version != self->deletion.version) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "keyspace %s was modified concurrently",
                        held->name);
     }
@@ -266,7 +264,7 @@ void catalog__erase(struct catalog *self, uint32_t keyspace) {
 }
 
 static void erase(struct catalog *self, uint32_t keyspace) {
-    ASSERT(catalog_keyspace_shown(self, keyspace) == NULL || MUTANT(ERASE_UNGUARDED));
+    ASSERT(catalog_keyspace_shown(self, keyspace) == NULL);
     const bool is_removed_home = catalog_home_is_removed(catalog_keyspace_by_id(self, keyspace));
     catalog__erase(self, keyspace);
     if (is_removed_home) { return; }

@@ -5,7 +5,6 @@
 #include "controlplane/catalog/catalog_revocation_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -94,9 +93,8 @@ enum status catalog__revocation_add(struct catalog *self, const struct catalog_r
         }
         if (it->rule.cutoff_s != 0 && it->rule.cutoff_s < rule->cutoff_s) { superseded = it; }
     }
-    const bool has_reserve = rule->cutoff_s != 0 &&
-                             strcmp(rule->subject, CATALOG_ROOT_SUBJECT) == 0 &&
-                             !MUTANT(REVOKE_NO_ROOM_FOR_ROOT);
+    const bool has_reserve =
+        rule->cutoff_s != 0 && strcmp(rule->subject, CATALOG_ROOT_SUBJECT) == 0;
     if (list->count >= CATALOG_REVOCATIONS_MAX + (uint32_t)has_reserve) {
         if (superseded == NULL) {
             return err_set(err, STATUS_RESOURCE_EXHAUSTED,

@@ -14,7 +14,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 // --- Encoding -----------------------------------------------------------------------------------
 
@@ -326,8 +325,7 @@ static enum status cancel(struct catalog *self, const struct shard_descriptor *s
     if (shard->merge != SHARD_MERGE_PLANNED) { return cancel_move(self, shard, err); }
     const struct shard_id id = shard->id;
     const uint64_t before = self->version;
-    if (self->cluster_version < CLUSTER_VERSION_ORPHANS || !only_drops_learners(shard) ||
-        MUTANT(CANCEL_KEEPS_STRAY)) {
+    if (self->cluster_version < CLUSTER_VERSION_ORPHANS || !only_drops_learners(shard)) {
         (void)cancel_move(self, shard, NULL);
     }
     self->version = before;  // both changes get one version
@@ -433,7 +431,7 @@ void catalog__drop_stray_learners(const struct catalog *self, const struct shard
             back.targets[back.target_count++] = (struct shard_target){replica->node, SHARD_LEARNER};
         }
     }
-    if (found && !MUTANT(STRAY_LEARNER_STAYS)) {
+    if (found) {
         set_targets(changed, &back, min_u64(before->config_epoch, changed->config_epoch));
     }
 }

@@ -93,8 +93,7 @@ enum status catalog__apply_create_topic(struct catalog *self,
     if (st != STATUS_OK) { return st; }
     struct catalog_keyspace keyspace = *held;
     // Generation 0 proves that the topic has no predecessor with the same name.
-    if (slot == held->topic_count && catalog_has_deleted_topics(held) &&
-        !MUTANT(SUCCESSOR_UNMARKED)) {
+    if (slot == held->topic_count && catalog_has_deleted_topics(held)) {
         keyspace.generations[slot] = 1;
     }
     keyspace.topic_count += slot == keyspace.topic_count;
@@ -179,7 +178,7 @@ bool catalog_topic_is_deleted(const struct catalog_keyspace *keyspace, uint32_t 
 }
 
 uint32_t catalog_topic_placeholder(const struct catalog_keyspace *keyspace) {
-    if (!catalog_has_deleted_topics(keyspace) || MUTANT(NO_PLACEHOLDER)) { return 0; }
+    if (!catalog_has_deleted_topics(keyspace)) { return 0; }
     const uint32_t slot = free_slot(keyspace) % CATALOG_TOPICS_MAX;
     return 1 + slot + CATALOG_TOPICS_MAX * GENERATIONS_MAX;
 }
@@ -237,13 +236,13 @@ enum status catalog__apply_delete_topic(struct catalog *self,
     // FINISH names the newest home that was found empty. A newer one counts even if it is removed.
     const bool is_newest = !catalog_home_is_removed(&keyspace) &&
                            catalog__next_home(self, keyspace.id, &keyspace) == NULL;
-    if (command->step == CATALOG_TOPIC_FINISH && !is_newest && !MUTANT(NEW_HOME_UNCOUNTED)) {
+    if (command->step == CATALOG_TOPIC_FINISH && !is_newest) {
         return err_set(err, STATUS_FAILED_PRECONDITION, "a home was added");
     }
     keyspace.version = ++self->version;
     if (command->step == CATALOG_TOPIC_CLOSE) {
         if (topic->closed == 0) { topic->closed = self->version; }
-        topic->renewed = MUTANT(CLOSURE_NOT_RENEWED) ? topic->closed : self->version;
+        topic->renewed = self->version;
     } else if (command->step == CATALOG_TOPIC_REOPEN) {
         topic->closed = 0;
         topic->renewed = 0;

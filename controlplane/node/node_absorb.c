@@ -120,11 +120,9 @@ enum status node_core__may_cede(void *ctx, const struct replica *replica,
     *out = (struct participant_cede){node_core__pause_ns(self),
                                      apply_gc(self->apply, replica_shard(left))};
     const struct hlc_ts gc = apply_gc(self->apply, id);
-    const uint64_t syncs_ns =
-        MUTANT(MERGE_NEEDS_FAST_DISKS) ? 0 : LEFT_LAG_SYNCS * self->support.sync_ns;
+    const uint64_t syncs_ns = LEFT_LAG_SYNCS * self->support.sync_ns;
     const uint64_t lag_us = (max_u64(LEFT_LAG_MS * MS, syncs_ns) + out->pause_ns) / 1000;
-    if (!hlc_before(out->left_gc, gc) &&
-        (hlc_before(now, hlc_add_us(f.closed, lag_us)) || MUTANT(CEDE_TO_LEADERLESS))) {
+    if (!hlc_before(out->left_gc, gc) && hlc_before(now, hlc_add_us(f.closed, lag_us))) {
         return STATUS_OK;
     }
     want_renewal(self, left, gc);
@@ -147,7 +145,7 @@ static void lead_from_common_voter(struct node_core *self, const struct shard_de
     struct replica *replica = replica_table_find(self->table, shard->id);
     const struct shard_replica *own = shard_descriptor_replica(other, self->config.self.id);
     if (replica == NULL || !replica_is_leader(replica) ||
-        (own != NULL && own->role == SHARD_VOTER) || MUTANT(MERGE_LEADERS_APART)) {
+        (own != NULL && own->role == SHARD_VOTER)) {
         return;
     }
     for (uint32_t i = 0; i < other->replica_count; i++) {

@@ -196,7 +196,7 @@ bool node_core_clock_wanted(struct node_core *self, struct hlc_ts *out_mark) {
     }
     // No clock drives an HLC this far ahead, but each boot of a crash loop would add the margin.
     const uint64_t believed_us = self->time.time_us + 2 * self->config.clock_lead_us_max;
-    const bool leads = hlc_wall_us(used) > believed_us + self->hlc.lag_us && !MUTANT(MARK_RATCHETS);
+    const bool leads = hlc_wall_us(used) > believed_us + self->hlc.lag_us;
     const uint64_t margin_us = mark_margin_us(self) / (leads ? LEADING_MARGIN_DIVISOR : 1);
     if (!hlc_before(mark->covered, hlc_add_us(used, margin_us / 2))) { return false; }
     mark->covering = hlc_add_us(used, margin_us);

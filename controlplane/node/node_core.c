@@ -23,7 +23,6 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_repair.h"
 #include "dataplane/replica/replica_room.h"
 #include "txn/apply/apply_remnant.h"
@@ -431,8 +430,7 @@ static void take_catalog(struct node_core *self) {
 }
 
 static bool ignores(const struct node_core *self, struct node_id peer) {
-    return node_core__rebuild_ignores(self, peer) ||
-           (catalog_node_is_gone(self->catalog, peer) && !MUTANT(RECOVER_UNFENCED));
+    return node_core__rebuild_ignores(self, peer) || catalog_node_is_gone(self->catalog, peer);
 }
 
 static enum status deliver(struct node_core *self, struct node_id from, enum peer_message_type type,

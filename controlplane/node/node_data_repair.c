@@ -124,7 +124,7 @@ bool node_data_repair_is_done(struct node_core *core) {
         // Another epoch means a split or a merge, whose other shard may be missing here.
         const bool is_complete = replica != NULL && replica_health(replica) == RAFT_WHOLE &&
                                  replica_descriptor(replica)->epoch == shard->epoch;
-        if (!is_complete && !MUTANT(REPAIR_ENDS_EARLY)) { return false; }
+        if (!is_complete) { return false; }
     }
     return true;
 }

@@ -13,7 +13,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #define CHECK_NS   UINT64_C(150000000)
 #define SILENCE_NS UINT64_C(1000000000)  // also the lifetime of a report
@@ -73,7 +72,7 @@ static struct link *use(struct node_detours *self, struct node_id peer) {
 static bool note_boot(const struct node_core *core, struct link *link, uint32_t boot) {
     if (link == NULL || boot < link->boot) { return false; }
     const struct support_peer *peer = support_find(&core->support, link->peer);
-    if (peer != NULL && boot < peer->boot && !MUTANT(DETOUR_FROM_OLD_BOOT)) { return false; }
+    if (peer != NULL && boot < peer->boot) { return false; }
     link->boot = boot;
     return true;
 }
@@ -92,7 +91,7 @@ static void update(const struct node_detours *self, struct link *link) {
         mem_free(link->report);
         link->report = NULL;
     }
-    const bool missed = link->report != NULL && link->report->misses_us && !MUTANT(ONE_WAY_WORKS);
+    const bool missed = link->report != NULL && link->report->misses_us;
     if (!is_silent(self, link) && !missed) {
         link->broken_since_ns = 0;
     } else if (link->broken_since_ns == 0) {
@@ -108,14 +107,13 @@ static bool reports_broken(const struct link *link, struct node_id target) {
 }
 
 static bool can_forward(const struct link *link, struct node_id target) {
-    return link->broken_since_ns == 0 && (!reports_broken(link, target) || MUTANT(DETOUR_DEAD_END));
+    return link->broken_since_ns == 0 && !reports_broken(link, target);
 }
 
 // The steady estimate ignores late replies, so that one stall does not move a detour.
 static bool is_much_farther(const struct node_core *core, struct node_id node, uint64_t trip_ns) {
     const struct support_peer *peer = support_find(&core->support, node);
-    return peer != NULL && distance_steady_ns(&peer->distance) > 2 * trip_ns + GAIN_NS &&
-           !MUTANT(DETOUR_STAYS_FAR);
+    return peer != NULL && distance_steady_ns(&peer->distance) > 2 * trip_ns + GAIN_NS;
 }
 
 // Takes the nearest node, but prefers the current one, since a change reorders messages.
@@ -123,7 +121,7 @@ static struct node_id choose_via(const struct node_core *core, const struct link
     const struct node_detours *self = core->detours;
     struct node_id best = {0};
     if (link->broken_since_ns == 0 || self->checked_ns - link->broken_since_ns < CONFIRM_NS ||
-        catalog_setting(core->catalog, CATALOG_KEY_DETOURS) == 0 || MUTANT(NO_DETOUR)) {
+        catalog_setting(core->catalog, CATALOG_KEY_DETOURS) == 0) {
         return best;
     }
     uint64_t best_ns = UINT64_MAX;
@@ -221,7 +219,7 @@ struct node_link_status node_core_link_status(const struct node_core *self, stru
     if (link == NULL) { return (struct node_link_status){0}; }
     struct node_link_status status = {.via = link->via};
     // One message from a failed node makes it a candidate for a second, and it reports nothing.
-    if (reports_broken(link, link->via) && !MUTANT(DEAD_END_IS_ROUTE)) { status.via.v = 0; }
+    if (reports_broken(link, link->via)) { status.via.v = 0; }
     if (link->broken_since_ns != 0) {
         status.broken_ns = state->checked_ns - link->broken_since_ns;
         status.silent_ns = link->heard ? 0 : state->checked_ns - link->heard_ns;
@@ -308,8 +306,7 @@ enum status node_core__on_detour(struct node_core *self, struct node_id from, st
         return STATUS_OK;
     }
     if (!note_boot(self, use(self->detours, origin), origin_boot) ||
-        type >= PEER_MESSAGE_TYPE_COUNT ||
-        (target_boot != self->config.boot && !MUTANT(DETOUR_TO_ANY_BOOT))) {
+        type >= PEER_MESSAGE_TYPE_COUNT || target_boot != self->config.boot) {
         return STATUS_OK;
     }
     *out = (struct node_forwarded){origin, type, inner};

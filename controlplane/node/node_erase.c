@@ -8,7 +8,6 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 enum { PAUSE_NS = 5000000, REMOVAL_COST = 32, STEP_BUDGET = 8 * REMOVAL_COST };
@@ -110,8 +109,7 @@ static void on_step(void *ctx) {
     struct step step = {self, STEP_BUDGET};
     // A copy that has changed in this turn is taken in first.
     if (self->catalog_dirty || !erase_open(&step) ||
-        (!MUTANT(ERASE_OPEN_ONLY) &&
-         !(erase_ranged(&step) && erase_listed(&step) && erase_keys(&step)))) {
+        !(erase_ranged(&step) && erase_listed(&step) && erase_keys(&step))) {
         timer_by(&self->timers, &self->erase.timer, env_now(self->config.env) + PAUSE_NS);
     } else if (self->erase.count > 0) {
         LOG_INFO("node.erased", LOG_U64("replicas", self->erase.count));

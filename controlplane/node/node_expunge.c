@@ -6,7 +6,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/units.h"
 
 #include <inttypes.h>
@@ -123,9 +122,7 @@ static void add_log(void *ctx, struct shard_id shard, const struct log_bounds *b
 
 // All logs count: a prepare names keys of other keyspaces, and a closed log has no known keyspace.
 enum status node_expunge_logs(struct node_expunge *self, struct node_core *core, struct err *err) {
-    if (!self->has_listed && !MUTANT(PURGE_KEEPS_LOGS)) {
-        raftlog_each(core->config.log, add_log, self);
-    }
+    if (!self->has_listed) { raftlog_each(core->config.log, add_log, self); }
     self->has_listed = true;
     for (; self->log_count > 0; self->log_count--) {
         const struct node_expunge_log *log = &self->logs[self->log_count - 1];

@@ -5,7 +5,6 @@
 // node misses none while it stays in touch. After a silence, the first messages may be old ones
 // from a socket buffer, and the node waits for the next round.
 #include "controlplane/node/node_core_internal.h"
-#include "dataplane/base/mutant.h"
 
 #define SILENCE_NS UINT64_C(750000000)
 // A creation waits only 5 s for a lagging node, which may need twice this long to notice its lag.
@@ -16,7 +15,7 @@ static bool can_follow(const struct node_core *self, const struct node_heard *pe
     const uint64_t version = catalog_version(self->catalog);
     const uint64_t now_ns = env_now(self->config.env);
     const bool lags = version < peer->awaited && now_ns - peer->awaited_ns > LAG_NS_MAX;
-    if (lags && !MUTANT(FRESH_WHILE_LAGGING)) { return false; }
+    if (lags) { return false; }
     return peer->version <= version || support_is_answering(&self->support, peer->node, now_ns);
 }
 
@@ -33,8 +32,7 @@ static bool heard_since(const struct node_core *self, struct node_id node, uint6
 // A member's quorum must include the leader, because its catalog follows the log.
 static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) {
     const struct replica *member = replica_table_find(self->table, SHARD_CATALOG);
-    if (member != NULL && !heard_since(self, replica_leader(member, &(uint64_t){0}), since_ns) &&
-        !MUTANT(FRESH_WITHOUT_LEADER)) {
+    if (member != NULL && !heard_since(self, replica_leader(member, &(uint64_t){0}), since_ns)) {
         return false;
     }
     struct node_id voters[SHARD_REPLICAS_MAX];
@@ -48,7 +46,7 @@ static bool heard_quorum_since(const struct node_core *self, uint64_t since_ns) 
 
 void node_core__freshness_update(struct node_core *self) {
     const uint64_t now_ns = env_now(self->config.env);
-    if (!self->was_confirmed || now_ns < SILENCE_NS || MUTANT(STALE_NOT_FOUND)) { return; }
+    if (!self->was_confirmed || now_ns < SILENCE_NS) { return; }
     if (!heard_quorum_since(self, now_ns - SILENCE_NS)) {
         self->isolated_ns = now_ns;
     } else if (self->isolated_ns != 0 &&

@@ -8,7 +8,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 #define KEY SLICE_LITERAL("\xC5")  // in ENGINE_LOCAL, after the stored catalog
@@ -16,8 +15,8 @@ enum { FORMAT = 1, KIND = 0xC5, RECORD_SIZE_MAX = 64 };
 
 static bool is_trusted(const struct node_core *core) {
     const struct node_grants *self = &core->grants;
-    if (!self->has_floor) { return core->was_confirmed || MUTANT(GRANTS_TRUSTED_WITHOUT_FLOOR); }
-    return catalog_version(core->catalog) >= self->floor || MUTANT(GRANTS_BELOW_FLOOR);
+    if (!self->has_floor) { return core->was_confirmed; }
+    return catalog_version(core->catalog) >= self->floor;
 }
 
 bool node_grants_are_trusted(struct node_core *core) {
@@ -37,7 +36,7 @@ static bool is_stored_everywhere(const struct node_core *core) {
 
 bool node_grants_confirmed_by(const struct node_core *core, struct node_id node, uint64_t version) {
     if (!node_core_holds(core, node, version)) { return false; }
-    if (!is_stored_everywhere(core) || MUTANT(GRANTS_CONFIRMED_UNSYNCED)) { return true; }
+    if (!is_stored_everywhere(core)) { return true; }
     // A command that changes nothing leaves the auth version as it was.
     if (catalog_version(core->catalog) >= version) {
         version = min_u64(version, catalog_auth_version(core->catalog));

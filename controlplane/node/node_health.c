@@ -5,7 +5,6 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_skew.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/shard/shard_quorum.h"
 
@@ -87,8 +86,7 @@ static struct shard_quorum count_heard(const struct node_hearing *hearing,
     struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct shard_replica *member = &shard->replicas[i];
-        shard_quorum_count(&quorum, member->role == SHARD_VOTER,
-                           member->outgoing && !MUTANT(HEALTH_IGNORES_OUTGOING),
+        shard_quorum_count(&quorum, member->role == SHARD_VOTER, member->outgoing,
                            node_hearing_has(hearing, member->node));
     }
     return quorum;
@@ -113,7 +111,7 @@ static bool has_quorum(const struct node_core *self, const struct node_hearing *
                        const struct shard_descriptor *shard) {
     const struct shard_quorum quorum = count_heard(hearing, shard);
     if (shard_quorum_is_reached(&quorum)) { return true; }
-    if (quorum.margin <= 0 || MUTANT(HEALTH_TRUSTS_JOINT)) { return false; }
+    if (quorum.margin <= 0) { return false; }
     const struct replica *replica = node_health_replica(self, shard);
     if (replica != NULL) { return replica_members(replica)->config_epoch > shard->config_epoch; }
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);

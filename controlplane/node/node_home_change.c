@@ -10,7 +10,6 @@
 #include "controlplane/node/node_home_status.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "txn/command/command_retain.h"
 
@@ -241,7 +240,6 @@ static void end_survey(struct node_home_change *self) {
 
 static bool has_caught_up(const struct node_home_change *self,
                           const struct node_home_report *report) {
-    if (MUTANT(HOME_REMOVED_UNDRAINED)) { return true; }
     for (uint32_t i = 0; i < report->status.source_count; i++) {
         const struct homes_source_status *source = &report->status.sources[i];
         if (source->keyspace != leaving(self)) { continue; }
@@ -327,15 +325,14 @@ static enum status on_counted(struct node_home_change *self, struct slice payloa
     struct command_tally tallies[COMMAND_TOPICS_MAX] = {0};
     const enum status st = command_tally_add(payload, tallies, &self->next);
     if (st != STATUS_OK) { return st; }
-    for (uint32_t slot = 0; slot < COMMAND_TOPICS_MAX && !MUTANT(HOME_REMOVED_WITH_OUTBOX);
-         slot++) {
+    for (uint32_t slot = 0; slot < COMMAND_TOPICS_MAX; slot++) {
         if (tallies[slot].sums[COMMAND_SUM_EFFECTS] + tallies[slot].sums[COMMAND_SUM_DEAD] > 0) {
             refuse(self, "its outbox has pending messages or dead letters; consume them first");
             return STATUS_OK;
         }
     }
     if (continue_at(self, self->next.from.key)) { return STATUS_OK; }
-    if (self->phase == NODE_HOME_COUNT && !MUTANT(HOME_REMOVED_UNSEALED)) {
+    if (self->phase == NODE_HOME_COUNT) {
         enter(self, NODE_HOME_SEAL);
     } else {
         self->drained++;

@@ -8,7 +8,6 @@
 #include "controlplane/node/node_home_status.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
 
@@ -51,14 +50,10 @@ static void start_round(struct node_home_opening *self, struct node_core *core) 
 
 // A source that has left may have passed its commits to another, after that one's goal.
 static void request_goals(struct node_home_opening *self, struct node_core *core) {
-    if (MUTANT(HOME_GOALS_OUTDATED)) { self->sources = open_homes(self, core); }
     if (self->sources != open_homes(self, core)) { start_round(self, core); }
     const uint32_t serial = shard_keyspace_serial(self->keyspace);
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
         if ((self->sources >> number & 1) == 0 || self->goals[number].v != 0) { continue; }
-        if (MUTANT(HOME_GOAL_BY_OWN_CLOCK)) {
-            self->goals[number] = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
-        }
         node_home_goal_request(core, shard_home_keyspace(serial, number), self->round);
     }
 }
@@ -88,7 +83,6 @@ static bool has_reached_goals(const struct node_home_opening *self, struct node_
     struct homes_status status;
     ASSERT(self->sources == open_homes(self, core));
     if (!homes_status(node_core_homes(core), self->keyspace, &status)) { return false; }
-    if (MUTANT(HOME_OPENS_EMPTY)) { return true; }
     uint32_t pending = self->sources;
     for (uint32_t i = 0; i < status.source_count; i++) {
         const uint32_t number = shard_home_number(status.sources[i].keyspace);

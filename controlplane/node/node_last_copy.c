@@ -39,18 +39,11 @@ static struct slice end_of_merged_neighbors(const struct node_core *core, struct
     return end;
 }
 
-// The rules of this file would mask these bugs.
-static bool is_disabled(void) {
-    if (MUTANT(REBUILD_REMOVES)) { return true; }
-    if (MUTANT(REBUILD_RETIRES)) { return true; }
-    return MUTANT(RETIRES_UNCONFIRMED);
-}
-
 // Returns NULL unless the shard has a complete replica with rows here.
 static struct replica *copy_of(const struct node_core *core, struct shard_id shard) {
     struct replica *replica = replica_table_find(core->table, shard);
     return replica != NULL && replica_has_copy(replica) && !shard_id_equal(shard, SHARD_CATALOG) &&
-                   !is_disabled()
+                   !MUTANT(RETIRES_UNCONFIRMED)
                ? replica
                : NULL;
 }
@@ -63,9 +56,7 @@ bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shar
     node_health_hearing(core, &hearing);
     // In its own epoch it blocks no other shard, and a message to its successor replaces it.
     const struct shard_descriptor *at = catalog_shard(core->catalog, shard);
-    if (at != NULL && at->epoch == held.epoch && !MUTANT(LAST_COPY_MOVES_BACK)) {
-        return !node_hearing_has_majority(&hearing, at);
-    }
+    if (at != NULL && at->epoch == held.epoch) { return !node_hearing_has_majority(&hearing, at); }
     const struct slice end = end_of_merged_neighbors(core, held.end);
     bool is_lost = false;
     for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
@@ -102,8 +93,7 @@ static struct successors successors_of(const struct node_core *core, struct shar
 bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
     struct replica *replica = copy_of(core, shard);
     if (replica == NULL || !env_has_version(core->config.env, CLUSTER_VERSION_RANGE_RECOVERY) ||
-        !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost ||
-        MUTANT(LAST_COPY_REPLACED)) {
+        !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost) {
         return true;
     }
     if (replica_set_aside(replica) != STATUS_OK) { return false; }
@@ -121,7 +111,7 @@ uint32_t node_last_copy_remnant_count(const struct node_core *core) {
 }
 
 static bool may_be_needed(struct node_core *core, struct shard_range held) {
-    if (held.epoch == 0 || MUTANT(REMNANT_DROPPED)) { return false; }
+    if (held.epoch == 0) { return false; }
     const struct successors successors = successors_of(core, held);
     return successors.is_unknown || successors.is_lost || !node_core_was_confirmed(core) ||
            node_core_is_rebuilding(core);
@@ -131,7 +121,7 @@ void node_last_copy_drop_remnants(struct node_core *core) {
     const struct state_machine *machine = apply_machine(core->apply);
     struct apply_remnant it;
     for (uint32_t position = 0; apply_remnant_next(core->apply, &position, &it);) {
-        if (may_be_needed(core, it.range) || MUTANT(REMNANT_STAYS)) { continue; }
+        if (may_be_needed(core, it.range)) { continue; }
         machine->remove(machine->ctx, it.id);
         core->wants_flush = true;
         position--;  // the last shard has taken its place

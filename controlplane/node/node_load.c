@@ -11,7 +11,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_split.h"
 #include "txn/heat/heat_load.h"
@@ -130,8 +129,7 @@ static const char *obstacle(const struct node_load *self, const struct hot *hot,
         return "observing";
     }
     if (operations_spare_voter(self->operations, shard).v == 0) { return "no_spare_node"; }
-    return hot->round_ns - hot->since_ns >= busy_ns(self) || MUTANT(SPLIT_ON_BURST) ? NULL
-                                                                                    : "observing";
+    return hot->round_ns - hot->since_ns >= busy_ns(self) ? NULL : "observing";
 }
 
 uint32_t node_core_hot_shards(const struct node_core *core,
@@ -174,9 +172,7 @@ static void on_transfer_due(void *ctx) {
     struct node_load *self = ctx;
     const uint64_t now_ns = env_now(self->core->config.env);
     struct replica *replica = replica_table_find(self->core->table, self->transfer.shard);
-    if (replica == NULL || now_ns >= self->transfer.deadline_ns || MUTANT(SPLIT_KEEPS_RIGHT)) {
-        return;
-    }
+    if (replica == NULL || now_ns >= self->transfer.deadline_ns) { return; }
     if (!replica_is_ready(replica) || replica_transfer(replica, self->transfer.to) != STATUS_OK) {
         timer_by(&self->core->timers, &self->transfer.timer, now_ns + TRANSFER_RETRY_NS);
     }

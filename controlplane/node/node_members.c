@@ -11,7 +11,6 @@
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #define WATCH_INTERVAL_NS  UINT64_C(50000000)
 #define REPORT_RETRY_NS    UINT64_C(200000000)
@@ -117,7 +116,7 @@ static void report_next(struct node_core *self, uint64_t now_ns) {
 static bool has_unreported_split(const struct shard_descriptor *at, const struct replica *replica) {
     const struct shard_descriptor *here = replica_descriptor(replica);
     return here->epoch > at->epoch && here->end->size > 0 &&
-           shard_descriptor_contains(at, bytes_slice(here->end)) && !MUTANT(UNREPORTED_SPLIT_MOVES);
+           shard_descriptor_contains(at, bytes_slice(here->end));
 }
 
 void node_core__members_on_time(void *ctx) {
@@ -135,8 +134,7 @@ void node_core__members_on_time(void *ctx) {
         const struct shard_descriptor *at = catalog_shard(self->catalog, watch.shard);
         struct replica *replica = replica_table_find(self->table, watch.shard);
         // After a crash, the catalog may show a move that a recovery has canceled.
-        const bool canceled = node_core__predates_recovery(at, replica_incarnation(replica)) &&
-                              !MUTANT(SURVIVOR_OLD_TARGETS);
+        const bool canceled = node_core__predates_recovery(at, replica_incarnation(replica));
         const uint64_t reported_epoch = has_unreported_split(at, replica) ? 0 : at->config_epoch;
         // Driving may put further shards onto the list, which may move it.
         replica_members_drive(replica, at->targets, canceled ? 0 : at->target_count, reported_epoch,

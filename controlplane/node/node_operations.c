@@ -14,7 +14,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_resign.h"
 #include "dataplane/replica/replica_room.h"
@@ -135,7 +134,7 @@ static struct operations_health own_health(const struct node_operations *self, u
                                        .free_percent = full ? 0 : self->free_percent,
                                        .sickness = sickness_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
-    if (!MUTANT(REMNANT_DECOMMISSIONED)) { health.replicas += node_last_copy_remnant_count(core); }
+    health.replicas += node_last_copy_remnant_count(core);
     if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
         const bool is_low = replica_table_is_ballast_low(core->table) &&
                             env_has_version(core->config.env, CLUSTER_VERSION_LOW_BALLAST);
@@ -187,7 +186,7 @@ static void count_leader(void *ctx, struct replica *replica) {
 // A node that can send but not receive is as useless as a silent one.
 static uint64_t unreachable_ns(const struct node_core *core, struct node_id node) {
     const struct node_link_status link = node_core_link_status(core, node);
-    const uint64_t broken_ns = link.via.v != 0 || MUTANT(SENDER_IS_ALIVE) ? 0 : link.broken_ns;
+    const uint64_t broken_ns = link.via.v != 0 ? 0 : link.broken_ns;
     return max_u64(node_health_silence_ns(core, node), broken_ns);
 }
 

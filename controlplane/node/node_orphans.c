@@ -7,7 +7,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #define CHECK_NS UINT64_C(1000000000)
 
@@ -29,7 +28,7 @@ static void ask_members(void *ctx, struct replica *replica) {
 void node_core__orphans_check(struct node_core *self) {
     const uint64_t now_ns = env_now(self->config.env);
     if (now_ns < self->orphans_due_ns ||
-        !env_has_version(self->config.env, CLUSTER_VERSION_ORPHANS) || MUTANT(ORPHAN_STAYS)) {
+        !env_has_version(self->config.env, CLUSTER_VERSION_ORPHANS)) {
         return;
     }
     self->orphans_due_ns = now_ns + CHECK_NS;

@@ -12,7 +12,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,11 +25,11 @@ enum { ID_TEXT_SIZE = 12 };
 static enum status check_answers(const struct node_plan *self, struct err *err) {
     for (const struct node_answer *it = self->answers; it != self->answers + self->answered.count;
          it++) {
-        if (it->hears.v != 0 && !MUTANT(REBUILD_WHILE_HEARD)) {
+        if (it->hears.v != 0) {
             return REFUSE("node %u is not gone: node %u can still reach it", it->hears.v,
                           it->node.v);
         }
-        if (it->rebuilds && !MUTANT(REBUILD_TWICE)) {
+        if (it->rebuilds) {
             return REFUSE("a recovery of the cluster is already in progress on node %u",
                           it->node.v);
         }
@@ -155,7 +154,7 @@ static enum status check_members(const struct node_plan *self, struct err *err) 
 enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_t asked_version,
                                    struct err *err) {
     if (shard->map_version <= asked_version || shard->recovery == NULL ||
-        shard_recovery_is_pending(shard, &(struct shard_recovery){0}) || MUTANT(RECOVER_TWICE)) {
+        shard_recovery_is_pending(shard, &(struct shard_recovery){0})) {
         return STATUS_OK;
     }
     return REFUSE("shard %" PRIu64 " changed while the recovery was being planned; try again",
@@ -286,8 +285,7 @@ static void make_order(struct node_plan *self) {
     order->recovery.epoch = next_epoch(self);
     order->recovery.last_term = self->newest.log_term;
     order->recovery.last_index = self->newest.log_index;
-    order->first_new_node =
-        catalog_node_next(self->catalog) + (MUTANT(IDS_SAME) ? 0 : CATALOG_REBUILD_NODE_LEAP);
+    order->first_new_node = catalog_node_next(self->catalog) + CATALOG_REBUILD_NODE_LEAP;
     order->kept = self->answered;
 }
 
@@ -314,7 +312,7 @@ static void spare_intact_homes(struct node_plan *self) {
 }
 
 static enum status check_quarantines(const struct node_plan *self, struct err *err) {
-    for (uint32_t i = 0; i < self->tiling.count && !MUTANT(QUARANTINE_ABANDONED); i++) {
+    for (uint32_t i = 0; i < self->tiling.count; i++) {
         const struct node_range *it = &self->tiling.ranges[i];
         const struct shard_descriptor *at =
             catalog_shard_holding(self->catalog, bytes_slice(it->start));

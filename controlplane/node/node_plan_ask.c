@@ -9,7 +9,6 @@
 #include "controlplane/node/node_health.h"
 #include "controlplane/node/node_rebuild.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
 
@@ -111,11 +110,9 @@ static bool is_newer(const struct node_answer *a, const struct node_answer *b) {
 static void take_catalog(struct node_plan *self, const struct node_answer *from,
                          struct catalog *catalog) {
     struct catalog **kept = from->log_term != 0 ? &self->catalog : &self->newest_copy;
-    const bool ignored = self->answered.count > 0 && MUTANT(REBUILD_OWN_CATALOG);
-    if (catalog == NULL || ignored ||
-        (*kept != NULL &&
-         (from->log_term != 0 ? !is_newer(from, &self->newest)
-                              : catalog_version(catalog) <= catalog_version(*kept)))) {
+    if (catalog == NULL || (*kept != NULL && (from->log_term != 0 ? !is_newer(from, &self->newest)
+                                                                  : catalog_version(catalog) <=
+                                                                        catalog_version(*kept)))) {
         catalog_destroy(catalog);
         return;
     }

@@ -7,7 +7,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>
@@ -58,8 +57,7 @@ static uint64_t hash_scope(const struct node_core *core) {
         uint64_t term;
         (void)replica_leader(replica_table_find(core->table, shard->id), &term);
         hash += hash64(slice_make(keyspace->generations, sizeof(keyspace->generations)),
-                       hash64_u64(shard->id.v) + term +
-                           (MUTANT(PURGE_MISSES_MERGE) ? 0 : shard->epoch));
+                       hash64_u64(shard->id.v) + term + shard->epoch);
     }
     return hash;
 }
@@ -95,7 +93,7 @@ static bool scan(struct node_purge *self, const struct shard_descriptor *shard,
     uint32_t left = STEP_RECORDS;
     if (self->at.key.size == 0) { self->at.key = bytes_slice(shard->start); }
     outbox_walk_open(&walk, apply_effects(self->core->apply, shard->id), self->at);
-    if (may_gain_messages(self, shard->id) && !MUTANT(PURGE_ENDS_EARLY)) { self->clean = false; }
+    if (may_gain_messages(self, shard->id)) { self->clean = false; }
     for (; left > 0; left--) {
         const enum status st = outbox_walk_next(&walk);
         if (st == STATUS_NOT_CACHED) {

@@ -5,7 +5,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/base/units.h"
 #include "dataplane/obs/metrics.h"
@@ -104,7 +103,7 @@ static void update(struct node_core *self, const struct catalog_keyspace *keyspa
     const uint64_t limit = keyspace->options.max_size;
     // Otherwise a follower would report too little after a failover.
     self->wants_flush |= used > limit && quota->used <= limit;
-    if (used > quota->used || !MUTANT(QUOTA_NEVER_CLEARS)) { quota->used = used; }
+    quota->used = used;
     metric_set(quota->used_metric, (int64_t)used);
     metric_set(quota->limit_metric, (int64_t)limit);
     if (used > limit) {

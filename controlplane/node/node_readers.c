@@ -90,9 +90,7 @@ void node_core__read_age_on_time(void *ctx) {
         if (age_ns == 0) { continue; }
         interval_ns = min_u64(interval_ns, age_ns / SAMPLES_PER_AGE);
         (void)replica_age_sample(replica);
-        if (renewals < RENEWALS_MAX && !MUTANT(IDLE_SHARD_AGES)) {
-            renewals += replica_age_renew(replica, age_ns / 2);
-        }
+        if (renewals < RENEWALS_MAX) { renewals += replica_age_renew(replica, age_ns / 2); }
     }
     if (interval_ns == UINT64_MAX) { return; }
     if (renewals == RENEWALS_MAX) { interval_ns = BACKLOG_PAUSE_NS; }

@@ -5,7 +5,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/array.h"
-#include "dataplane/base/mutant.h"
 
 // A shard without a majority cannot catch up, and no restart of another node makes it worse.
 static bool is_back(const struct node_core *core, const struct shard_descriptor *shard) {
@@ -28,9 +27,7 @@ static bool replicas_are_back(struct node_ready *self, const struct node_core *c
 // A load balancer must keep sending requests to an isolated region.
 static bool serves_isolated_home(struct node_core *core) {
     const struct shard_descriptor *group = catalog_shard(core->catalog, SHARD_CATALOG);
-    if (group == NULL || !node_health_is_lost(core, group) || MUTANT(ISOLATED_NOT_READY)) {
-        return false;
-    }
+    if (group == NULL || !node_health_is_lost(core, group)) { return false; }
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
     for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {

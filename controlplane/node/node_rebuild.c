@@ -11,7 +11,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"
 
@@ -202,7 +201,7 @@ bool node_core_awaits_survivors(const struct node_core *self) {
 }
 
 bool node_core__rebuild_ignores(const struct node_core *self, struct node_id peer) {
-    return !node_id_equal(peer, self->config.self.id) && !MUTANT(FORMER_PEER_HEARD) &&
+    return !node_id_equal(peer, self->config.self.id) &&
            (self->rebuild.phase == NODE_REBUILD_STORING ||
             catalog_rebuild_is_former(&self->config.rebuild, peer));
 }

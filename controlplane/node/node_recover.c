@@ -14,7 +14,6 @@
 #include "controlplane/node/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/shard/shard_quorum.h"
@@ -67,7 +66,7 @@ static void describe(const struct node_core *self, struct shard_id shard,
     out->commit = f.commit;
     out->epoch = forecast.epoch;
     out->cedes = forecast.cedes;
-    if (!MUTANT(RECOVER_WITHOUT_RIGHT)) { out->blocked = forecast.blocked; }
+    out->blocked = forecast.blocked;
     out->members = *replica_members(replica);
 }
 
@@ -232,12 +231,12 @@ static enum status check_merge(const struct node_recover_call *self,
                                const struct node_remains *best, struct err *err) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_remains *it = &self->remains[i];
-        if (it->absorbed && !MUTANT(RECOVER_ABSORBED)) {
+        if (it->absorbed) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "node %u has merged the shard into its left neighbor; recover that one",
                            it->node.v);
         }
-        if (it->absorb_logged && best != NULL && !best->cedes && !MUTANT(RECOVER_WITHOUT_CEDE)) {
+        if (it->absorb_logged && best != NULL && !best->cedes) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "the most recent replica, on node %u, missed a merge" UPGRADE_FIRST,
                            best->node.v);
@@ -265,7 +264,7 @@ static enum status check_survivor(const struct node_recover_call *self,
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the shard needs no recovery: a quorum of its voters is alive");
     }
-    if (has_stale_answer(self, &best->members) && !MUTANT(RECOVER_STALE_ANSWER)) {
+    if (has_stale_answer(self, &best->members)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the shard's membership has just changed; try again");
     }
@@ -279,8 +278,7 @@ static enum status check_survivor(const struct node_recover_call *self,
 }
 
 static uint64_t next_epoch(const struct node_recover_call *self,
-                           const struct shard_descriptor *shard, const struct node_remains *best) {
-    if (MUTANT(RECOVER_OLD_EPOCH)) { return best->members.config_epoch + 1; }
+                           const struct shard_descriptor *shard) {
     struct shard_recovery former;
     uint64_t epoch = shard_recovery_is_pending(shard, &former) ? former.epoch : shard->config_epoch;
     for (uint32_t i = 0; i < self->count; i++) {
@@ -320,7 +318,7 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
     self->order.epoch = shard->epoch;
     self->order.config_epoch = shard->config_epoch;
     self->order.recovery =
-        (struct shard_recovery){best->node, best->incarnation, next_epoch(self, shard, best),
+        (struct shard_recovery){best->node, best->incarnation, next_epoch(self, shard),
                                 best->last_term, .last_index = best->last_index};
     self->token = token_of(&self->order);
     return STATUS_OK;

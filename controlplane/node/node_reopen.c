@@ -4,7 +4,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 enum { CHECK_NS = 250000000, COMMAND_SIZE_MAX = 32 };
 #define PERIOD_NS UINT64_C(10000000000)
@@ -47,7 +46,7 @@ static void check(void *ctx) {
     struct node_reopen *self = ctx;
     struct node_core *core = self->core;
     struct catalog_delete_topic command;
-    if (!find_closed(core->catalog, UINT64_MAX, &command) || MUTANT(CLOSED_FOREVER)) { return; }
+    if (!find_closed(core->catalog, UINT64_MAX, &command)) { return; }
     const uint64_t now_ns = env_now(core->config.env);
     timer_by(&core->timers, &self->timer, now_ns + CHECK_NS);
     if (now_ns >= self->period_end_ns) {

@@ -28,9 +28,8 @@ enum { LAST_COPY_CHECK_NS = 500000000, STALE_CHECK_NS = 500000000 };
 
 // Until the survivor of a recovery has reported, any replica may be the last copy of its shard.
 static bool keeps_replicas(const struct node_core *self, const struct shard_descriptor *at) {
-    return (node_core_is_rebuilding(self) ||
-            shard_recovery_is_pending(at, &(struct shard_recovery){0})) &&
-           !MUTANT(REBUILD_REMOVES);
+    return node_core_is_rebuilding(self) ||
+           shard_recovery_is_pending(at, &(struct shard_recovery){0});
 }
 
 // A committed configuration without this incarnation, not earlier than the one that was to bring
@@ -83,7 +82,7 @@ void node_core__describe_shard(struct node_core *self, struct shard_id shard,
                                const struct shard_descriptor *fallback) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     if (at == NULL) { at = catalog_absorbed(self->catalog, shard); }
-    if (at == NULL && !MUTANT(LEFTOVER_UNREPORTED)) { at = fallback; }
+    if (at == NULL) { at = fallback; }
     if (at == NULL || apply_is_ranged(self->apply, shard)) { return; }
     uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_range range =
@@ -110,9 +109,8 @@ static bool must_wait(struct node_core *self, const struct shard_descriptor *at)
         return true;
     }
     if (node_core__awaits_remnant(self, at)) { return true; }
-    return at->split_off &&
-           (MUTANT(MUTE) || (!MUTANT(OPEN_BEFORE_SPLIT) &&
-                             apply_awaits_split(self->apply, bytes_slice(at->start))));
+    return at->split_off && !MUTANT(OPEN_BEFORE_SPLIT) &&
+           apply_awaits_split(self->apply, bytes_slice(at->start));
 }
 
 static bool is_refused(const struct node_core *self, struct shard_id shard) {
@@ -139,8 +137,7 @@ static void refuse_replica(struct node_core *self, struct shard_id shard) {
 static void route_unreported(struct node_core *self, const struct shard_descriptor *at) {
     const struct replica *replica = replica_table_find(self->table, at->id);
     if (replica == NULL || replica_descriptor(replica)->epoch <= at->epoch ||
-        !env_has_version(self->config.env, CLUSTER_VERSION_STORED_CATALOG) ||
-        MUTANT(UNREPORTED_NOT_ROUTED)) {
+        !env_has_version(self->config.env, CLUSTER_VERSION_STORED_CATALOG)) {
         return;
     }
     struct shard_map *map = catalog_shard_map(self->catalog);
@@ -279,8 +276,7 @@ static void place_absorbed(struct node_core *self, const struct shard_descriptor
     if (replica_table_find(self->table, at->id) != NULL) { return; }
     const struct log_bounds bounds = node_core__bounds(self, at->id);
     const bool logged = written_by(&bounds) > bounds.removed_incarnation;
-    if (logged && (!at->split_off || apply_is_ranged(self->apply, at->id)) &&
-        !MUTANT(ABSORBED_NOT_OPENED)) {
+    if (logged && (!at->split_off || apply_is_ranged(self->apply, at->id))) {
         open_replica(self, at, written_by(&bounds));
     } else if (logged || apply_has_state(self->apply, at->id)) {
         node_core__note_absorbed(self, at->id);
@@ -332,8 +328,7 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     struct node_core *self = ctx;
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     // If no survivor has the union, the right shard must come from the node that still has it.
-    if (at == NULL && replica_table_is_stuck_on(self->table, shard) &&
-        !MUTANT(ABSORBED_NOT_WANTED)) {
+    if (at == NULL && replica_table_is_stuck_on(self->table, shard)) {
         at = catalog_absorbed(self->catalog, shard);
     }
     if (at == NULL || (shard_id_equal(shard, SHARD_CATALOG) && !node_core__may_regroup(self))) {

@@ -100,8 +100,7 @@ static bool contains(const struct recovered *self, uint32_t keyspace) {
 // The last consistent snapshot may become readable only through the recovery, and be older than the
 // retention period by then. So all shards of the keyspace keep it for a while.
 static bool is_held(struct node_core *self, struct recovered *recovered, struct slice key) {
-    if (self->config.recovery_hold_us == 0 || key.size < SHARD_KEYSPACE_PREFIX_SIZE ||
-        MUTANT(GC_IGNORES_RECOVERY)) {
+    if (self->config.recovery_hold_us == 0 || key.size < SHARD_KEYSPACE_PREFIX_SIZE) {
         return false;
     }
     const uint64_t wall_us = node_core_wall_us(self);
@@ -130,7 +129,7 @@ static bool needs_renewal(struct node_core *self, const struct replica *replica,
     const uint64_t period_us = retention_us / RENEWALS_PER_RETENTION;
     const struct hlc_ts latest = apply_latest(self->apply, shard->id);
     uint64_t due_us = hlc_wall_us(latest) + period_us;
-    if (retention_us == 0 || wall_us <= due_us || MUTANT(IDLE_READER_EXPIRES)) { return false; }
+    if (retention_us == 0 || wall_us <= due_us) { return false; }
     // Renewals free no space, and would use up the ballast.
     if (replica_space_refusal(replica) != NULL) { return false; }
     if (node_core__has_read_replicas(self, bytes_slice(shard->start))) { return true; }
@@ -153,7 +152,7 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
     struct hlc_ts want;
     if (!replica_is_ready(replica) || shard_descriptor_is_empty(shard)) { return; }
     const uint64_t retention_us = node_core__retention_us(self, bytes_slice(shard->start));
-    if (shard_key_is_in_home(bytes_slice(shard->start)) && !MUTANT(HOME_KEEPS_GARBAGE)) {
+    if (shard_key_is_in_home(bytes_slice(shard->start))) {
         wall_us -= min_u64(wall_us, recent_jump_us(self, retention_us));
     } else if (!self->time.confirmed) {
         return;

@@ -40,8 +40,7 @@ static bool is_awaited(const struct node_core *self, struct slice start) {
     if (replica != NULL && replica_health(replica) != RAFT_WHOLE) {
         return !MUTANT(HOLLOW_AWAITS_NOTHING);
     }
-    const bool lags = replica != NULL ? replica_descriptor(replica)->epoch < left->epoch
-                                      : !MUTANT(REBUILD_RETIRES);
+    const bool lags = replica == NULL || replica_descriptor(replica)->epoch < left->epoch;
     if (lags && shard_descriptor_has_node(left, self->config.self.id) &&
         !MUTANT(ABSENT_AWAITS_NOTHING)) {
         return true;
@@ -53,8 +52,7 @@ static bool is_awaited(const struct node_core *self, struct slice start) {
 // The survivor may have yet to absorb the replica, or may fail and leave it as the last copy.
 static bool is_being_recovered(const struct node_core *self, struct slice start) {
     const struct shard_descriptor *holder = catalog_shard_holding(self->catalog, start);
-    return holder != NULL && shard_recovery_is_pending(holder, &(struct shard_recovery){0}) &&
-           !MUTANT(REBUILD_RETIRES);
+    return holder != NULL && shard_recovery_is_pending(holder, &(struct shard_recovery){0});
 }
 
 // A recovery can bring a merged shard back, and a crash can make the catalog forget that for now.
@@ -79,7 +77,7 @@ static bool retire(struct node_core *self, struct shard_id id, struct slice star
 
 bool node_core__retire_absorbed(struct node_core *self) {
     // A rebuild undoes a merge that this node has missed.
-    if (node_core_is_rebuilding(self) && !MUTANT(REBUILD_RETIRES)) { return false; }
+    if (node_core_is_rebuilding(self)) { return false; }
     bool waits = false;
     for (uint32_t i = replica_table_count(self->table); i > 0; i--) {
         const struct shard_descriptor *here =

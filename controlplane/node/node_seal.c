@@ -6,7 +6,6 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 enum {
     CHECK_NS = 250000000,
@@ -56,7 +55,7 @@ static void check(struct node_core *self, struct replica *replica) {
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, start);
     if (keyspace == NULL) { return; }
     const struct command_fence *fence = apply_fence(self->apply, shard->id);
-    const bool deleted = catalog_keyspace_is_deleted(keyspace) && !MUTANT(DELETED_UNSEALED);
+    const bool deleted = catalog_keyspace_is_deleted(keyspace);
     if (deleted == fence->sealed || keyspace->version <= fence->seal_version) { return; }
     propose(self, replica,
             &(struct command_fence_order){deleted ? COMMAND_FENCE_SEAL : COMMAND_FENCE_UNSEAL,

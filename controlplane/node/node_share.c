@@ -6,7 +6,6 @@
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_share.h"
 
 // The usual estimate of distance rises with load, and would widen the windows that cause the load.
@@ -31,7 +30,7 @@ void node_core__share_note(struct node_core *self, const struct operations *oper
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         if (shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
         const struct operations_usage usage = operations_usage_of(operations, shard);
-        if (usage.known && usage.rate > 0 && !MUTANT(SHARE_ONLY_LOCAL)) {
+        if (usage.known && usage.rate > 0) {
             ASSERT(shard->start != NULL);
             gateway_share_note(self->gateway, shard_keyspace_of(bytes_slice(shard->start)));
         }

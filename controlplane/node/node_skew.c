@@ -62,7 +62,7 @@ static bool is_eligible(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known == NULL) { return node_core__is_member(self, node); }
     if (known->state != CATALOG_NODE_DEAD) { return known->state != CATALOG_NODE_DECOMMISSIONED; }
-    return node_core__is_member(self, node) && !MUTANT(DEAD_VOTER_HAS_NO_CLOCK);
+    return node_core__is_member(self, node);
 }
 
 static bool succeeds(const struct catalog_node *later, const struct catalog_node *earlier) {
@@ -178,7 +178,7 @@ static bool hears_sound_clock(const struct node_core *self) {
 static bool yields_leadership(const struct node_core *self) {
     if (self->skew_state == HLC_SKEW_QUARANTINED) { return true; }
     if (!self->hlc.in_doubt) { return false; }
-    return !node_core_exchanges_health(self) || hears_sound_clock(self) || MUTANT(YIELDS_TO_DOUBT);
+    return !node_core_exchanges_health(self) || hears_sound_clock(self);
 }
 
 void node_core__skew_turn(struct node_core *self, bool due) {

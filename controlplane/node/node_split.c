@@ -125,7 +125,7 @@ static uint64_t round_trip_ns(const struct node_core *self) {
 
 uint64_t node_core__pause_ns(const struct node_core *self) {
     return catalog_setting(self->catalog, CATALOG_KEY_RANGES_PAUSE_MAX_MS) * MS +
-           (MUTANT(SPLIT_PAUSE_FIXED) ? 0 : PAUSE_ROUND_TRIPS * round_trip_ns(self));
+           PAUSE_ROUND_TRIPS * round_trip_ns(self);
 }
 
 // The catalog lists only the latest merges, and a node keeps a tombstone only if it was a member.
@@ -240,8 +240,7 @@ static void on_look(void *ctx) {
     const uint32_t stride = count / LOOKS_MAX + 1;
     look_later(self);
     self->round++;
-    if (self->halved != NULL || self->search != NULL ||
-        (now_ns(self) < self->backoff_until_ns && !MUTANT(SPLIT_NO_BACKOFF)) ||
+    if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
         return;
@@ -285,8 +284,7 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
     if (split.first_leader.v == 0) { split.first_leader = split.members[0].node; }
     const struct shard_descriptor *left = catalog_shard_holding(self->core->catalog, split.key);
     struct shard_origin origin = {0};
-    if (env_has_version(self->core->config.env, CLUSTER_VERSION_SPLIT_PROOFS) &&
-        !MUTANT(ORIGIN_NOT_REPORTED)) {
+    if (env_has_version(self->core->config.env, CLUSTER_VERSION_SPLIT_PROOFS)) {
         origin =
             replica_table_origin(self->core->table, left != NULL ? left->id : right->id, right->id);
     }

@@ -112,7 +112,6 @@ static void on_published(struct gateway_tick *tick, const struct router_result *
         return;
     }
     self->mark = hlc_larger(self->mark, tick->mark);
-    if (MUTANT(STAMP_NEEDS_ALL_SHARDS)) { return; }
     self->used = hlc_smaller(self->used, hlc_add_us(tick->mark, NODE_STAMPS_WINDOW_US));
 }
 
@@ -163,7 +162,7 @@ static struct node_stamps *find_or_add(struct node_core *core, uint32_t keyspace
 // gets only its share of the passing time.
 static bool take_share(struct node_core *core, struct hlc_ts now) {
     const uint64_t limit_us = env_wall_us(core->config.env) + core->hlc.lead_us_max / 2;
-    if (hlc_wall_us(now) <= limit_us || MUTANT(STAMP_RATE_UNLIMITED)) { return true; }
+    if (hlc_wall_us(now) <= limit_us) { return true; }
     const uint64_t now_ns = env_now(core->config.env);
     if (core->stamps_paid_ns > now_ns + BURST_NS) { return false; }
     core->stamps_paid_ns = max_u64(core->stamps_paid_ns, now_ns) +

@@ -4,7 +4,6 @@
 #include "controlplane/node/node_stored_catalog.h"
 
 #include "controlplane/node/node_core_internal.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 
 #define KEY SLICE_LITERAL("\xC4")  // in ENGINE_LOCAL, after the records of a catalog replica
@@ -57,7 +56,7 @@ static enum status put_record(struct node_core *core, struct engine_batch *batch
 
 bool node_stored_catalog_save(struct node_core *core) {
     const uint64_t version = wanted_version(core);
-    if (version == core->stored_version || MUTANT(CATALOG_NOT_STORED)) { return false; }
+    if (version == core->stored_version) { return false; }
     struct engine_batch *batch = engine_batch_create(core->config.data);
     enum status st = STATUS_OK;
     if (version == 0) {

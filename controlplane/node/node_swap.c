@@ -16,7 +16,6 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_backup.h"
 
 #include <string.h>
@@ -40,7 +39,7 @@ static bool has_fences(const struct catalog *catalog) {
 
 static void give_up(struct node_swap *self) {
     ASSERT(self->err.status != STATUS_OK);
-    const bool undoes = self->command.replaced_version != 0 && !MUTANT(SWAP_NOT_UNDONE);
+    const bool undoes = self->command.replaced_version != 0;
     self->phase = undoes ? NODE_SWAP_UNDO : NODE_SWAP_DONE;
 }
 
@@ -69,9 +68,8 @@ static bool has_default_settings(struct command_topic topic) {
 static bool write_topic(struct node_swap *self, const struct catalog *catalog,
                         const struct catalog_keyspace *old, const struct catalog_keyspace *fresh,
                         struct codec_writer *w) {
-    const bool has_created = self->new_topic[0] != '\0';
     self->new_topic[0] = '\0';
-    for (uint32_t slot = 0; slot < old->topic_count && !MUTANT(SWAP_DROPS_TOPICS); slot++) {
+    for (uint32_t slot = 0; slot < old->topic_count; slot++) {
         if (catalog_topic_at(old, slot) == 0) { continue; }
         const struct slice name = slice_from_string(old->topics[slot]);
         const uint32_t topic = catalog_topic(fresh, name);
@@ -81,8 +79,7 @@ static bool write_topic(struct node_swap *self, const struct catalog *catalog,
             return true;
         }
         if (!has_default_settings(old->settings[slot]) &&
-            has_default_settings(catalog_topic_settings(catalog, fresh->id, topic)) &&
-            (has_created || !MUTANT(SWAP_DROPS_SETTINGS))) {
+            has_default_settings(catalog_topic_settings(catalog, fresh->id, topic))) {
             catalog_alter_topic_encode(w, &(struct catalog_alter_topic){
                                               fresh->id, topic, ALL_SETTINGS, old->settings[slot]});
             return true;
@@ -92,7 +89,7 @@ static bool write_topic(struct node_swap *self, const struct catalog *catalog,
 }
 
 static bool has_expected_homes(const struct node_swap *self, const struct catalog *catalog) {
-    if (self->expected_count == 0 || MUTANT(SWAP_IGNORES_NEW_HOME)) { return true; }
+    if (self->expected_count == 0) { return true; }
     const struct shard_homes homes = catalog_siblings(catalog, self->command.replaced);
     uint32_t found = 0;
     for (uint32_t i = 0; i < homes.count; i++) {
@@ -122,7 +119,7 @@ static enum node_swap_request request_topic(struct node_swap *self, const struct
         return NODE_SWAP_PROPOSAL;
     } else if (has_fences(catalog)) {
         self->command.replaced_version = old->version;
-        self->phase = MUTANT(SWAP_UNSEALED) ? NODE_SWAP_FLOOR : NODE_SWAP_SEAL;
+        self->phase = NODE_SWAP_SEAL;
     } else {
         self->lacks_seal = true;
         self->phase = NODE_SWAP_FLOOR;
@@ -134,12 +131,11 @@ static enum node_swap_request request_topic(struct node_swap *self, const struct
 
 // Nodes of release 0.3 would keep the pin that the others drop, and cannot store a backup status.
 static bool handles_backups(const struct catalog *catalog) {
-    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_SWAP_BACKUPS ||
-           MUTANT(SWAP_BACKUPS_UNGATED);
+    return catalog_cluster_version(catalog) >= CLUSTER_VERSION_SWAP_BACKUPS;
 }
 
 static void note_alert(struct node_swap *self, struct command_backup status) {
-    if ((status.saved.v == 0 && status.due.v == 0) || MUTANT(SWAP_ENDS_ALERT)) { return; }
+    if (status.saved.v == 0 && status.due.v == 0) { return; }
     ASSERT(self->alert_count < sizeof(self->alerts) / sizeof(self->alerts[0]));
     self->alerts[self->alert_count++] = (struct node_swap_alert){self->sealing, status};
 }
@@ -184,7 +180,7 @@ static enum node_swap_request request_alert(struct node_swap *self, const struct
 static uint32_t choose_home(struct node_swap *self, const struct catalog *catalog,
                             uint32_t keyspace) {
     const struct shard_homes homes = catalog_siblings(catalog, keyspace);
-    self->has_next_home = self->home + 1 < homes.count && !MUTANT(SWAP_TAKES_ONE_HOME);
+    self->has_next_home = self->home + 1 < homes.count;
     return self->home < homes.count ? homes.keyspaces[self->home] : keyspace;
 }
 
@@ -227,11 +223,11 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
         return NODE_SWAP_JOB;
     case NODE_SWAP_FLOOR:
         *out_job = (struct fence_config){.keyspace = choose_home(self, catalog, command->keyspace),
-                                         .goal = MUTANT(NO_FLOOR) ? FENCE_LOOK : FENCE_FLOOR};
-        out_job->overrides_followers = handles_backups(catalog) && !MUTANT(FOLLOWER_BLOCKS_SWAP);
+                                         .goal = FENCE_FLOOR};
+        out_job->overrides_followers = handles_backups(catalog);
         return NODE_SWAP_JOB;
     case NODE_SWAP_MARK:
-        if (!has_fences(catalog) || MUTANT(SWAP_UNMARKED)) {
+        if (!has_fences(catalog)) {
             self->phase = NODE_SWAP_RENAME;
             break;
         }
@@ -303,7 +299,7 @@ void node_swap_on_proposal(struct node_swap *self, const struct router_result *r
 void node_swap_on_job(struct node_swap *self, const struct fence_result *result) {
     const enum status st = result->err.status;
     if (self->phase == NODE_SWAP_SEAL) {
-        self->unsealed += MUTANT(SWAP_HIDES_UNSEALED) ? 0 : result->skipped;
+        self->unsealed += result->skipped;
         self->lacks_alert |= result->skipped > 0;
         for (uint32_t i = 0; i < result->backups.count; i++) {
             note_alert(self, result->backups.items[i]);
@@ -316,7 +312,7 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
     } else if (self->phase == NODE_SWAP_ALERT) {
         self->lacks_alert |= st != STATUS_OK;
         if (self->alert_count == 0) { self->phase = NODE_SWAP_RENAME; }
-    } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED || MUTANT(SWAP_IGNORES_FLOOR)) {
+    } else if (st == STATUS_OK || st == STATUS_NOT_SUPPORTED) {
         ASSERT(self->phase == NODE_SWAP_FLOOR);
         self->lacks_floor = st == STATUS_NOT_SUPPORTED;
         self->floor = result->floor;

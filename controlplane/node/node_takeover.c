@@ -13,7 +13,6 @@
 #include "controlplane/node/node_inventory.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"
 #include "txn/apply/apply_remnant.h"
@@ -92,8 +91,7 @@ static enum status take_over(struct node_core *self, const struct shard_descript
     if (env_has_version(self->config.env, CLUSTER_VERSION_RANGE_RECOVERY)) {
         if (copy->epoch < at->epoch) { reshape(self, at, copy, &commands); }
         takeover =
-            (struct replica_takeover){epoch, MUTANT(REBUILD_KEEPS_ABSORB) ? 0 : copy->blocked_at,
-                                      commands.count, commands.items};
+            (struct replica_takeover){epoch, copy->blocked_at, commands.count, commands.items};
     }
     const enum status st = replica_table_go_alone(self->table, at, &takeover);
     for (uint32_t i = 0; i < commands.count; i++) {
@@ -113,7 +111,7 @@ bool node_core__predates_recovery(const struct shard_descriptor *at, uint64_t co
 
 bool node_core__owes_donation(const struct node_core *self) {
     struct shard_recovery order;
-    for (uint32_t i = 0; i < catalog_shard_count(self->catalog) && !MUTANT(DONOR_REMOVED); i++) {
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
         if (is_ordered_here(self, at, &order) && order.donor.v != 0 &&
             replica_table_find(self->table, at->id) == NULL) {

@@ -17,7 +17,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/shard/shard_quorum.h"
 
@@ -208,10 +207,6 @@ static bool is_being_recovered(const struct node_tiling *self, const struct shar
     return true;
 }
 
-static bool is_intact(const struct node_tiling *self, const struct node_copy *best) {
-    return node_tiling_has_quorum(self, best) && !MUTANT(RECOVER_INTACT);
-}
-
 static void add_candidate(struct work *self, struct node_range range) {
     ARRAY_RESERVE(self->candidates, self->count, self->capacity, 16);
     self->candidates[self->count++] = range;
@@ -220,14 +215,10 @@ static void add_candidate(struct work *self, struct node_range range) {
 static int compare_candidates(const void *left, const void *right) {
     const struct node_range *a = left;
     const struct node_range *b = right;
-    if (a->epoch != b->epoch) {
-        return (a->epoch > b->epoch) != MUTANT(RECOVER_OLDER_RANGE) ? -1 : 1;
-    }
+    if (a->epoch != b->epoch) { return a->epoch > b->epoch ? -1 : 1; }
     if (a->is_donated != b->is_donated) { return a->is_donated ? 1 : -1; }
     if (!a->is_donated) { return compare(a->start, b->start); }
-    if (!hlc_equal(a->recency, b->recency) && !MUTANT(OLDER_REMNANT)) {
-        return hlc_before(b->recency, a->recency) ? -1 : 1;
-    }
+    if (!hlc_equal(a->recency, b->recency)) { return hlc_before(b->recency, a->recency) ? -1 : 1; }
     return compare_copies(a->copy, b->copy);
 }
 
@@ -259,9 +250,7 @@ static const struct node_copy *source_of(const struct node_tiling *self,
 // that of the shard's best log comes from entries that were overruled.
 static bool may_donate(const struct work *self, const struct node_copy *copy) {
     const struct node_tiling *tiling = self->tiling;
-    if (copy->kind != NODE_COPY_COMPLETE || !is_usable(tiling, copy) || MUTANT(RECOVER_NO_DONOR)) {
-        return false;
-    }
+    if (copy->kind != NODE_COPY_COMPLETE || !is_usable(tiling, copy)) { return false; }
     const struct node_copy *source = source_of(tiling, copy);
     const struct node_copy *best = best_usable(self, source->shard);
     const struct shard_descriptor *at = catalog_shard(tiling->catalog, source->shard);
@@ -270,7 +259,7 @@ static bool may_donate(const struct work *self, const struct node_copy *copy) {
         return !node_id_equal(order.survivor, copy->node) && source->epoch <= at->epoch;
     }
     if (best == NULL) { return true; }
-    if (!is_intact(tiling, best)) { return source->epoch <= best->epoch; }
+    if (!node_tiling_has_quorum(tiling, best)) { return source->epoch <= best->epoch; }
     const struct raft_member *member = raft_membership_find(&best->members, copy->node);
     return (member == NULL || member->incarnation != source->incarnation) &&
            source->epoch <= intact_range(tiling, best).epoch;
@@ -297,7 +286,7 @@ static void find_candidates(struct work *self) {
                                               .recency = recency_of(tiling, copy)});
             continue;
         }
-        add_candidate(self, is_intact(tiling, copy)
+        add_candidate(self, node_tiling_has_quorum(tiling, copy)
                                 ? intact_range(tiling, copy)
                                 : (struct node_range){copy->shard, copy->start, copy->end,
                                                       copy->epoch, NODE_FATE_RECOVERED, copy,
@@ -337,9 +326,6 @@ static void claim(struct node_tiling *self, struct node_range range) {
         part.is_new = key != range.start;
         part.unsettled |= range.fate == NODE_FATE_INTACT && meets;
         key = part.end;
-        if (part.is_new && range.fate == NODE_FATE_RECOVERED && MUTANT(RECOVER_DROPS_TAIL)) {
-            return;
-        }
         ARRAY_RESERVE(self->ranges, self->count, self->capacity, 16);
         memmove(&self->ranges[at + 1], &self->ranges[at], (self->count++ - at) * sizeof(part));
         self->ranges[at] = part;
@@ -354,7 +340,7 @@ static bool will_exist(const struct work *self, const struct node_copy *copy) {
     const struct node_copy *best = best_usable(self, source->shard);
     const struct shard_descriptor *at = catalog_shard(tiling->catalog, source->shard);
     if (source == copy) { return true; }
-    if (best != NULL && (is_intact(tiling, best) || is_being_recovered(tiling, at))) {
+    if (best != NULL && (node_tiling_has_quorum(tiling, best) || is_being_recovered(tiling, at))) {
         return catalog_shard(tiling->catalog, copy->shard) != NULL ||
                intact_range(tiling, best).epoch >= copy->epoch;
     }
@@ -363,7 +349,7 @@ static bool will_exist(const struct work *self, const struct node_copy *copy) {
 
 // Remnants sort last in the inventory.
 static bool is_behind_remnant(const struct node_tiling *self, const struct node_range *range) {
-    if (range->fate != NODE_FATE_RECOVERED || MUTANT(REPLICA_BEATS_REMNANT)) { return false; }
+    if (range->fate != NODE_FATE_RECOVERED) { return false; }
     const struct node_copy *copies = self->inventory->copies;
     for (uint32_t i = self->inventory->count; i > 0 && shard_is_remnant(copies[i - 1].shard); i--) {
         const struct node_copy *it = &copies[i - 1];
@@ -433,8 +419,7 @@ static void settle_merge(struct node_tiling *self, uint32_t at, bool *stale) {
 // A node that has absorbed a shard never opens it again, so such a shard continues under a new id.
 // Nodes report their tombstones only for the shards that the catalog lists.
 static bool may_have_tombstone(const struct node_tiling *self, const struct node_range *range) {
-    if (range->is_new || range->copy == NULL || range->copy->kind != NODE_COPY_COMPLETE ||
-        MUTANT(RECOVER_REUSES_ID)) {
+    if (range->is_new || range->copy == NULL || range->copy->kind != NODE_COPY_COMPLETE) {
         return false;
     }
     if (shard_is_remnant(range->shard)) { return true; }
@@ -485,7 +470,7 @@ static void raise_epochs(struct node_tiling *self) {
         const bool cut = it->is_new || (it->fate != NODE_FATE_INTACT &&
                                         compare(it->end, lost ? at->end : it->copy->end) != 0);
         if (it->is_new) { it->shard.v = next_id++; }
-        if (cut || (it->fate == NODE_FATE_RECOVERED && stale[i] && !MUTANT(RECOVER_KEEPS_EPOCH))) {
+        if (cut || (it->fate == NODE_FATE_RECOVERED && stale[i])) {
             it->epoch = epoch + EPOCH_LEAP;
         }
     }

@@ -73,7 +73,7 @@ struct router_call node_topic_deletion_request(struct node_topic_deletion *self,
 // Returns false at the end of the last keyspace.
 static bool continue_at(struct node_topic_deletion *self, struct slice key) {
     if (key.size == 0 || slice_compare(key, self->next.end) >= 0) {
-        if (self->home + 1 == self->homes.count || MUTANT(ONE_HOME_COUNTED)) { return false; }
+        if (self->home + 1 == self->homes.count) { return false; }
         enter_home(self, self->home + 1);
         return true;
     }

@@ -20,7 +20,6 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #define ASK_INTERVAL_NS UINT64_C(50000000)
 #define ASK_NS          UINT64_C(2000000000)
@@ -58,7 +57,7 @@ void node_core_versions_kept(struct node_core *self, struct node_versions kept) 
     ASSERT(kept.needed >= kept.known);
     self->versions_kept = kept;
     // What the catalog asked for may have been skipped under the old version.
-    self->catalog_dirty |= kept.known > self->cluster_version && !MUTANT(UPGRADE_SKIPS_CATALOG);
+    self->catalog_dirty |= kept.known > self->cluster_version;
     self->cluster_version = kept.known;
     node_core__resume(self, NODE_TASK_OPERATIONS);
 }
@@ -215,7 +214,7 @@ void node_core__version_on_time(void *ctx) {
     if (call == NULL || call->step == NODE_UPGRADE_RAISE) { return; }
     node_core__schedule(self, NODE_TASK_VERSION, now_ns + ASK_INTERVAL_NS);
     if (ask_nodes(self, call)) {
-        if (call->step == NODE_UPGRADE_PREPARE || MUTANT(RAISED_UNPREPARED)) {
+        if (call->step == NODE_UPGRADE_PREPARE) {
             raise_version(self, now_ns);
             return;
         }

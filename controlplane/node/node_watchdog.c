@@ -19,7 +19,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #define WATCHDOG_SLOW_NS    UINT64_C(500000000)
 #define WATCHDOG_SICK_NS    UINT64_C(3000000000)
@@ -108,7 +107,6 @@ void node_watchdog_finished(struct node_watchdog *self, uint64_t now_ns) {
 
 enum node_disk_state node_watchdog_check(struct node_watchdog *self, uint64_t now_ns) {
     look(self, now_ns);
-    if (MUTANT(DISK_STALL_IGNORED)) { return NODE_DISK_OK; }
     if (self->seen_ns[NODE_DISK_FAILED] != 0) { return NODE_DISK_FAILED; }
     if (is_recent(self, NODE_DISK_SICK)) { return NODE_DISK_SICK; }
     return is_recent(self, NODE_DISK_SLOW) ? NODE_DISK_SLOW : NODE_DISK_OK;

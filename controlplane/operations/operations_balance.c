@@ -7,7 +7,6 @@
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #define PERCENT 100.0
 
@@ -34,22 +33,9 @@ static double gain_of(const struct search *self, const double *weights, uint32_t
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
         const double gap =
             (survey->places[from].use[r] - survey->places[to].use[r]) / survey->mean[r];
-        if (MUTANT(BY_MEAN)) {
-            gain += survey->places[from].use[r] > survey->mean[r] &&
-                    survey->places[to].use[r] < survey->mean[r];
-            continue;
-        }
         gain += 2 * weights[r] * (gap - self->band - weights[r]);
     }
     return gain;
-}
-
-static uint32_t emptiest(const struct operations_survey *survey) {
-    uint32_t best = 0;
-    for (uint32_t i = 0; i < survey->count; i++) {
-        if (survey->places[i].holds < survey->places[best].holds) { best = i; }
-    }
-    return best;
 }
 
 // A read replica moves within its region.
@@ -79,8 +65,8 @@ static void weigh_reader_moves(struct search *self, const struct shard_descripto
 // Such a move would add or remove a learner too, which its gain does not include.
 static bool changes_readers(const struct operations_survey *survey, uint64_t readers,
                             uint64_t voters, uint64_t next) {
-    return !MUTANT(BALANCE_IGNORES_READERS) && operations__regions_of(survey, voters & readers) !=
-                                                   operations__regions_of(survey, next & readers);
+    return operations__regions_of(survey, voters & readers) !=
+           operations__regions_of(survey, next & readers);
 }
 
 static void weigh_moves(struct search *self, const struct shard_descriptor *shard) {
@@ -99,7 +85,6 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
     const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
     weigh_reader_moves(self, shard, &readers, weights);
     uint64_t takers = wish.takers & ~voters & ~learners;
-    if (MUTANT(STARVED)) { takers &= operations__bit(emptiest(survey)); }
     for (; takers != 0; takers &= takers - 1) {
         const uint32_t to = operations__first(takers);
         // Balance takes one of a node's two turns at most, so that no repair waits for it.
@@ -127,7 +112,7 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
     const uint32_t count = catalog_shard_count(self->catalog);
     const int64_t rest_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
     const uint64_t band = catalog_setting(self->catalog, CATALOG_KEY_PLACEMENT_BAND_PERCENT);
-    struct search search = {.survey = survey, .band = MUTANT(NO_BAND) ? 0 : (double)band / PERCENT};
+    struct search search = {.survey = survey, .band = (double)band / PERCENT};
     for (uint32_t i = 0; i < count && i < OPERATIONS_WINDOW; i++) {
         const struct shard_descriptor *shard =
             catalog_shard_at(self->catalog, (self->cursor + i) % count);

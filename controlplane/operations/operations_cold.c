@@ -11,7 +11,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -63,7 +62,6 @@ static void hand_down(struct operations *self, const struct operations_peaks *go
     struct operations_peaks *history = history_of(&self->cold, heir->id);
     if (history == NULL) { return; }
     combine(history, gone);
-    if (MUTANT(MERGE_FORGETS_PEAKS)) { memset(history->peaks, 0, sizeof(history->peaks)); }
 }
 
 // Gives the histories the positions that their shards have in the catalog.
@@ -100,7 +98,7 @@ static void record(const struct operations *self, const struct shard_descriptor 
     }
     history->merging = merging;
     const struct operations_usage usage = operations_usage_of(self, shard);
-    if (!usage.known && !MUTANT(UNKNOWN_IS_COLD)) { return; }
+    if (!usage.known) { return; }
     history->seen_ns = self->now_ns;
     struct peak *peak = &history->peaks[self->cold.period % SLOTS];
     if (usage.size > peak->size) { peak->size = usage.size; }

@@ -4,7 +4,6 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #define DRAINED_GRACE_NS (1800 * OPERATIONS_SECOND)
 enum { MANY_ABOVE = 2, MANY_PART = 10, BALANCE_MOVES_MAX = 4 };
@@ -32,7 +31,6 @@ static bool many_are_silent(const struct operations *self) {
 }
 
 int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node) {
-    if (MUTANT(NO_GRACE)) { return operations__suspect_ns(self); }
     int64_t grace = operations__setting_ns(self, CATALOG_KEY_NODES_DEAD_AFTER_MS);
     const int64_t many = operations__setting_ns(self, CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS);
     if (many > grace && many_are_silent(self)) { grace = many; }
@@ -147,8 +145,7 @@ enum pass {
 static enum pass pass_of(const struct operations_survey *survey,
                          const struct shard_descriptor *shard) {
     if (shard_id_equal(shard->id, SHARD_CATALOG)) { return PASS_LAST_VOTE; }
-    const bool exposed = !MUTANT(SURVIVAL_QUEUES) && operations__violates_goal(survey, shard);
-    enum pass pass = exposed ? PASS_GOAL : PASS_POLICY;
+    enum pass pass = operations__violates_goal(survey, shard) ? PASS_GOAL : PASS_POLICY;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
         if (node == 0) { continue; }

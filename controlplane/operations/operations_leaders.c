@@ -9,7 +9,6 @@
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #define STEADY_NS (10 * OPERATIONS_SECOND)
 #define NOTICE_NS (2 * OPERATIONS_SECOND)
@@ -38,7 +37,7 @@ static bool relieves_full_disk(const struct operations *self, const struct catal
     const struct operations_health *health = operations_health_of(self, node->id);
     return operations_is_full(&operations__node(self, self->self)->health) && health != NULL &&
            !operations_is_full(health) && health->sickness != OPERATIONS_SICK_CLOCK &&
-           !operations__is_drained(self, node) && !MUTANT(FULL_DISK_LEADS);
+           !operations__is_drained(self, node);
 }
 
 // Where all nodes are sick, all lead as if none were.
@@ -46,7 +45,7 @@ bool operations_is_shy(const struct operations *self) {
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (own == NULL) { return false; }
     if (catalog_node_departs(own)) { return true; }
-    if (operations__is_drained(self, own)) { return !MUTANT(DRAIN_LEADS); }
+    if (operations__is_drained(self, own)) { return true; }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         if (relieves_full_disk(self, catalog_node_at(self->catalog, i))) { return true; }
     }
@@ -155,7 +154,7 @@ static bool is_movable(const struct operations *self, const struct shard_descrip
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (keyspace == NULL || own == NULL || shard->target_count > 0) { return false; }
     *out_rank = rank_of(keyspace, own);
-    return catalog_merge_of(self->catalog, shard) == NULL || MUTANT(LEADERS_MOVE_IN_MERGE);
+    return catalog_merge_of(self->catalog, shard) == NULL;
 }
 
 static struct successor steady_successor(const struct operations *self,
@@ -178,16 +177,16 @@ static uint64_t rate_at(const struct operations *self, struct node_id node) {
 
 static bool is_significant(const struct operations *self, uint64_t rate) {
     const double load = (double)rate * operations__node(self, self->self)->cost_us;
-    return load * PERCENT >= operations_hot_load(self) * GAP_MIN_PERCENT || MUTANT(LOAD_WHEN_IDLE);
+    return load * PERCENT >= operations_hot_load(self) * GAP_MIN_PERCENT;
 }
 
 // Returns by how much this node's rate exceeds the other's, or 0 if moving `rate` is not worth it.
 static uint64_t gap_for(const struct operations *self, struct node_id to, uint64_t rate) {
     const uint64_t own = rate_at(self, self->self);
     const uint64_t other = rate_at(self, to);
-    if (own * PERCENT < other * (MUTANT(LOAD_ANY_GAP) ? PERCENT : MORE_PERCENT)) { return 0; }
+    if (own * PERCENT < other * MORE_PERCENT) { return 0; }
     const uint64_t gap = own - other;
-    const bool fits = rate * PERCENT <= gap * FIT_PERCENT || MUTANT(LOAD_OVERSHOOTS);
+    const bool fits = rate * PERCENT <= gap * FIT_PERCENT;
     return fits && is_significant(self, gap) ? gap : 0;
 }
 
@@ -197,13 +196,13 @@ static struct node_id least_loaded(const struct operations *self,
     uint32_t rank = 0;
     if (!is_movable(self, shard, &rank)) { return (struct node_id){0}; }
     const struct successor next = steady_successor(self, shard, refused, BY_LOAD);
-    return next.rank == rank || MUTANT(TWO_MINDS) ? next.node : (struct node_id){0};
+    return next.rank == rank ? next.node : (struct node_id){0};
 }
 
 struct node_id operations_spare_voter(const struct operations *self,
                                       const struct shard_descriptor *shard) {
     uint32_t busy = 0;
-    for (uint32_t i = 0; i < shard->replica_count && !MUTANT(SPLIT_NO_SPARE); i++) {
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct operations_node *node = operations__node(self, shard->replicas[i].node);
         if (node->load.busy >= SPARE_BELOW_PERCENT * OPERATIONS_LOAD_PER_PERCENT) {
             busy |= 1U << i;
@@ -254,8 +253,7 @@ static void find_transfers(const struct operations *self, struct transfers *out)
         const struct transfer transfer = {known->id, to, rate, gap_for(self, to, rate)};
         if (to.v == 0 || transfer.gap == 0) { continue; }
         out->rate += rate;
-        if (!rests(self, shard, known) ||
-            (self->now_ns - known->led_ns >= busy_ns && !MUTANT(LOAD_RESTS))) {
+        if (!rests(self, shard, known) || self->now_ns - known->led_ns >= busy_ns) {
             keep_best(out, &transfer);
         }
     }
@@ -271,7 +269,7 @@ static void shed_load(struct operations *self, const struct operations_replicas 
         return;
     }
     const int64_t patience_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
-    if ((self->now_ns - self->even_ns < patience_ns && !MUTANT(LOAD_AT_ONCE)) ||
+    if (self->now_ns - self->even_ns < patience_ns ||
         self->now_ns - self->shed_ns < SHED_EVERY_NS || !is_settled(self)) {
         return;
     }
@@ -299,7 +297,7 @@ static uint32_t overloaded_by(const struct operations *self, const struct shard_
             members |= 1U << i;
         }
     }
-    return MUTANT(COUNT_UNDOES_LOAD) ? 0 : members;
+    return members;
 }
 
 struct quota {
@@ -328,7 +326,7 @@ static void even_out(struct operations *self, const struct operations_replicas *
     }
     const uint32_t overloaded = overloaded_by(self, shard, operations__rate(known));
     if (overloaded != 0) { next = steady_successor(self, shard, overloaded, BY_COUNT); }
-    if (next.node.v == 0 || (next.rank > rank && !MUTANT(TWO_MINDS))) { return; }
+    if (next.node.v == 0 || next.rank > rank) { return; }
     const uint32_t leads = operations__node(self, self->self)->health.leads;
     if (resting || !is_settled(self) || leads < next.weight + FEWER_MIN ||
         (uint64_t)leads * PERCENT < (uint64_t)next.weight * MORE_PERCENT ||

@@ -2,7 +2,6 @@
 // A node without replicas may still forward the traffic of two others whose link is broken. If it
 // is the last one that can, decommissioning it would partition them.
 #include "controlplane/operations/operations_internal.h"
-#include "dataplane/base/mutant.h"
 
 // A node is silent until its detour works, and a leaving one may still have replicas.
 static bool needs_links(const struct catalog_node *node) {
@@ -34,7 +33,7 @@ void operations__find_bypass(const struct operations *self,
                              const struct catalog_node *node, struct node_id ends[2]) {
     ends[0].v = ends[1].v = 0;
     if (node->state != CATALOG_NODE_LEAVING || !operations__is_alive(self, node->id) ||
-        replicas->is_link_broken == NULL || MUTANT(LAST_DETOUR_LEAVES) ||
+        replicas->is_link_broken == NULL ||
         catalog_setting(self->catalog, CATALOG_KEY_DETOURS) == 0) {
         return;
     }

@@ -6,7 +6,6 @@
 
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 enum {
     AVERAGE_SECONDS = 5,  // time constant of the moving averages
@@ -114,7 +113,7 @@ static double cost_us(const struct operations *self, const struct operations_loa
     }
     double cost = COST_US_MAX;
     if (load->busy < cost * load->requests) { cost = (double)load->busy / load->requests; }
-    if (busy < cost * requests && !MUTANT(LOAD_OF_FOLLOWER)) { cost = busy / requests; }
+    if (busy < cost * requests) { cost = busy / requests; }
     return cost;
 }
 
@@ -144,11 +143,10 @@ struct operations_usage operations_usage_of(const struct operations *self,
         self->shard_count / (OPERATIONS_SIZES_MAX - OPERATIONS_PROMINENT_MAX);
     const bool fresh =
         self->now_ns - known->report.at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
-    return (struct operations_usage){
-        .known = fresh && (known->report.epoch == shard->epoch || MUTANT(LOAD_OF_OLD_EPOCH)),
-        .size = known->report.size,
-        .load = known->report.load,
-        .rate = operations__rate(known)};
+    return (struct operations_usage){.known = fresh && known->report.epoch == shard->epoch,
+                                     .size = known->report.size,
+                                     .load = known->report.load,
+                                     .rate = operations__rate(known)};
 }
 
 uint64_t operations_current_size(const struct operations *self,

@@ -7,7 +7,6 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_staging.h"
 
 #include <inttypes.h>
@@ -115,7 +114,7 @@ static bool needs_repair(const struct operations_survey *survey,
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
         if (node == 0 || wish.unfit[operations__first(node)] > OPERATIONS_CAUSE_POLICY) {
-            return !MUTANT(MERGE_BEFORE_REPAIR);
+            return true;
         }
     }
     return false;
@@ -198,8 +197,7 @@ void operations_cede_answered(struct operations *self, struct shard_id shard, en
         // The call may also have waited for a leader, which paused nothing.
         const int64_t most_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_PAUSE_MAX_MS) +
                                 merge->timeouts * OPERATIONS_SECOND;
-        merge->retry_ns +=
-            MUTANT(CEDE_NO_BACKOFF) ? 0 : BACKOFF_PAUSES * (took_ns < most_ns ? took_ns : most_ns);
+        merge->retry_ns += BACKOFF_PAUSES * (took_ns < most_ns ? took_ns : most_ns);
     }
     if (status == STATUS_DEADLINE_EXCEEDED) {
         detail = SLICE_LITERAL("timed out; both shards need a leader with a quorum");
@@ -235,7 +233,7 @@ static void drive_planned(const struct operations_round *round, const struct sha
     }
     const bool overdue = self->now_ns - merge->progress_ns > BLOCKED_NS_MAX ||
                          self->now_ns - merge->planned_ns > PLANNED_NS_MAX;
-    if (obstacle(round->survey, right) != NULL || (overdue && !MUTANT(MERGE_WAITS_FOREVER))) {
+    if (obstacle(round->survey, right) != NULL || overdue) {
         operations__order(round, right, &(struct operations_plan){.cause = OPERATIONS_CAUSE_MERGE});
     } else if (!moving && plan.ready) {
         operations__order(round, right, &plan);
@@ -280,7 +278,7 @@ static void follow_quorum(const struct operations_round *round, const struct sha
 // example onto a drained node, the left one moves instead. If neither can, a quorum will do.
 static void drive_ceded(const struct operations_round *round, const struct shard_descriptor *left,
                         const struct shard_descriptor *right) {
-    if (is_moving(right) || MUTANT(CEDED_STAYS_BEHIND)) { return; }
+    if (is_moving(right)) { return; }
     struct operations_plan plan;
     follow(round->survey, right, left, &plan);
     if (plan.ready) { operations__order(round, right, &plan); }
@@ -289,8 +287,7 @@ static void drive_ceded(const struct operations_round *round, const struct shard
     follow(round->survey, left, right, &plan);
     if (plan.ready && operations__count(plan.voters) >= voters) {
         operations__order(round, left, &plan);
-    } else if (catalog_merge_is_stalled(round->operations->catalog, right) &&
-               !MUTANT(CEDED_NEEDS_ALL_VOTERS)) {
+    } else if (catalog_merge_is_stalled(round->operations->catalog, right)) {
         follow_quorum(round, left, right);
     }
 }

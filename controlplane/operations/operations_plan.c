@@ -5,7 +5,6 @@
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -47,8 +46,7 @@ static void consider(const struct planner *self, uint64_t others, uint32_t node,
     int order = best->voters == 0 ? -1 : operations__compare(next.score, best->score);
     // An impaired voter adds no safety, so only the survival goal outranks a healthy disk.
     if (best->voters != 0 && next.score.exposed == best->score.exposed &&
-        place->impaired != self->survey->places[best->node].impaired &&
-        !MUTANT(REPAIR_TO_IMPAIRED)) {
+        place->impaired != self->survey->places[best->node].impaired) {
         order = place->impaired ? 1 : -1;
     }
     if (order == 0) { order = (int)next.drawback - (int)best->drawback; }
@@ -117,8 +115,7 @@ static uint64_t improved(const struct planner *self, uint64_t voters) {
                 consider(self, others, operations__first(from), &best);
             }
         }
-        const bool healthy =
-            !self->survey->places[best.node].impaired || MUTANT(REPAIR_TO_IMPAIRED);
+        const bool healthy = !self->survey->places[best.node].impaired;
         const bool better = best.score.exposed != now.exposed
                                 ? best.score.exposed < now.exposed
                                 : healthy && !self->wish.rests && best.score.away < now.away;

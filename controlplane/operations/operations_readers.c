@@ -3,7 +3,6 @@
 // never waits for a distant region. The next order adds the learner.
 #include "controlplane/operations/operations_readers.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -34,7 +33,7 @@ struct operations_readers operations__readers(const struct operations_survey *su
                                              nodes_listed(survey, keyspace->policy.former_readers)};
     for (uint64_t rest = readers.nodes; rest != 0; rest &= rest - 1) {
         const struct operations_place *place = first_of(survey, rest);
-        const bool dead = place->state == CATALOG_NODE_DEAD && !MUTANT(DEAD_READER_COUNTS);
+        const bool dead = place->state == CATALOG_NODE_DEAD;
         if (dead || place->state == CATALOG_NODE_LEAVING || place->full) { continue; }
         readers.fit |= operations__bit(operations__first(rest));
         if (place->refusal == NULL) { readers.takers |= operations__bit(operations__first(rest)); }
@@ -117,7 +116,7 @@ uint64_t operations__choose_learners(const struct operations_survey *survey,
         kept &= kept - 1;
     }
     uint64_t members = cover(survey, voters | kept, readers.fit, readers.fit & holders);
-    if (voters == operations__members(survey, shard, SHARD_VOTER) || MUTANT(REPAIR_AWAITS_READER)) {
+    if (voters == operations__members(survey, shard, SHARD_VOTER)) {
         members = cover(survey, members, readers.fit, readers.takers);
     }
     return members & ~voters;

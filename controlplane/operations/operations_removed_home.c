@@ -4,7 +4,6 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_why.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -74,18 +73,14 @@ static bool is_only_copy(const struct operations *self, const struct catalog_key
 enum operations_expiry operations__expiry(const struct operations *self,
                                           const struct catalog_keyspace *keyspace) {
     if (!catalog_home_is_removed(keyspace)) { return OPERATIONS_EXPIRY_RUNS; }
-    if (is_only_copy(self, keyspace) && !MUTANT(ONLY_COPY_EXPIRES)) {
-        return OPERATIONS_EXPIRY_PAUSED;
-    }
+    if (is_only_copy(self, keyspace)) { return OPERATIONS_EXPIRY_PAUSED; }
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         if (is_in(shard, keyspace->id) && blocks_decommission(self, keyspace, shard)) {
             return OPERATIONS_EXPIRY_NOW;
         }
     }
-    return has_quorums(self, keyspace->id) || MUTANT(REMOVED_HOME_AGES_AWAY)
-               ? OPERATIONS_EXPIRY_RUNS
-               : OPERATIONS_EXPIRY_PAUSED;
+    return has_quorums(self, keyspace->id) ? OPERATIONS_EXPIRY_RUNS : OPERATIONS_EXPIRY_PAUSED;
 }
 
 bool operations__preview_removed_home(const struct operations *self,

@@ -3,7 +3,6 @@
 // ends from their order on, so that no two rounds fill the same gap.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -136,7 +135,6 @@ void operations__count_move(struct operations_survey *survey, const struct shard
                             uint64_t members) {
     const uint64_t holders = holders_of(survey, shard);
     count_incoming(survey, members & ~holders);
-    if (MUTANT(MOVES_UNCOUNTED)) { return; }
     add_use(survey, shard, holders & ~members, -1);
     add_use(survey, shard, members & ~holders, 1);
 }
@@ -150,7 +148,7 @@ static void add_shard(struct operations_survey *survey, const struct shard_descr
         targets |= node;
         voters |= shard->targets[i].role == SHARD_VOTER ? node : 0;
     }
-    add_use(survey, shard, targets != 0 && !MUTANT(MOVES_UNCOUNTED) ? targets : holders, 1);
+    add_use(survey, shard, targets != 0 ? targets : holders, 1);
     for (uint64_t set = holders | targets; set != 0; set &= set - 1) {
         survey->places[operations__first(set)].holds++;
     }

@@ -3,7 +3,6 @@
 // from the shards of keyspaces only in its wish, so one plan serves both.
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_readers.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc_skew.h"
 #include "dataplane/shard/shard_recovery.h"
 
@@ -42,7 +41,7 @@ static bool spreads_large_group(const struct operations_survey *survey, uint64_t
         const uint32_t domain = operations__domain_of(survey, operations__first(nodes), survive);
         usable += ++held[domain] <= GROUP_LARGE / 2;
     }
-    return usable >= GROUP_LARGE || MUTANT(CATALOG_OUTGROWS);
+    return usable >= GROUP_LARGE;
 }
 
 // The group shrinks last, when a leaving voter holds nothing else: a decommission that is stuck and
@@ -63,7 +62,6 @@ static uint32_t group_voters(const struct operations_survey *survey,
         left = left || (votes && ((leaves && place->holds == 1) || place->node->fenced));
         able += votes ? place->alive && !leaves : (wish->takers & operations__bit(i)) != 0;
     }
-    if (MUTANT(CATALOG_SHRINKS)) { return group_size(able); }
     if (left && staying < now) { return group_size(staying); }
     if (able > GROUP_SMALL && !spreads_large_group(survey, voters | wish->takers, wish->survive)) {
         able = GROUP_SMALL;
@@ -78,7 +76,7 @@ static uint32_t group_voters(const struct operations_survey *survey,
 // A group of one is merely young, unless a keyspace has a survival goal.
 static bool is_urgent(const struct operations_survey *survey, const struct shard_descriptor *shard,
                       enum catalog_survive survive) {
-    return !MUTANT(CATALOG_REPAIR_WAITS) && operations__is_exposed(survey, shard, survive) &&
+    return operations__is_exposed(survey, shard, survive) &&
            (operations__tally_now(survey, shard).voters >= GROUP_SMALL ||
             operations__strictest(survey->operations->catalog) != NULL);
 }
@@ -115,10 +113,10 @@ static bool rests(const struct operations_survey *survey, const struct shard_des
                   const struct catalog_policy *policy) {
     const struct operations *self = survey->operations;
     const struct operations_shard *known = operations__shard(self, shard->id);
-    const int64_t since_ns = MUTANT(REST_RENEWED) ? known->moved_ns : known->ordered_ns;
     return known->ordered > policy->version &&
-           self->now_ns - since_ns < operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) &&
-           (MUTANT(REST_OVER_SURVIVAL) || !operations__violates_goal(survey, shard));
+           self->now_ns - known->ordered_ns <
+               operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) &&
+           !operations__violates_goal(survey, shard);
 }
 
 // Returns all nodes of the regions in which the shard has a replica other than a read replica.
@@ -144,14 +142,12 @@ void operations__wish(const struct operations_survey *survey, const struct shard
     out->rests = keyspace == NULL || rests(survey, shard, policy);
     out->voters = out->rests ? operations__tally_now(survey, shard).voters
                              : catalog_keyspace_voters(keyspace);
-    out->pinned =
-        keyspace == NULL ||
-        (out->rests && (out->voters < OPERATIONS_DOMAINS_MIN || MUTANT(REST_OVER_SURVIVAL)));
+    out->pinned = keyspace == NULL || (out->rests && out->voters < OPERATIONS_DOMAINS_MIN);
     // A recovery leaves one replica, and two nodes are too few for more voters.
     out->wants_learner = out->voters > 1 && shard_recovery_of(shard, &(struct shard_recovery){0});
     // A mistyped region must neither stop repairs nor let the data into another region.
     const uint64_t listed = operations__nodes_in(survey, policy->allowed);
-    out->nowhere = listed == 0 && !MUTANT(UNKNOWN_REGION_BLOCKS);
+    out->nowhere = listed == 0;
     out->outside = ~(out->nowhere ? present_regions(survey, shard) : listed);
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct operations_place *place = &survey->places[i];

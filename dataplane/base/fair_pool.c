@@ -6,7 +6,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 enum { LIGHT_DIVISOR = 64, HEADROOM_DIVISOR = 8, RESERVE_DIVISOR = 32, RESERVE_MIN = 4 };
 
@@ -55,17 +54,14 @@ uint64_t fair_pool_held_max(const struct fair_pool *self) {
 
 // Charges that cannot be refused can take an owner past the capacity.
 static uint64_t overdraft(const struct fair_pool *self) {
-    if (MUTANT(OVERDRAFT_TAKES_HEADROOM)) { return 0; }
     return max_u64(fair_pool_held_max(self), self->capacity) - self->capacity;
 }
 
 bool fair_pool_admits(const struct fair_pool *self, uint64_t owner, uint64_t amount) {
     if (self->used + amount <= self->capacity || self->used == 0) { return true; }
     const uint64_t held = fair_pool_held(self, owner);
-    if (fair_owner_is_privileged(owner) && !MUTANT(POOL_WITHOUT_RESERVE)) {
-        return held < reserve_of(self->capacity);
-    }
-    const bool is_light = held * LIGHT_DIVISOR < self->capacity || MUTANT(POOL_HEADROOM_FOR_ALL);
+    if (fair_owner_is_privileged(owner)) { return held < reserve_of(self->capacity); }
+    const bool is_light = held * LIGHT_DIVISOR < self->capacity;
     return is_light && self->used - overdraft(self) + amount <= with_headroom(self->capacity);
 }
 

@@ -9,16 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define X(name, number, text) bool mutant_##name;
+#define X(name, text) bool mutant_##name;
 #include "dataplane/base/mutant_list.inc"
 #undef X
-bool mutant_old_release = false;
 
 static const struct {
     const char *name;
     bool *on;
 } mutants[] = {
-#define X(name, number, text) {#name, &mutant_##name},
+#define X(name, text) {#name, &mutant_##name},
 #include "dataplane/base/mutant_list.inc"
 #undef X
 };

@@ -4,7 +4,7 @@
 //             in a build with --config=mutants at most one is on, chosen before anything runs.
 // Ownership:  static.
 // Thread:     mutant_choose before the first thread starts; reading is free.
-// See:        tests/sim/README.md "Mutants"; dataplane/base/README.md
+// See:        tests/mutants/README.md; dataplane/base/README.md
 #pragma once
 
 #include <stdbool.h>
@@ -13,8 +13,6 @@
 bool mutant_choose(const char *name);
 
 #ifdef LIGHTCONE_MUTANTS
-// The node whose code runs is of the release before (the simulator says so).
-extern bool mutant_old_release;
 // Each use declares its own flag, so adding a mutant recompiles only mutant.c.
 #define MUTANT(name)               \
     __extension__({                \
@@ -22,6 +20,5 @@ extern bool mutant_old_release;
         mutant_##name;             \
     })
 #else
-#define MUTANT(name)       false
-#define mutant_old_release false
+#define MUTANT(name) false
 #endif

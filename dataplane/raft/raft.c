@@ -189,7 +189,7 @@ static void raft_tell_role(struct raft_core *core) {
 // The proof of a commit can show a candidate that it has been removed.
 static void raft_end_futile_campaign(struct raft_core *core) {
     const bool campaigns = core->role != RAFT_LEADER && core->role != RAFT_FOLLOWER;
-    if (campaigns && !raft__may_lead(core) && !MUTANT(REMOVED_CAMPAIGNS)) {
+    if (campaigns && !raft__may_lead(core)) {
         raft__become_follower(core, core->term, (struct node_id){0});
     }
 }
@@ -362,9 +362,7 @@ uint64_t raft_lag(const struct raft_core *core, struct node_id node) {
     const uint64_t missing = core->log.last - raft_match_index(core, node);
     const struct raft_progress *peer = raft_find_peer(core, node);
     const struct support_peer *link = support_find(core->config.support, node);
-    if (peer == NULL || link == NULL || peer->state != RAFT_REPLICATE || MUTANT(IN_FLIGHT_IS_LAG)) {
-        return missing;
-    }
+    if (peer == NULL || link == NULL || peer->state != RAFT_REPLICATE) { return missing; }
     const uint64_t in_flight = min_u64(missing, peer->next - 1 - peer->match);
     return missing -
            min_u64(in_flight, distance_steady_ns(&link->distance) / STEP_NS * ENTRIES_PER_STEP);
@@ -386,7 +384,7 @@ bool raft__can_take_over(const struct raft_core *core, const struct raft_progres
     const bool answers = support_is_answering(core->config.support, node, core->now_ns) ||
                          core->now_ns < raft__add(peer->heard_ns, raft__window_ns(core));
     const bool keeps_up = peer->match >= core->log.last || (lag > 0 && raft_lag(core, node) <= lag);
-    return (answers || MUTANT(TRANSFER_TO_DEAF)) && keeps_up;
+    return answers && keeps_up;
 }
 
 void raft_trimmed(struct raft_core *core, uint64_t index, uint64_t term) {

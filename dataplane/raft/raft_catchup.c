@@ -28,9 +28,7 @@ static enum status raft_store_read(const struct raft_core *core, struct raft_ran
                                  range.size_max, out, out_count);
     if (st == STATUS_NOT_FOUND) { return st; }
     if (st != STATUS_OK) {
-        if (store->term != NULL && range.low <= core->applied && !MUTANT(CATCHUP_ERROR_FATAL)) {
-            return st;
-        }
+        if (store->term != NULL && range.low <= core->applied) { return st; }
         FATAL("shard %llu: cannot read entry %llu of its Raft log: %s",
               (unsigned long long)core->config.shard.v, (unsigned long long)range.low,
               status_text(st));

@@ -176,9 +176,7 @@ bool raft__may_lead(const struct raft_core *core) {
     // A successor on this node: so the removal of this one was committed long ago.
     const struct raft_member *here = raft_membership_find(raft__members(core), core->config.self);
     if (here != NULL && !raft__member_is_self(core, here)) { return false; }
-    if (core->relays && raft__members(core)->count > 0 && !MUTANT(LEARNER_NEVER_LEADS)) {
-        return true;
-    }
+    if (core->relays && raft__members(core)->count > 0) { return true; }
     // One that is to go may still be needed until that is committed: its log may be the only one
     // that is complete (Ongaro 4.2.2).
     for (uint32_t i = 0; i < core->config_count; i++) {

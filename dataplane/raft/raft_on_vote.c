@@ -82,9 +82,7 @@ static bool raft_gives_way(struct raft_core *core, const struct raft_message *m)
     if (rival->vote == RAFT_VOTE_NO || !raft_stands_better(core, m)) {
         // A rival that hears nobody asks for ever and never wins. It still gets the pre-vote, but
         // must not end every campaign here.
-        if (core->duel.withdrawals == WITHDRAWALS_MAX && !MUTANT(WITHDRAWS_FOR_EVER)) {
-            return true;
-        }
+        if (core->duel.withdrawals == WITHDRAWALS_MAX) { return true; }
         core->duel.withdrawals++;
         MARK("raft.duel.gives_way");
         raft__become_follower(core, core->term, (struct node_id){0});
@@ -97,7 +95,7 @@ static bool raft_gives_way(struct raft_core *core, const struct raft_message *m)
 static void raft_on_prevote_request(struct raft_core *core, const struct raft_message *m) {
     bool granted = m->term > core->term && raft_log_up_to_date(core, m);
     bool duel = granted && core->role == RAFT_PRECANDIDATE && !core->duel.yields;
-    if (duel && !MUTANT(DUEL_IGNORED)) { granted = raft_gives_way(core, m); }
+    if (duel) { granted = raft_gives_way(core, m); }
     if (!raft_log_up_to_date(core, m)) { raft__note_stale_candidate(core); }
     // Else nothing changes here: a pre-vote is an opinion.
     raft_vote_answer(core, m, granted, 0);

@@ -11,7 +11,7 @@ static uint64_t raft_farthest_ns(const struct raft_core *core) {
     uint64_t farthest_ns = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
-        if (!raft__counts(peer) || MUTANT(DISTANCE_IGNORED)) { continue; }
+        if (!raft__counts(peer)) { continue; }
         uint64_t distance_ns = support_distance_ns(core->config.support, peer->node);
         farthest_ns = max_u64(farthest_ns, distance_ns);
     }
@@ -32,17 +32,14 @@ uint64_t raft__timeout(const struct raft_core *core) {
 // This node's disk stands in for the others, since disks are often slow together.
 bool raft__awaits_syncs(const struct raft_core *core, uint64_t since_ns) {
     enum { SYNCS = 4 };
-    return core->now_ns < raft__add(since_ns, SYNCS * core->config.support->sync_ns) &&
-           !MUTANT(SYNC_TIME_IGNORED);
+    return core->now_ns < raft__add(since_ns, SYNCS * core->config.support->sync_ns);
 }
 
 // The backoff covers voters whose disks are slower than this node's.
 uint64_t raft__vote_timeout(const struct raft_core *core) {
     enum { FAST_TERMS = 2, DOUBLINGS_MAX = 10 };
     const uint64_t limit_ns = UINT64_C(10000000000);
-    if (core->leaderless_terms <= FAST_TERMS || MUTANT(NO_ELECTION_BACKOFF)) {
-        return raft__timeout(core);
-    }
+    if (core->leaderless_terms <= FAST_TERMS) { return raft__timeout(core); }
     const uint64_t base_ns = raft__window_ns(core);
     const uint64_t doublings = min_u64(core->leaderless_terms - FAST_TERMS, DOUBLINGS_MAX);
     const uint64_t window_ns = max_u64(base_ns, min_u64(base_ns << doublings, limit_ns));

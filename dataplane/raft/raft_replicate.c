@@ -42,9 +42,7 @@ static uint64_t raft_batch_size(const struct raft_core *core, uint64_t first, ui
 // Returns whether the peer's next message is known to count for at most `size` bytes.
 static bool raft_next_fits(const struct raft_core *core, const struct raft_progress *peer,
                            uint64_t size) {
-    if (shard_id_equal(core->config.shard, SHARD_CATALOG) && !MUTANT(FLOW_CONTROLS_ALL)) {
-        return true;
-    }
+    if (shard_id_equal(core->config.shard, SHARD_CATALOG)) { return true; }
     const uint32_t count = raft_batch_count(core, peer->next);
     return count > 0 && raft_batch_size(core, peer->next, count) <= size;
 }
@@ -54,7 +52,7 @@ static bool raft_next_fits(const struct raft_core *core, const struct raft_progr
 static void raft_track_learner_epoch(struct raft_core *core, struct raft_progress *peer) {
     const struct support_peer *pair = support_find(core->config.support, peer->node);
     if (pair == NULL || pair->held_epoch == peer->sent_epoch) { return; }
-    if (!MUTANT(LEARNER_STALE_REPLY)) { core->reads.round++; }
+    core->reads.round++;
     peer->sent_epoch = pair->held_epoch;
     peer->epoch_round = core->reads.round;
 }
@@ -106,8 +104,7 @@ void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_
     if (peer->state == RAFT_PROBE) {
         if (peer->probe_sent) { return; }
         // Probes are not charged to the link, and all shards probe a returning node at once.
-        const bool small = budget == 0 || raft_next_fits(core, peer, budget / PROBE_PARTS) ||
-                           MUTANT(PROBES_CARRY_BULK);
+        const bool small = budget == 0 || raft_next_fits(core, peer, budget / PROBE_PARTS);
         raft__send_append(core, peer, small && !link->crowded);
         return;
     }

@@ -159,7 +159,7 @@ void raft__repeat_vote_requests(struct raft_core *core) {
     core->election_deadline_ns =
         min_u64(core->candidate_until_ns, raft__add(core->now_ns, raft__timeout(core)));
     // As with the first request, its own vote must be durable.
-    if (core->self_vote != RAFT_VOTE_YES || MUTANT(VOTE_NOT_REPEATED)) { return; }
+    if (core->self_vote != RAFT_VOTE_YES) { return; }
     raft_ask_voters(core, &(struct raft_message){.type = RAFT_VOTE_REQUEST, .term = core->term}, 0);
 }
 

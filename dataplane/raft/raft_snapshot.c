@@ -166,8 +166,7 @@ enum status raft__on_snapshot_installed(struct raft_core *core, const struct raf
 
 // An idle shard's leader probes its peers only in a new term or lease epoch.
 bool raft__must_request_snapshot(const struct raft_core *core) {
-    return core->health == RAFT_HOLLOW && core->hollowed_term == core->term &&
-           core->leader.v != 0 && !MUTANT(HOLLOW_ASKS_ONCE);
+    return core->health == RAFT_HOLLOW && core->hollowed_term == core->term && core->leader.v != 0;
 }
 
 void raft__request_snapshot(struct raft_core *core) {
@@ -176,7 +175,7 @@ void raft__request_snapshot(struct raft_core *core) {
     const struct raft_progress *leader = raft__progress(core, core->leader);
     if (leader == NULL || !node_id_equal(core->leader, core->term_leader)) { return; }
     // Replies count for check-quorum, so a leader that cannot reach this node must get none.
-    if (!raft__supports_leader(core) && !MUTANT(HOLLOW_ASKS_SILENT)) { return; }
+    if (!raft__supports_leader(core)) { return; }
     struct raft_message reply = raft__message(core, RAFT_APPEND_REPLY, leader);
     reply.index = min_u64(core->verified, core->log.durable);
     reply.commit = core->verified;

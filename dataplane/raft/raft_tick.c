@@ -92,9 +92,8 @@ static void raft_ask_again(struct raft_core *core, struct raft_progress *peer) {
     bool flying = peer->state == RAFT_REPLICATE && peer->match + 1 < peer->next;
     // A live node may never answer for this shard. Probing returns its bytes to the other shards.
     enum { UNANSWERED_MAX = 3 };
-    const bool blocks_link = peer->backoff >= UNANSWERED_MAX &&
-                             support_link_is_full(raft__link(core, peer), 0) &&
-                             !MUTANT(SILENT_SHARD_HOLDS_LINK);
+    const bool blocks_link =
+        peer->backoff >= UNANSWERED_MAX && support_link_is_full(raft__link(core, peer), 0);
     if (flying && (blocks_link || !raft__is_present(core, peer, core->now_ns))) {
         // Nothing more goes to one that is away until it has answered this very question: an answer
         // that was under way already does not tell what else has arrived.
@@ -111,7 +110,7 @@ void raft__tick_leader(struct raft_core *core) {
     ASSERT(core->role == RAFT_LEADER);
     raft__transfer_expire(core);
     bool worried = raft_look_worried(core);
-    if (worried && core->now_ns >= raft_give_up_ns(core) && !MUTANT(NO_CHECK_QUORUM)) {
+    if (worried && core->now_ns >= raft_give_up_ns(core)) {
         MARK("raft.leader.lost_its_quorum");
         raft__step_aside(core, RAFT_REASON_LEASE);
         return;
@@ -125,8 +124,7 @@ void raft__tick_leader(struct raft_core *core) {
 
 uint64_t raft__leader_deadline(struct raft_core *core) {
     bool worried = raft_look_worried(core);
-    bool gives_up = worried && !MUTANT(NO_CHECK_QUORUM);
-    uint64_t deadline_ns = gives_up ? raft_give_up_ns(core) : UINT64_MAX;
+    uint64_t deadline_ns = worried ? raft_give_up_ns(core) : UINT64_MAX;
     if (core->transfer.target.v != 0) {
         deadline_ns = min_u64(deadline_ns, core->transfer.deadline_ns);
     }
@@ -142,7 +140,7 @@ uint64_t raft__leader_deadline(struct raft_core *core) {
 enum { RELUCTANCE = 16, RELUCTANCE_IF_NEEDED = 4 };
 
 void raft__note_stale_candidate(struct raft_core *core) {
-    if (!core->config.support->reluctant || MUTANT(RELUCTANT_THOUGH_NEEDED)) { return; }
+    if (!core->config.support->reluctant) { return; }
     core->held_back = (uint32_t)max_u64(core->held_back, RELUCTANCE - RELUCTANCE_IF_NEEDED);
 }
 

@@ -57,7 +57,7 @@ static const struct raft_progress *raft_best_successor(const struct raft_core *c
         const struct raft_progress *peer = &core->peers[i];
         if (!raft__counts(peer) || !raft__can_take_over(core, peer, 0)) { continue; }
         if (peer->voter) { return peer; }
-        if (!MUTANT(RELAY_SKIPS_OUTGOING)) { outgoing = peer; }
+        outgoing = peer;
     }
     return outgoing;
 }
@@ -75,11 +75,9 @@ static void raft_hand_over(struct raft_core *core, enum raft_reason reason) {
 // One successor alone may fail to win, so the leader stays while the others catch up. This needs no
 // timer, because it keeps probing a stalled peer. An unhealthy peer is usually absent by then.
 static bool raft_relay_has_stalled(const struct raft_core *core) {
-    const uint64_t since_ns =
-        MUTANT(RELAY_IGNORES_PROGRESS) ? core->term_entered_ns : core->matched_ns;
-    const bool expired = core->now_ns >= raft__add(since_ns, 2 * raft__patience_ns(core)) &&
-                         !raft__awaits_syncs(core, since_ns);
-    return (expired || MUTANT(RELAY_ENDS_EARLY)) && !MUTANT(RELAY_AWAITS_SNAPSHOT);
+    const uint64_t since_ns = core->matched_ns;
+    return core->now_ns >= raft__add(since_ns, 2 * raft__patience_ns(core)) &&
+           !raft__awaits_syncs(core, since_ns);
 }
 
 void raft__leave_office(struct raft_core *core) {
@@ -91,9 +89,7 @@ void raft__leave_office(struct raft_core *core) {
         }
     }
     if (core->role != RAFT_LEADER || raft_votes(core)) { return; }
-    if (core->relays && core->commit < core->term_start && !MUTANT(LEARNER_LEAVES_EARLY)) {
-        return;
-    }
+    if (core->relays && core->commit < core->term_start) { return; }
     // Those whose entries wait for this node's disk shall hear of them first.
     if (raft__config_index(core) > core->announced) { return; }
     MARK("raft.leader.left_office");
@@ -106,8 +102,7 @@ void raft__transfer_expire(struct raft_core *core) {
     enum { COOLDOWN_PAUSES = 4 };
     if (core->transfer.target.v == 0 || core->now_ns < core->transfer.deadline_ns) { return; }
     const uint64_t started_ns = core->transfer.started_ns;
-    const bool may_extend =
-        started_ns >= core->transfer_cooldown_ns || MUTANT(TRANSFER_NO_COOLDOWN);
+    const bool may_extend = started_ns >= core->transfer_cooldown_ns;
     if (may_extend && raft__awaits_syncs(core, started_ns) &&
         raft_is_ready(core, core->transfer.target, RAFT_APPEND_ENTRIES_MAX)) {
         core->transfer.deadline_ns = raft__add(core->now_ns, raft_transfer_ns(core));

@@ -6,7 +6,7 @@
 
 uint64_t raft_flow_size(struct shard_id shard, const struct log_entry *entry) {
     const bool exempt = entry->kind != LOG_ENTRY_COMMAND || shard_id_equal(shard, SHARD_CATALOG);
-    return exempt && !MUTANT(FLOW_CONTROLS_ALL) ? 0 : entry->record.size;
+    return exempt ? 0 : entry->record.size;
 }
 
 void raft_usage(const struct raft_core *core, struct raft_usage *out) {

@@ -5,7 +5,6 @@
 // it is hollow. It keeps its state until one arrives, because the right replica may still catch up.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_proofs.h"
@@ -77,7 +76,7 @@ static void absorb(struct replica *self, struct replica *right) {
     step(self, (struct raft_event){.type = RAFT_EVENT_APPLIED, .u.applied_index = self->applied});
     LOG_INFO("replica.absorbed", LOG_U64("shard", self->descriptor.id.v), LOG_U64("right", id.v),
              LOG_U64("epoch", self->descriptor.epoch));
-    if (!MUTANT(UNION_SENT_AT_ONCE)) { delay_snapshots(self); }
+    delay_snapshots(self);
     self->renew_wanted = true;  // the empty entry carries the commit index to the followers
     replica__mark_dirty(self);
     if (table->config.absorbed != NULL) {
@@ -88,7 +87,7 @@ static void absorb(struct replica *self, struct replica *right) {
 
 // The right group may have lost its quorum, since nodes close it as they absorb it.
 static bool catch_up(struct replica *right, const struct shard_absorb *entry) {
-    if (raft_commit_index(right->raft) < entry->index && !MUTANT(ABSORB_AWAITS_COMMIT)) {
+    if (raft_commit_index(right->raft) < entry->index) {
         step(right, (struct raft_event){.type = RAFT_EVENT_COMMITTED,
                                         .u.committed = {entry->index, entry->term}});
     }

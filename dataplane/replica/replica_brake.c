@@ -19,7 +19,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #define SECOND_NS  UINT64_C(1000000000)
 #define MS_NS      UINT64_C(1000000)
@@ -73,8 +72,7 @@ static uint64_t pace(const struct replica_brake *self) {
         recent.admitted += second_before(self, age).admitted;
         recent.all += second_before(self, age).all;
     }
-    const uint64_t parts =
-        MUTANT(PACE_OWN_ALONE) ? 0 : recent.admitted * PARTS / max_u64(recent.all, 1);
+    const uint64_t parts = recent.admitted * PARTS / max_u64(recent.all, 1);
     return max_u64(max_u64(mean(self, false), mean(self, true) * parts / PARTS), PACE_MIN);
 }
 
@@ -114,7 +112,7 @@ uint32_t replica_brake_admit(struct replica_brake *self, struct replica_brake_li
                              struct replica_brake_write write, uint64_t now_ns) {
     ASSERT(limits.slow < limits.stop);
     struct replica_brake_second *second = advance(self, now_ns);
-    const bool is_free = write.debt < limits.slow || MUTANT(NO_BRAKE);
+    const bool is_free = write.debt < limits.slow;
     const uint64_t wait = is_free ? 0 : wait_ns(self, limits, write, now_ns);
     if (wait == 0) {
         second->admitted += write.size + ENTRY_SIZE;

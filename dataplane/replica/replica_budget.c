@@ -5,7 +5,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
@@ -141,9 +140,10 @@ void replica__budget_check(const struct replica_table *table) {
 // An idle shard may always take a small write, so that bulk writes cannot lock it out.
 bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal) {
     const uint64_t budget = self->table->config.budgets.proposals_size;
-    const uint64_t own = MUTANT(PROPOSALS_UNSHARED) ? 0 : self->pending_size;
-    if (budget == 0 || self->table->totals.proposals_size + own < budget) { return true; }
-    return proposal->pace == REPLICA_PACE_NEVER || MUTANT(PROPOSALS_UNBOUNDED) ||
+    if (budget == 0 || self->table->totals.proposals_size + self->pending_size < budget) {
+        return true;
+    }
+    return proposal->pace == REPLICA_PACE_NEVER ||
            (self->pending_count == 0 && proposal->payload.size <= budget / 8192);
 }
 
@@ -154,11 +154,11 @@ static uint64_t remaining(uint64_t budget, uint64_t used) {
 // Each source is guaranteed an equal share, and may exceed it while half of the budget is free.
 static uint64_t unsynced_credit(struct replica_table *table, struct node_id source) {
     const uint64_t budget = table->config.budgets.unsynced_size;
-    if (budget == 0 || MUTANT(UNSYNCED_UNBOUNDED)) { return UINT64_MAX; }
+    if (budget == 0) { return UINT64_MAX; }
     const uint64_t *used = unsynced_of(table, source);
     const uint64_t share = budget / (table->peer_count + 1);
     return max_u64(remaining(budget / 2, table->totals.unsynced_size),
-                   used == NULL || MUTANT(UNSYNCED_UNSHARED) ? 0 : remaining(share, *used));
+                   used == NULL ? 0 : remaining(share, *used));
 }
 
 // Keeps the heartbeat that the leader could have sent after this append.
@@ -170,7 +170,7 @@ static void note_dropped(struct replica *self, const struct raft_message *append
     heartbeat->index_term = append->entries[append->entry_count - 1].term;
     heartbeat->entry_count = 0;
     heartbeat->entries = NULL;
-    self->table->totals.has_dropped = !MUTANT(DROP_NOT_REPORTED);
+    self->table->totals.has_dropped = true;
 }
 
 bool replica__accepts(struct replica *self, const struct raft_message *message) {
@@ -248,7 +248,7 @@ static void evict_to(struct replica_totals *totals, uint64_t size, bool even_una
 // Unapplied entries go last, because they will have to be read back.
 void replica__evict(struct replica_table *table) {
     const struct replica_budgets *budgets = &table->config.budgets;
-    if (budgets->cache_size == 0 || MUTANT(CACHE_UNBOUNDED)) { return; }
+    if (budgets->cache_size == 0) { return; }
     evict_to(&table->totals, budgets->cache_size, false);
     evict_to(&table->totals, budgets->cache_size + budgets->proposals_size, true);
 }

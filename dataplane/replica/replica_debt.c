@@ -12,7 +12,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_internal.h"
@@ -82,7 +81,7 @@ static void look(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
     const struct replica_debts debts = self->config.debts(self->config.ctx);
     const bool backlogged = debts.data >= REPLICA_DEBT_STALL;
-    const bool stalled = backlogged || (debts.buffer_full && !MUTANT(FULL_BUFFER_APPLIES));
+    const bool stalled = backlogged || debts.buffer_full;
     if (stalled && !self->stalled) { self->stalled_ns = now_ns; }
     if (backlogged && !self->backlogged) { metrics_count(METRIC_write_stalls_total, NULL); }
     self->backlogged = backlogged;
@@ -176,9 +175,7 @@ bool replica__may_apply(struct replica *self) {
         return true;
     }
     if (debt->unseen_size >= LOOK_SIZE) { look(self->table, replica__now(self)); }
-    if (!debt->stalled && (debt->turn_size < TURN_SIZE || MUTANT(BACKLOG_IN_ONE_TURN))) {
-        return true;
-    }
+    if (!debt->stalled && debt->turn_size < TURN_SIZE) { return true; }
     debt->held_back = true;
     return false;
 }
@@ -219,9 +216,7 @@ static void wake_held_back(struct replica_table *table) {
         last = replica;
     }
     // A busy shard is dirty before the turn begins, and would otherwise always go first.
-    if (last != NULL && table->debt.contended && !MUTANT(BACKLOG_STARVES_SHARD)) {
-        drive_first(last);
-    }
+    if (last != NULL && table->debt.contended) { drive_first(last); }
 }
 
 static void follow_stall(struct replica_table *table, uint64_t now_ns) {

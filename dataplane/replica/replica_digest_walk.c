@@ -21,7 +21,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
 
@@ -41,7 +40,6 @@ static uint64_t lag_size(const struct replica_table *table) {
 
 // Returns how many walks take turns. Like the lag, that scales with the node's memory.
 static uint64_t started_count(const struct replica_table *table) {
-    if (MUTANT(DIGEST_STARTS_ALL)) { return table->walk_count; }
     return min_u64(table->walk_count, max_u64(lag_size(table) / LAG_SIZE_PER_STARTED, STARTED_MIN));
 }
 
@@ -139,7 +137,7 @@ static uint64_t go_on(struct replica_table *table, uint32_t size_max) {
 // A store in debt compacts all the time: what was walked earns nothing then.
 static bool give_up_if_outrun(struct replica_table *table, uint64_t position) {
     const struct replica_digest_walk *walk = *link_at(table, position);
-    if (walk == NULL || MUTANT(DIGEST_OUTRUN)) { return false; }
+    if (walk == NULL) { return false; }
     const uint64_t walked = replica_table_debt(table).slows ? 0 : walk->size;
     if (table->debt.total_size - walk->opened_at_size <= walked + lag_size(table)) { return false; }
     walk->replica->digest_asked = 0;  // the writes may be other shards'

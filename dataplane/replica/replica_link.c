@@ -8,7 +8,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
 struct replica_peer *replica__peer(struct replica_table *table, struct node_id node) {
@@ -31,7 +30,7 @@ void replica__link_await(struct replica *self, struct node_id node) {
     waiter->shard = self->descriptor.id;
     *(peer->line_head == NULL ? &peer->line_head : &peer->line_tail->next) = waiter;
     peer->line_tail = waiter;
-    peer->link->has_waiters = !MUTANT(LINK_QUEUE_JUMPED);
+    peer->link->has_waiters = true;
 }
 
 static struct shard_id line_take(struct replica_peer *peer) {
@@ -43,8 +42,7 @@ static struct shard_id line_take(struct replica_peer *peer) {
 }
 
 static bool has_drained(const struct replica_table *table, const struct replica_peer *peer) {
-    return peer->link->crowded && !env_crowded(table->config.env, peer->node) &&
-           !MUTANT(LINK_STAYS_CROWDED);
+    return peer->link->crowded && !env_crowded(table->config.env, peer->node);
 }
 
 static bool can_serve(const struct replica_peer *peer) {
@@ -71,7 +69,7 @@ void replica__links_serve(struct replica_table *table) {
             const enum status st = replica__step(replica, &event);
             ASSERT(st == STATUS_OK);
         }
-        peer->link->has_waiters = peer->line_head != NULL && !MUTANT(LINK_QUEUE_JUMPED);
+        peer->link->has_waiters = peer->line_head != NULL;
     }
 }
 

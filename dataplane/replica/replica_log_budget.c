@@ -8,7 +8,6 @@
 // it has no state to replace that with. It stops accepting entries instead.
 #include "dataplane/base/array.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
 enum {
@@ -19,7 +18,6 @@ enum {
 };
 
 static uint64_t part_of_space(const struct replica_table *table, uint64_t parts) {
-    if (MUTANT(LOG_IGNORES_SPACE)) { return UINT64_MAX; }
     const uint64_t kept = table->spare_size > 0 ? table->totals.log_size : 0;
     return max_u64(table->spare_size / parts + kept / parts, table->config.budgets.log_size_min);
 }
@@ -112,7 +110,7 @@ static void fit(struct replica_table *table, uint64_t budget, bool spares_peers)
 static void supersede_last_entry(struct replica *self) {
     const uint64_t last = raft_last_index(self->raft);
     if (replica__ready(self) && self->flush_applied == last &&
-        size_after(self, last - 1) > LAST_ENTRY_SIZE_MAX && !MUTANT(LARGE_LAST_ENTRY_KEPT)) {
+        size_after(self, last - 1) > LAST_ENTRY_SIZE_MAX) {
         self->renew_wanted = true;
         replica__mark_dirty(self);
     }
@@ -120,8 +118,8 @@ static void supersede_last_entry(struct replica *self) {
 
 void replica__fit_logs(struct replica_table *table) {
     if (table->config.budgets.log_size == 0) { return; }
-    fit(table, replica_table_log_budget(table), !MUTANT(LOG_OUTRUNS_CATCH_UP));
-    if (!MUTANT(CATCH_UP_PINS_LOG)) { fit(table, catch_up_limit(table), false); }
+    fit(table, replica_table_log_budget(table), true);
+    fit(table, catch_up_limit(table), false);
     table->totals.log_size = 0;
     for (uint32_t i = 0; i < table->count; i++) {
         table->totals.log_size += removable_size(table->replicas[i]);
@@ -145,7 +143,7 @@ bool replica__review_logs(struct replica_table *table) {
 // A new leader may need this replica for its first commit, before it can send the snapshot.
 bool replica__log_refuses(const struct replica *self, const struct raft_message *append) {
     if (!self->charge.log_full || raft_health_of(self->raft) != RAFT_HOLLOW ||
-        append->commit < self->trim || MUTANT(STRANDED_LOG_GROWS)) {
+        append->commit < self->trim) {
         return false;
     }
     return append->commit > raft_last_index(self->raft) ||

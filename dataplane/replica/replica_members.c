@@ -109,9 +109,9 @@ static void propose_changes(const struct replica_members_view *view,
 static bool may_succeed(const struct replica_members_view *view, uint32_t position) {
     const struct raft_member *member = &view->members->members[position];
     if (member->role != RAFT_VOTER) { return false; }
-    if ((view->offered >> position & 1) != 0 && !MUTANT(TRANSFER_REPEATED)) { return false; }
+    if ((view->offered >> position & 1) != 0) { return false; }
     const struct replica_members_node node = look(view, member->node);
-    return node.ready && (!node.unfit || MUTANT(TRANSFER_TO_UNFIT));
+    return node.ready && !node.unfit;
 }
 
 bool replica_members_majority(const struct raft_membership *members,
@@ -133,8 +133,7 @@ static bool has_confirmed_copy(const void *view, struct node_id id) {
 // An incomplete replica acknowledges entries too, so the commit of the joint configuration does not
 // prove that the remaining voters have the data.
 static bool has_too_few_copies(const struct replica_members_view *view) {
-    return !replica_members_majority(view->members, has_confirmed_copy, view) &&
-           !MUTANT(LEAVES_TO_INCOMPLETE);
+    return !replica_members_majority(view->members, has_confirmed_copy, view);
 }
 
 // In a joint configuration: the final one, led by somebody who stays.
@@ -260,7 +259,7 @@ static bool joint_is_safe(const struct replica_members_view *view,
                           struct replica_members_decision *out) {
     struct shard_tally before = tally_of(view, &out->next, true);
     struct shard_tally after = tally_of(view, &out->next, false);
-    if (shard_margin_allows(before, after) || MUTANT(MARGIN_BY_PLAN)) { return true; }
+    if (shard_margin_allows(before, after)) { return true; }
     if (shard_margin_is_impaired(before, after)) {
         decide(out, REPLICA_MEMBERS_ENTER,
                "waiting: %" PRIu32 " of %" PRIu32 " voters would have a full or slow disk",
@@ -350,7 +349,7 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
     uint64_t config_index = 0;
     (void)raft_members_committed(self->raft, &config_index);
-    out->unconfirmed = match < config_index && !MUTANT(SILENT_IS_COMPLETE);
+    out->unconfirmed = match < config_index;
     const enum replica_fitness fitness = replica_table_fitness(self->table, node);
     out->unfit = fitness != REPLICA_FIT;
     out->impaired = fitness == REPLICA_IMPAIRED;
@@ -448,7 +447,7 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
         shard_quorum_count(&quorum, member->role == RAFT_VOTER, member->outgoing,
                            has_answered_since(self, member->node, *due_ns));
     }
-    if (shard_quorum_is_reached(&quorum) || MUTANT(JOINT_UNCONFIRMED)) { return; }
+    if (shard_quorum_is_reached(&quorum)) { return; }
     decision->propose = false;
     decide(decision, REPLICA_MEMBERS_ENTER, "confirming that the voters are reachable");
 }
@@ -458,7 +457,7 @@ static void confirm_quorums(const struct replica *self, uint64_t *due_ns,
 // This wait overlaps with that of confirm_quorums, which sets `due_ns`.
 static void await_report(uint64_t reported_epoch, uint64_t *due_ns,
                          struct replica_members_decision *decision) {
-    if (*due_ns == 0 || MUTANT(UNREPORTED_PROMOTED)) { return; }
+    if (*due_ns == 0) { return; }
     for (uint32_t i = 0; i < decision->next.count; i++) {
         const struct raft_member *member = &decision->next.members[i];
         if (member->role != RAFT_VOTER || member->incarnation <= reported_epoch) { continue; }
@@ -508,9 +507,6 @@ void replica_members_drive(struct replica *self, const struct shard_target *targ
     };
     struct replica_members_decision decision;
     replica_members_plan(&view, &decision);
-    if (MUTANT(JOINT_CONFIRMED_EARLY) && same && progress->step == REPLICA_MEMBERS_ENTER) {
-        progress->due_ns = progress->since_ns;
-    }
     confirm_quorums(self, &progress->due_ns, &decision);
     await_report(reported_epoch, &progress->due_ns, &decision);
     carry_out(self, &decision, &progress->offered);

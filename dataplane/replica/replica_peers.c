@@ -6,7 +6,6 @@
 // something rare: a node was lost, came back, or gave its support anew.
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
@@ -28,7 +27,7 @@ void replica__add_peer(struct replica_table *table, struct node_id node) {
     table->peers[table->peer_count++] =
         (struct replica_peer){.node = node, .link = support_link(table->config.support, node)};
     support_link(table->config.support, node)->unacked_size_max =
-        MUTANT(UNACKED_UNBOUNDED) ? 0 : table->config.budgets.unacked_size;
+        table->config.budgets.unacked_size;
 }
 
 void replica_table_add_peer(struct replica_table *self, struct node_id node) {
@@ -63,8 +62,7 @@ void replica__send_message(struct replica *self, const struct raft_message *mess
 }
 
 static bool never_campaigns(const struct replica *self) {
-    return raft_health_of(self->raft) == RAFT_HOLLOW ||
-           (!raft_votes(self->raft) && !MUTANT(LEARNER_NEVER_LEADS));
+    return raft_health_of(self->raft) == RAFT_HOLLOW || !raft_votes(self->raft);
 }
 
 // A hollow voter with the longest log would refuse every candidate until the old leader returns.
@@ -74,15 +72,14 @@ static void relay_if_blocking(struct replica *self, const struct raft_message *m
     // A late message makes it follow a dead leader again, and it has no election timer to end that.
     const struct node_id leader = raft_leader(self->raft);
     if (leader.v != 0 &&
-        (support_granted(self->table->config.support, leader, replica__now(self)) != 0 ||
-         MUTANT(HOLLOW_FOLLOWS_DEAD))) {
+        support_granted(self->table->config.support, leader, replica__now(self)) != 0) {
         self->refused_prevotes = 0;
     }
     const uint64_t term = raft_last_term(self->raft);
     const bool behind = message->index_term != term ? message->index_term < term
                                                     : message->index < raft_last_index(self->raft);
     if (message->type != RAFT_PREVOTE_REQUEST || !behind ||
-        ++self->refused_prevotes < REFUSALS_MAX || MUTANT(HOLLOW_NEVER_LEADS)) {
+        ++self->refused_prevotes < REFUSALS_MAX) {
         return;
     }
     self->refused_prevotes = 0;

@@ -74,7 +74,7 @@ static bool add(struct replica_proofs *list, const struct replica_proof *proof) 
         list->items[list->count++] = *proof;
         return true;
     }
-    if (!covers(list, proof->timestamp) || MUTANT(PROOFS_KEEP_OLDEST)) { return false; }
+    if (!covers(list, proof->timestamp)) { return false; }
     list->items[oldest_of(list)] = *proof;
     return true;
 }
@@ -108,7 +108,6 @@ void replica__proofs_note(struct replica *self, const struct log_entry *split,
 }
 
 void replica__proofs_inherit(const struct replica *self, struct shard_id from, struct shard_id to) {
-    if (MUTANT(PROOFS_NOT_INHERITED)) { return; }
     struct replica_proofs proofs;
     replica__proofs_load(self->machine, from, &proofs);
     store(self, to, proofs.items, proofs.count);
@@ -145,8 +144,7 @@ static enum replica_split_outcome outcome_of(const struct replica *self,
     for (uint32_t i = 0; offered != NULL && i < offered->count; i++) {
         const struct replica_proof *it = &offered->items[i];
         if (shard_id_equal(it->shard, self->descriptor.id) && it->index == entry->index &&
-            it->term == entry->term && hlc_equal(it->timestamp, entry->timestamp) &&
-            !MUTANT(SPLIT_NOT_PROVEN)) {
+            it->term == entry->term && hlc_equal(it->timestamp, entry->timestamp)) {
             return REPLICA_SPLIT_COMMITTED;
         }
     }
@@ -185,9 +183,7 @@ void replica__proofs_recall(struct replica *self) {
 
 bool replica__proofs_receive(struct replica *self, const struct shard_range *range,
                              const struct replica_proofs *proofs) {
-    if (!MUTANT(PROOFS_NOT_PASSED_ON)) {
-        store(self, self->descriptor.id, proofs->items, proofs->count);
-    }
+    store(self, self->descriptor.id, proofs->items, proofs->count);
     bool known = true;
     for (uint32_t i = 0; proofs->count > 0 && i < self->table->count; i++) {
         struct replica *replica = self->table->replicas[i];
@@ -197,5 +193,5 @@ bool replica__proofs_receive(struct replica *self, const struct shard_range *ran
             known &= settle(replica, proofs, range->epoch);
         }
     }
-    return known || MUTANT(SNAPSHOT_BEFORE_CATALOG);
+    return known;
 }

@@ -7,7 +7,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
@@ -74,11 +73,10 @@ enum status replica_table_go_alone(struct replica_table *self,
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
     if (f.snapshot_in || !replica__may_go(replica)) { return STATUS_UNAVAILABLE; }
-    const uint64_t from = MUTANT(APPLIED_ONLY) ? 1 : takeover->discards_from;
+    const uint64_t from = takeover->discards_from;
     const uint64_t last = from != 0 ? max_u64(from - 1, replica->applied) : f.last;
     const struct log_entry entry = {.index = last + 1,
-                                    .term = raft_term(replica->raft) +
-                                            (MUTANT(RECOVER_OLD_EPOCH) ? 1 : SHARD_RECOVERY_LEAP),
+                                    .term = raft_term(replica->raft) + SHARD_RECOVERY_LEAP,
                                     .shard_epoch = replica->descriptor.epoch,
                                     .closed = replica->closed,
                                     .ceiling = ceiling_of(replica)};
@@ -123,13 +121,13 @@ static enum status open_heir(struct replica_table *self, struct shard_id donor,
                                              .members = {{node, SHARD_VOTER}}});
     struct replica *heir = replica_table_find(self, to->id);
     if (heir == NULL) { return STATUS_CORRUPT; }
-    if (!MUTANT(DONATION_UNFLUSHED)) { heir->split_unflushed = heir->applied; }
+    heir->split_unflushed = heir->applied;
     return STATUS_OK;
 }
 
 // The log stays until a flush, since a crash gives the state back to this replica.
 static void leave_state(struct replica *self) {
-    if (!MUTANT(DONATION_UNFLUSHED)) { self->split_unflushed = self->applied + 1; }
+    self->split_unflushed = self->applied + 1;
     replica__fence(self);
 }
 
@@ -161,7 +159,7 @@ enum status replica_table_revive(struct replica_table *self, struct shard_id rem
 
 enum status replica_set_aside(struct replica *self) {
     ASSERT(!self->hollow);
-    if (!MUTANT(REMNANT_LACKS_LOG)) { replica_infer_commit(self); }
+    replica_infer_commit(self);
     if (!replica__may_go(self)) { return STATUS_UNAVAILABLE; }
     replica__snapshots_abort(self);
     replica__snapshots_forget(self);
@@ -184,7 +182,7 @@ bool replica_has_copy(const struct replica *self) {
 // A leader closes only timestamps below all that it has yet to apply, and each entry carries the
 // closed timestamp of its leader, whose log this one equals up to that entry.
 void replica_infer_commit(struct replica *self) {
-    if (self->hollow || MUTANT(COMMIT_NOT_INFERRED)) { return; }
+    if (self->hollow) { return; }
     struct hlc_ts closed = HLC_ZERO;
     struct raft_event event = {.type = RAFT_EVENT_COMMITTED};
     for (uint64_t index = raft_last_index(self->raft); index > raft_commit_index(self->raft);

@@ -15,7 +15,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/raft/raft_patience.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/shard/shard_home.h"
@@ -25,14 +24,12 @@ enum { RESIGN_LAG_MAX = 1024 };
 
 bool replica_has_other_voter(const struct replica *self) {
     const struct raft_membership *members = raft_members(self->raft);
-    uint32_t count = 0;
     bool other = false;
     for (uint32_t i = 0; i < members->count; i++) {
         if (members->members[i].role != RAFT_VOTER) { continue; }
-        count++;
         other |= !node_id_equal(members->members[i].node, self->table->config.self);
     }
-    return MUTANT(LAST_VOTER_IS_SELF) ? count > 1 : other;
+    return other;
 }
 
 enum replica_fitness replica_table_fitness(const struct replica_table *table, struct node_id node) {
@@ -126,7 +123,7 @@ void replica__resign_all(struct replica_table *self, bool sick) {
 }
 
 bool replica_table_give_away(struct replica_table *self, enum raft_reason reason) {
-    const bool spares = reason == RAFT_REASON_DISK && !MUTANT(BURDENED_TAKES);
+    const bool spares = reason == RAFT_REASON_DISK;
     bool stays = false;
     uint64_t longest = 0;
     for (uint32_t i = 0; i < self->count; i++) {
@@ -155,8 +152,7 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
 
 // A transfer pauses writes, and a voter with a bad clock ignores it. A home commits without one.
 static bool offer_again(struct replica *self) {
-    if (shard_key_is_in_home(bytes_slice(self->descriptor.start)) &&
-        !MUTANT(HOME_OFFERED_TO_UNFIT)) {
+    if (shard_key_is_in_home(bytes_slice(self->descriptor.start))) {
         return offer_up_to(self, REPLICA_FIT, 0, false);
     }
     return offer(self, 0, false);
@@ -179,7 +175,7 @@ bool replica_take_unreadable(struct replica *self, uint64_t interval_ns) {
         return false;
     }
     self->unreadable_due_ns = replica__now(self) + interval_ns;
-    return !MUTANT(UNREADABLE_LEADER_STAYS);
+    return true;
 }
 
 // Those that were offered and not taken.

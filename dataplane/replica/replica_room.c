@@ -16,7 +16,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <stdio.h>
@@ -83,7 +82,7 @@ static struct node_id needed_voter(const struct replica *self, enum replica_peer
 const char *replica_space_refusal(const struct replica *self) {
     struct replica_table *table = self->table;
     if (table->room != REPLICA_ROOM_ENOUGH) { return table->room_text; }
-    if (!table->had_full_peer || MUTANT(FULL_QUORUM_ADMITS)) { return NULL; }
+    if (!table->had_full_peer) { return NULL; }
     const struct node_id full = needed_voter(self, REPLICA_DISK_FULL);
     if (full.v == 0) { return NULL; }
     (void)snprintf(table->quorum_text, sizeof(table->quorum_text),
@@ -95,8 +94,7 @@ const char *replica_space_refusal(const struct replica *self) {
 
 bool replica_has_space_for_deletes(const struct replica *self) {
     if (self->table->room >= REPLICA_ROOM_CRITICAL) { return false; }
-    return (!self->table->is_ballast_low && needed_voter(self, REPLICA_DISK_LOW_BALLAST).v == 0) ||
-           MUTANT(DELETES_DRAIN_BALLAST);
+    return !self->table->is_ballast_low && needed_voter(self, REPLICA_DISK_LOW_BALLAST).v == 0;
 }
 
 struct replica_proposal *replica_next_pending(const struct replica *self,
@@ -113,12 +111,12 @@ bool replica__has_room(const struct replica *self, const struct replica_proposal
 bool replica__needs_full_voter(const struct replica *self) {
     return self->table->had_full_peer &&
            env_has_version(self->table->config.env, CLUSTER_VERSION_FULL_VOTERS) &&
-           needed_voter(self, REPLICA_DISK_FULL).v != 0 && !MUTANT(FULL_VOTER_DROPS_CHANGE);
+           needed_voter(self, REPLICA_DISK_FULL).v != 0;
 }
 
 static bool must_store(const struct replica *self, const struct raft_message *message) {
     const enum replica_room room = self->table->room;
-    if (room == REPLICA_ROOM_BLOCKED || MUTANT(FULL_QUORUM_DROPS)) { return false; }
+    if (room == REPLICA_ROOM_BLOCKED) { return false; }
     if (shard_id_equal(self->descriptor.id, SHARD_CATALOG)) { return true; }
     const bool is_far_behind = message->index + message->entry_count < message->commit;
     if (room == REPLICA_ROOM_CRITICAL && is_far_behind) { return false; }

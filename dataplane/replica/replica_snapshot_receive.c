@@ -188,8 +188,7 @@ static bool begin_stage(const struct replica *self, const struct shard_range *ta
     const bool wanted = target == NULL
                             ? self->applied > 0 && env_has_version(env, CLUSTER_VERSION_3)
                             : (!self->hollow || replica__holds_absorbed(self->table, target)) &&
-                                  env_has_version(env, CLUSTER_VERSION_RANGE_STAGES) &&
-                                  !MUTANT(UNION_NOT_STAGED);
+                                  env_has_version(env, CLUSTER_VERSION_RANGE_STAGES);
     return wanted && machine->stage_begin != NULL && has_room_for_stages(self->table) &&
            machine->stage_begin(machine->ctx, self->descriptor.id, target);
 }

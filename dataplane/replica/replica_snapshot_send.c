@@ -31,7 +31,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_resign.h"
@@ -240,8 +239,7 @@ static bool is_member(const struct replica *self, struct node_id node, uint64_t 
 static bool is_present(const struct replica_table *table, struct node_id node) {
     const uint64_t now_ns = env_now(table->config.env);
     return support_granted(table->config.support, node, now_ns) != 0 &&
-           (support_is_answering(table->config.support, node, now_ns) ||
-            MUTANT(SNAPSHOT_AWAITS_SENDER));
+           support_is_answering(table->config.support, node, now_ns);
 }
 
 static bool is_sent_one(const struct replica *self, struct node_id node) {
@@ -429,8 +427,7 @@ static bool make_chunk(struct replica_outgoing *out) {
     }
     if (st == STATUS_CORRUPT || st == STATUS_IO) {
         replica_note_unreadable(out->replica);
-        out->replica->unreadable_exports +=
-            out->replica->unreadable_exports < BACKOFF_STEPS_MAX && !MUTANT(EXPORT_WITHOUT_BACKOFF);
+        out->replica->unreadable_exports += out->replica->unreadable_exports < BACKOFF_STEPS_MAX;
     }
     if (st != STATUS_OK || buf->size > REPLICA_CHUNK_SIZE_MAX) {
         LOG_WARN("replica.snapshot.export", LOG_U64("shard", out->replica->descriptor.id.v),
@@ -544,7 +541,7 @@ static bool yield_slot(const struct replica_outgoing *out, uint64_t now_ns) {
     }
     for (uint32_t i = 0; i < table->want_count && free_place(table) == NULL; i++) {
         const struct replica_want want = table->wants[i];
-        if (node_id_equal(want.node, out->node) || MUTANT(OFFER_KEEPS_SLOT)) { continue; }
+        if (node_id_equal(want.node, out->node)) { continue; }
         memmove(&table->wants[1], &table->wants[0], i * sizeof(want));
         table->wants[0] = want;
         return true;
@@ -647,9 +644,7 @@ static void on_wish(struct replica_outgoing *out, uint64_t wish) {
 // The question arrived behind all that was sent before it: what the receiver lacks of that is lost.
 static void on_lacks(struct replica_outgoing *out, uint64_t first, uint64_t question) {
     if (question != out->question) { return; }
-    if (first > out->acked && first <= out->asked && !MUTANT(LOST_CHUNK_IGNORED)) {
-        rewind_to(out, first - 1);
-    }
+    if (first > out->acked && first <= out->asked) { rewind_to(out, first - 1); }
     out->asked = 0;
 }
 

@@ -57,8 +57,7 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
 // Whoever logs a SPLIT may lead after a restart, and commits nothing until a voter with state
 // accepts that entry. It must then know enough commits to send that voter a snapshot.
 static void keep_commit(struct replica *self) {
-    if (env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS) &&
-        !MUTANT(SPLIT_FORGETS_COMMIT)) {
+    if (env_has_version(self->table->config.env, CLUSTER_VERSION_SPLIT_PROOFS)) {
         (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_KEEP_COMMIT});
     }
 }
@@ -328,7 +327,7 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
 bool replica__must_replay(struct replica *self) {
     if (self->hollow || self->absorbing.stuck || MUTANT(SNAPSHOT_SKIPS_SPLIT)) { return false; }
     announce_splits(self);
-    if (!MUTANT(REMNANT_LACKS_LOG)) { replica_infer_commit(self); }  // for the remnant
+    replica_infer_commit(self);  // for the remnant
     return self->applied < raft_commit_index(self->raft);
 }
 

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/replica/replica_tail.h"
 
-#include "dataplane/base/mutant.h"
-
 enum status replica__read_entry(const struct replica *self, uint64_t index, struct log_entry *out) {
     const struct log_store *log = self->table->config.log;
     const struct log_entry *cached = raft_entry(self->raft, index);
     uint32_t count = 0;
-    if (cached == NULL || MUTANT(PROOF_NEEDS_DISK)) {
+    if (cached == NULL) {
         return log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, out,
                          &count);
     }

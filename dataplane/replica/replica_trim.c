@@ -65,7 +65,7 @@ static uint64_t bound_by_copies(const struct replica *self) {
         lacks |=
             members->members[i].role == RAFT_VOTER && lacks_state(self, members->members[i].node);
     }
-    if (!lacks || MUTANT(TRIM_PAST_SECOND_COPY)) { return UINT64_MAX; }
+    if (!lacks) { return UINT64_MAX; }
     uint64_t bound = 0;
     for (uint32_t i = 0; i < members->count; i++) {
         const uint64_t match = raft_match_index(self->raft, members->members[i].node);
@@ -76,7 +76,7 @@ static uint64_t bound_by_copies(const struct replica *self) {
 
 // A receiver goes on by the log where its snapshot ends.
 uint64_t replica__bound_by_snapshots(const struct replica *self, uint64_t safe) {
-    for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX && !MUTANT(TRIM_PAST_SNAPSHOT); i++) {
+    for (uint32_t i = 0; i < REPLICA_SNAPSHOTS_MAX; i++) {
         const struct replica_outgoing *out = &self->table->outgoing[i];
         if (out->replica == self) { safe = min_u64(safe, out->header.index); }
     }

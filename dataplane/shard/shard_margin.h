@@ -7,8 +7,6 @@
 // See:        docs/internals/protocols/replication.md, rules 5-10; tests/unit/dataplane/replica
 #pragma once
 
-#include "dataplane/base/mutant.h"
-
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -26,7 +24,7 @@ static inline int64_t shard_margin(struct shard_tally tally) {
 // Returns the margin without the impaired voters. They still vote, so a shard whose safety margin
 // is negative may yet be able to replace them.
 static inline int64_t shard_safety_margin(struct shard_tally tally) {
-    return shard_margin(tally) - (MUTANT(IMPAIRED_COUNTS) ? 0 : (int64_t)tally.impaired);
+    return shard_margin(tally) - (int64_t)tally.impaired;
 }
 
 // Returns whether a change makes the shard depend more on impaired voters.

@@ -338,7 +338,7 @@ uint64_t support_held_until(const struct support *self, struct node_id peer, uin
 bool support_is_answering(const struct support *self, struct node_id peer, uint64_t now_ns) {
     const struct support_peer *found = support_find(self, peer);
     if (found == NULL || found->held_epoch == 0) { return false; }
-    const uint64_t travel_ns = MUTANT(ALIVE_BY_LEASE) ? 0 : distance_steady_ns(&found->distance);
+    const uint64_t travel_ns = distance_steady_ns(&found->distance);
     return now_ns < support_add(support_held_until(self, peer, found->held_epoch), travel_ns);
 }
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/tls/tls_revocation.h"
 
-#include "dataplane/base/mutant.h"
-
 #include <string.h>
 
 bool tls_revocation_covers(const struct tls_revocation *self, const struct tls_identity *identity) {
@@ -12,7 +10,7 @@ bool tls_revocation_covers(const struct tls_revocation *self, const struct tls_i
     if (identity->not_before_s != self->cutoff_s) {
         return identity->not_before_s < self->cutoff_s;
     }
-    return !has_key && !MUTANT(REVOKE_SPARES_SAME_SECOND);
+    return !has_key;
 }
 
 bool tls_subject_is_valid(const char *subject) {

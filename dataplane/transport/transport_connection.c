@@ -14,7 +14,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 #include "dataplane/transport/transport_tls.h"
@@ -238,15 +237,14 @@ static struct transport_frame *take_fragment(struct transport_connection *conn) 
 static struct transport_frame *take_for_peer(struct transport_connection *conn) {
     struct transport_queue *queue = &conn->peer->queue;
     if (conn->large != NULL) {
-        const bool yields = queue->urgent != NULL && !MUTANT(LIVENESS_BEHIND_BULK);
-        return yields ? transport_queue_take(queue) : take_fragment(conn);
+        return queue->urgent != NULL ? transport_queue_take(queue) : take_fragment(conn);
     }
     struct transport_frame *frame = transport_queue_take(queue);
     if (frame == NULL || frame->buf.size <= TRANSPORT_FRAME_HEADER_SIZE + TRANSPORT_FRAGMENT_SIZE) {
         return frame;
     }
     const bool is_old = transport_hello_version(&conn->hello) < CLUSTER_VERSION_FRAGMENTS;
-    if (is_old && !MUTANT(FRAGMENTS_TO_OLD_PEER)) { return frame; }
+    if (is_old) { return frame; }
     conn->large = frame;
     return take_fragment(conn);
 }

@@ -5,7 +5,6 @@
 // With plain_peers a node dials with TLS first. A node without TLS closes such a connection without
 // a word, and then the next attempt at that address is plain.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 
@@ -136,7 +135,7 @@ static const struct tls_identity *identity_of(const struct transport_connection 
 // Goes backward, because closing a connection moves the last one to its place.
 void transport_close_revoked(struct transport *self) {
     struct tls_revoked *revoked = tls_keeper_revoked(self->config.tls);
-    for (uint32_t i = self->connections_count; i > 0 && !MUTANT(REVOKE_SPARES_OPEN_PEERS); i--) {
+    for (uint32_t i = self->connections_count; i > 0; i--) {
         struct transport_connection *conn =
             i <= self->connections_count ? self->connections[i - 1] : NULL;
         const struct tls_identity *identity = identity_of(conn);

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -120,8 +119,7 @@ static int verify(X509_STORE_CTX *check, void *unused) {
         self->failure = TRANSPORT_REFUSAL_OTHER_CLUSTER;
     } else if (self->peer.kind != TLS_NODE) {
         self->failure = TRANSPORT_REFUSAL_NOT_A_NODE;
-    } else if (tls_revoked_has(self->revoked, &self->identity) &&
-               !MUTANT(REVOKE_SPARES_HANDSHAKES)) {
+    } else if (tls_revoked_has(self->revoked, &self->identity)) {
         self->failure = TRANSPORT_REFUSAL_REVOKED;
         X509_STORE_CTX_set_error(check, X509_V_ERR_CERT_REVOKED);
     } else {

@@ -9,7 +9,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -109,11 +108,11 @@ static enum status seek_last(struct engine *store, const uint8_t *key,
 
 static void learn_bound(struct id_bounds *self, const uint8_t *key, uint64_t ticket) {
     uint8_t last[ID_BOUNDS_KEY_SIZE];
-    if (seek_last(self->store, key, last) != STATUS_OK && !MUTANT(BOUND_IGNORES_ERROR)) { return; }
+    if (seek_last(self->store, key, last) != STATUS_OK) { return; }
     struct slot *slot = slot_of(self, key);
     lock(self);
-    if (slot->ticket == ticket || MUTANT(BOUND_FROM_OLD_SEEK)) {
-        if (!MUTANT(BOUND_IGNORES_STORE)) { raise_bound(slot, last); }
+    if (slot->ticket == ticket) {
+        raise_bound(slot, last);
         slot->known = true;
     }
     unlock(self);
@@ -134,7 +133,7 @@ bool id_bounds_exclude(struct id_bounds *self, struct slice key) {
 static void report(struct id_bounds *self, const uint8_t *key) {
     struct slot *slot = slot_of(self, key);
     lock(self);
-    if (slot->known || !MUTANT(BOUND_MISSES_WRITE)) { raise_bound(slot, key); }
+    raise_bound(slot, key);
     unlock(self);
 }
 

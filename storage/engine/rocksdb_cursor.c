@@ -21,7 +21,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/rocksdb_internal.h"
 
@@ -141,7 +140,6 @@ static void ops_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *
     struct rocksdb_cursor *self = self_of(base);
     ASSERT(self->steps == NULL);
     ASSERT(skips_max > 0);
-    if (MUTANT(SKIPS_UNLIMITED)) { return; }
     self->skips_max = skips_max;
     self->steps = steps;
     if (!self->point) { self->perf = rocksdb_perfcontext_create(); }

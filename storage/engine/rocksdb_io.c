@@ -4,7 +4,6 @@
 // before RocksDB sees them.
 #include "storage/engine/rocksdb_io.h"
 
-#include "dataplane/base/mutant.h"
 #include "storage/engine/rocksdb_engine.h"
 
 #include <fcntl.h>
@@ -93,7 +92,7 @@ static bool await_space(const struct rocksdb_io *store, const char *path, size_t
         return store->reclaiming > 0 && ballast_release(store->ballast, size);
     }
     if (ballast_release(store->ballast, size)) { return true; }
-    if (!store->waits || MUTANT(FULL_FLUSH_FAILS)) { return false; }
+    if (!store->waits) { return false; }
     (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_NS}, NULL);
     return true;
 }
@@ -140,8 +139,6 @@ ssize_t rocksdb_io__write(int fd, const void *data, size_t size) {
 int rocksdb_io__statvfs(const char *path, struct statvfs *out) {
     if (statvfs(path, out) != 0) { return -1; }
     const struct rocksdb_io *store = store_of(path);
-    if (store != NULL && store->reclaiming > 0 && !MUTANT(FULL_DISK_STOPS_GC)) {
-        out->f_bfree = out->f_bavail = UINT32_MAX;
-    }
+    if (store != NULL && store->reclaiming > 0) { out->f_bfree = out->f_bavail = UINT32_MAX; }
     return 0;
 }

@@ -6,7 +6,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <dirent.h>
@@ -101,7 +100,7 @@ static enum status await_deletion(struct rocksdb_rewrite *self, const struct roc
     const enum status st = list_tables(store, &tables, err);
     if (st != STATUS_OK) { return st; }
     self->last_output = tables.newest;
-    self->done = tables.count == count_live(store, tables.newest) || MUTANT(PURGE_IGNORES_READERS);
+    self->done = tables.count == count_live(store, tables.newest);
     if (self->done) { return STATUS_OK; }
     return err_set(err, STATUS_UNAVAILABLE, "old table files are still in use");
 }

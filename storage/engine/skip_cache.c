@@ -8,7 +8,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 #include "storage/engine/skip_cache_internal.h"
 
@@ -102,7 +101,7 @@ static void on_put(struct engine_put_observer *observer, enum engine_family fami
                    struct slice key) {
     const struct skip_cache *self =
         (void *)((char *)observer - offsetof(struct skip_cache, observer));
-    for (uint32_t i = 0; i < self->count && !MUTANT(GAP_HIDES_PUT); i++) {
+    for (uint32_t i = 0; i < self->count; i++) {
         struct skip_search *search = self->searches[i];
         if (search->family == family && contains(search->range, key)) { split_gap(search, key); }
     }
@@ -157,7 +156,7 @@ static void done(struct job *job) {
         return;
     }
     self->running = false;
-    if (self->status != STATUS_OK && !MUTANT(GAP_HIDES_ERROR)) { drop_gaps(self); }
+    if (self->status != STATUS_OK) { drop_gaps(self); }
     truncate_gap(&self->range, self->found);
     for (uint32_t i = 0; i < self->gap_count; i++) {
         truncate_gap(&self->gaps[i], self->found);

@@ -57,10 +57,8 @@ static void try_freeze(struct write_buffer *self) {
 
 static bool accepts(const struct write_buffer *self, size_t cost) {
     if (self->failed || cost == SIZE_MAX) { return false; }
-    if (MUTANT(FULL_BUFFER_BLOCKS) && active_is_full(self)) { return false; }
-    const size_t memory = MUTANT(BUFFER_UNBOUNDED) ? 0 : atomic_load(&self->memory);
     return size_of(self, WRITE_BUFFER_ACTIVE) + cost <= ACTIVE_FACTOR * self->table_size &&
-           memory + cost <= MEMORY_FACTOR * self->table_size;
+           atomic_load(&self->memory) + cost <= MEMORY_FACTOR * self->table_size;
 }
 
 // --- Writing to the store ---
@@ -79,7 +77,7 @@ static enum status store_table(struct write_buffer *self, const struct write_tab
     }
     const enum status st = engine_write(self->store, self->store_batch, false);
     engine_batch_clear(self->store_batch);
-    return MUTANT(BUFFER_IGNORES_ERROR) ? STATUS_OK : st;
+    return st;
 }
 
 // The caller holds store_mutex.
@@ -87,12 +85,11 @@ static enum status store_oldest(struct write_buffer *self) {
     lock(&self->mutex);
     try_freeze(self);
     struct write_table *table = self->tables[WRITE_BUFFER_FROZEN];
-    if (MUTANT(BUFFER_RETIRED_EARLY)) { set_table(self, WRITE_BUFFER_FROZEN, NULL); }
     unlock(&self->mutex);
     if (table == NULL) { return STATUS_OK; }
 
     const enum status st = store_table(self, table);
-    if (st == STATUS_OK && !MUTANT(BOUND_NOT_RAISED)) { id_bounds_raise(self->bounds, table); }
+    if (st == STATUS_OK) { id_bounds_raise(self->bounds, table); }
 
     lock(&self->mutex);
     self->failed = st != STATUS_OK;
@@ -142,9 +139,9 @@ static bool try_buffer(struct write_buffer *self, const struct engine_batch *bat
 static enum status ops_write(struct engine *base, struct engine_batch *batch, bool sync) {
     struct write_buffer *self = write_buffer__of(base);
     if (!sync && try_buffer(self, batch)) { return STATUS_OK; }
-    enum status st = MUTANT(WRITE_PASSES_BUFFER) ? STATUS_OK : drain(self);
+    enum status st = drain(self);
     if (st == STATUS_OK) { st = engine_write(self->store, write_buffer__batch_spill(batch), sync); }
-    if (!MUTANT(BOUND_KEPT)) { id_bounds_clear(self->bounds); }
+    id_bounds_clear(self->bounds);
     return st;
 }
 
@@ -244,26 +241,8 @@ static uint32_t ops_memtable_percent(struct engine *base) {
     return engine_memtable_percent(write_buffer__of(base)->store);
 }
 
-// The bug FILTER_SEES_BUFFER.
-struct redirected_filters {
-    struct engine_filters base;  // first
-    struct engine_filters *filters;
-    struct engine *buffer;
-};
-
-static struct engine_filter *create_redirected(struct engine_filters *base, struct engine *store) {
-    const struct redirected_filters *self = (struct redirected_filters *)base;
-    (void)store;
-    return self->filters->create(self->filters, self->buffer);
-}
-
 // Filters read the store itself. Their cursors would keep tables alive for a whole compaction.
 static void ops_set_filters(struct engine *base, struct engine_filters *filters) {
-    if (MUTANT(FILTER_SEES_BUFFER) && filters != NULL) {
-        struct redirected_filters *redirected = mem_alloc(sizeof(*redirected));
-        *redirected = (struct redirected_filters){{create_redirected}, filters, base};
-        filters = &redirected->base;
-    }
     engine_set_filters(write_buffer__of(base)->store, filters);
 }
 

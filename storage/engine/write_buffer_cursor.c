@@ -4,7 +4,6 @@
 // nearest key is shown, from the newest source that has it.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "storage/engine/write_buffer_internal.h"
 
 struct source {
@@ -58,10 +57,9 @@ static void view_tables(struct cursor *self) {
             self->sources[i].table = tables[i];
         }
     }
-    const bool ignores = MUTANT(SCAN_PASSES_BUFFER) && !self->point;
     for (int i = 0; i < WRITE_BUFFER_TABLE_COUNT; i++) {
         struct source *it = &self->sources[i];
-        it->sequence = it->table != NULL && !ignores ? write_table_sequence(it->table) : 0;
+        it->sequence = it->table != NULL ? write_table_sequence(it->table) : 0;
     }
 }
 
@@ -73,8 +71,7 @@ static void ops_refresh(struct engine_cursor *base) {
     do {
         view_tables(self);
         engine_cursor_refresh(self->store);
-        if (MUTANT(CURSOR_BEFORE_BUFFER)) { view_tables(self); }
-    } while (is_outdated(self) && !MUTANT(CURSOR_MIXES_VIEWS));
+    } while (is_outdated(self));
 }
 
 // The tables end where the store's cursor ends. Like reach, this gives that cursor a new view.
@@ -163,7 +160,7 @@ static void pick(struct cursor *self) {
         if (source->entry == NULL) { continue; }
         if (!self->valid && engine_cursor_status(self->store) != STATUS_OK) { return; }
         const int order = self->valid ? compare(self, source->record.key, self->key) : -1;
-        if (order > 0 && !(MUTANT(BUFFER_ALWAYS_WINS) && self->point)) { continue; }
+        if (order > 0) { continue; }
         self->store_has_key = self->store_has_key && order == 0;
         self->shown = source;
         self->key = source->record.key;

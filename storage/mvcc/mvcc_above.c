@@ -4,7 +4,6 @@
 // cursor; of each key the newest versions come first, so it is over when the first one at or below
 // the timestamp comes.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
 #include "storage/mvcc/mvcc_skip_internal.h"
@@ -42,7 +41,7 @@ static enum status note_visible(struct climb *self, struct slice prefix, struct 
     if (st != STATUS_OK) { return st; }
     mvcc_expire(&version, self->above->ts);
     if (soonest != NULL) { *soonest = mvcc_sooner(*soonest, version.expires); }
-    if (newest || MUTANT(SPAN_HIDES_NEWER)) { mvcc__skip_note(&self->skip, prefix, &version); }
+    if (newest) { mvcc__skip_note(&self->skip, prefix, &version); }
     return STATUS_OK;
 }
 

@@ -24,7 +24,7 @@ static bool is_delete(struct slice key, struct slice value, struct hlc_ts at) {
     struct mvcc_version version;
     if (mvcc_version_decode(value, mvcc_key_ts(key), &version) != STATUS_OK) { return false; }
     mvcc_expire(&version, at);
-    return version.kind == MVCC_DELETE && (!version.retained || MUTANT(HOME_TOMBSTONE_LOST));
+    return version.kind == MVCC_DELETE && !version.retained;
 }
 
 bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice value) {
@@ -67,10 +67,9 @@ bool mvcc_dropper_drops(struct mvcc_dropper *self, struct slice key, struct slic
     if (mvcc_sieve_counts(&self->sieve, key, value)) {
         return MUTANT(EXPIRED_TOO_EARLY) && is_delete(key, value, self->now);
     }
-    if (MUTANT(HIDDEN_SHADOWS) && !is_delete(key, value, self->sieve.gc)) { return true; }
     if (!self->looked) { look(self, key); }
     if (hlc_before(mvcc_key_ts(key), self->newest)) { return true; }
-    if (!hlc_equal(mvcc_key_ts(key), self->newest) || MUTANT(DELETE_STAYS)) { return false; }
+    if (!hlc_equal(mvcc_key_ts(key), self->newest)) { return false; }
     if (!self->only_delete) { MARK("mvcc.delete_hides_older"); }
     return self->only_delete;
 }

@@ -4,7 +4,6 @@
 // a row, the more keys are left with a seek alone.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_internal.h"
 
 enum { DIRECT_SEEKS_MAX = 31 };
@@ -17,8 +16,8 @@ static bool is_at(const struct engine_cursor *cursor, struct slice prefix) {
 
 // Returns whether steps were enough.
 static bool try_steps(struct mvcc_stride *self, struct engine_cursor *cursor, struct slice prefix) {
-    if (self->seeks_left > 0 && !MUTANT(STEPS_BEFORE_EACH_SEEK)) {
-        self->seeks_left -= !MUTANT(SEEKS_NEVER_END);
+    if (self->seeks_left > 0) {
+        self->seeks_left--;
         return false;
     }
     for (int steps = 0; steps < MVCC_STEPS_MAX; steps++) {

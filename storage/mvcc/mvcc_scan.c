@@ -9,7 +9,6 @@
 // the value is put aside before each step; after a few steps one seek goes to the visible version
 // directly, and another back to where the walk goes on.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
 #include "storage/mvcc/mvcc_skip_internal.h"
@@ -76,7 +75,6 @@ static enum status show(struct walk *self, struct slice stored, struct hlc_ts ts
     enum status st = mvcc_version_decode(stored, ts, &version);
     if (st != STATUS_OK) { return st; }
     mvcc_expire(&version, self->scan->ts);
-    newest = newest || MUTANT(SPAN_HIDES_NEWER);
     mvcc__skip_note(&self->skip, self->current, newest ? &version : NULL);
     if (version.kind == MVCC_DELETE && !(version.retained && self->scan->tombstones)) {
         return STATUS_OK;

@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_internal.h"
 #include "storage/mvcc/mvcc_skip_internal.h"
 
@@ -18,7 +17,7 @@ enum { RUN_ROWS_MAX = 2048 };
 
 void mvcc_reader_use_spans(struct mvcc_reader *self, struct engine *cache) {
     ASSERT(self->scan == NULL);
-    self->spans = MUTANT(SPANS_UNUSED) ? NULL : cache;
+    self->spans = cache;
 }
 
 // --- Runs ---
@@ -58,7 +57,7 @@ void mvcc__skip_note(struct mvcc_skip *self, struct slice row, const struct mvcc
     if (self->cache == NULL) { return; }
     if (newest != NULL && newest->kind == MVCC_DELETE &&
         !(newest->retained && self->query.shows_retained)) {
-        if (self->rows == RUN_ROWS_MAX && !MUTANT(SPAN_ONLY_AT_END)) {
+        if (self->rows == RUN_ROWS_MAX) {
             add_run(self, edge_before(self, row));
             reset_run(self, NULL);
         }
@@ -148,7 +147,7 @@ struct engine_cursor *mvcc__skip_begin(struct mvcc_skip *self, struct mvcc_reade
 
 void mvcc__skip_end(struct mvcc_skip *self, bool complete) {
     if (self->cache == NULL) { return; }
-    if ((complete || MUTANT(SPAN_FROM_PARTIAL_WALK)) && is_worth_adding(self)) {
+    if (complete && is_worth_adding(self)) {
         add_run(self, bytes_copy(self->query.reverse ? self->query.start : self->query.end));
     }
     spans_guard_stop(self->cache, self->guard);

@@ -65,8 +65,8 @@ void raftlog__settle(struct raftlog_shard *shard) {
     const struct hlc_ts zero = {0};
     bounds->base_ceiling = at_base ? shard->base.ceiling : zero;
     bounds->base_timestamp = at_base ? shard->base.timestamp : zero;
-    const bool at_newest = bounds->last_index > bounds->trim_index &&
-                           bounds->last_index == shard->newest.index && !MUTANT(OPEN_REREADS_ENTRY);
+    const bool at_newest =
+        bounds->last_index > bounds->trim_index && bounds->last_index == shard->newest.index;
     bounds->last_term = at_newest ? shard->terms[shard->term_count - 1].term : 0;
     bounds->last_ceiling = at_newest ? shard->newest.ceiling : zero;
     bounds->last_timestamp = at_newest ? shard->newest.timestamp : zero;

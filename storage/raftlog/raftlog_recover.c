@@ -103,7 +103,7 @@ static enum status recover_checkpoint(struct recovery *self, struct slice record
 static bool skip_to_checkpoint(struct recovery *self, uint64_t lost) {
     struct raftlog_shard *shard = self->shard;
     if (shard == NULL || lost == 0 || lost > self->checkpoint.index ||
-        shard->bounds.trim_index >= self->checkpoint.index || MUTANT(CHECKPOINT_IGNORED)) {
+        shard->bounds.trim_index >= self->checkpoint.index) {
         return false;
     }
     // A checkpoint does not replace a vote.
@@ -295,7 +295,7 @@ static enum status recover_next(struct recovery *self) {
     }
     const enum status st = engine_cursor_status(cursor);
     if (skip_to_checkpoint(self, self->index + 1)) { return STATUS_OK; }
-    if (st == STATUS_CORRUPT || MUTANT(UNREADABLE_IS_DAMAGE)) { return skip_unreadable(self); }
+    if (st == STATUS_CORRUPT) { return skip_unreadable(self); }
     return refused(self, st, "the following records cannot be read (I/O error)");
 }
 

@@ -68,7 +68,7 @@ bool raftlog_repair(struct raftlog *self) {
         const struct raftlog_shard *shard = raftlog__find(self, id);
         if (kind == RAFTLOG_ENTRY) {
             raftlog__note_unreadable(self, id, index);
-        } else if (shard != NULL && !MUTANT(METADATA_NOT_REWRITTEN)) {
+        } else if (shard != NULL) {
             rewrite_metadata(self, shard);
             LOG_INFO("store.repaired", LOG_U64("shard", id.v), LOG_STR("from", "memory"));
         }

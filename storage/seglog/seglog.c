@@ -151,7 +151,6 @@ enum status seglog_open(const struct seglog_options *options, struct seglog **ou
     }
     seglog__lock(self);
     self->has_legacy_files = self->legacy == NULL;  // a crash may have left some
-    self->converting = MUTANT(CONVERTS_UNASKED);
     seglog__unlock_changed(self);
     *out_log = self;
     return STATUS_OK;

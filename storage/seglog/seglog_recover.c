@@ -198,9 +198,7 @@ static enum status scan(struct recovery *self, uint32_t synced, uint32_t limit) 
     struct seglog_stamp header;
     read_image(self, limit);
     const enum sector_state state = sector_state(self, 0, &header);
-    if (state != SECTOR_CURRENT && !MUTANT(SEGMENT_HEADER_IGNORED)) {
-        return state == SECTOR_UNREADABLE ? STATUS_IO : STATUS_CORRUPT;
-    }
+    if (state != SECTOR_CURRENT) { return state == SECTOR_UNREADABLE ? STATUS_IO : STATUS_CORRUPT; }
     self->position = self->last_group = 1;
     enum status st = STATUS_OK;
     while (st == STATUS_OK && self->position < limit) {
@@ -226,7 +224,7 @@ static enum status scan(struct recovery *self, uint32_t synced, uint32_t limit) 
 static enum status replay_sealed(struct recovery *self, const struct seglog_segment *segment) {
     struct seglog_group last = {.first = segment->summary};
     enum status st = read_group(self->log, &last, segment->end - segment->summary, true);
-    if (st != STATUS_OK || MUTANT(SUMMARY_IGNORED)) {
+    if (st != STATUS_OK) {
         report(self, segment->summary, st);
         return scan(self, segment->summary, segment->summary);
     }

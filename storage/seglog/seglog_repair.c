@@ -145,7 +145,7 @@ enum status seglog__protect(struct seglog *self) {
 // --- Copies of metadata ---
 
 void seglog_enable_copies(struct seglog *self) {
-    self->writes_copies = !MUTANT(METADATA_NOT_COPIED);
+    self->writes_copies = true;
 }
 
 void seglog__copies_encode(struct seglog *self, uint32_t first, struct buf *out) {

@@ -59,7 +59,7 @@ static uint32_t find_retired(const struct seglog *self, bool reusable) {
     for (uint32_t i = 0; i < self->retired_count; i++) {
         const struct seglog_segment *segment = &self->retired[i];
         const bool fits = segment->capacity == capacity && segment->end <= 2 * capacity;
-        const bool condemned = segment->id <= self->purge_id && !MUTANT(PURGE_REUSES_SEGMENT);
+        const bool condemned = segment->id <= self->purge_id;
         if ((self->legacy == NULL && fits && !condemned && i < count_max) == reusable) { return i; }
     }
     return self->retired_count;

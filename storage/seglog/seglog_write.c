@@ -160,6 +160,6 @@ enum status seglog__append(struct seglog *self, const struct seglog_batch *batch
     if (st == STATUS_OK && self->is_sealing) { st = seal(self); }
     const bool resumes = st == STATUS_NO_SPACE && self->legacy == NULL;  // a conversion starts over
     self->unfinished = resumes ? batch : NULL;
-    self->is_sealing = self->is_sealing && resumes && !MUTANT(FULL_LOG_SKIPS_SEAL);
+    self->is_sealing = self->is_sealing && resumes;
     return st;
 }

@@ -96,9 +96,7 @@ static void remove_here(struct snapshot__stock *self, struct slice end);
 static void clear_unread(struct snapshot__stock *self) {
     const struct slice end = bytes_slice(self->spans->items[self->span].end);
     self->key = buf_slice(&self->unread);
-    if (slice_compare(self->key, end) < 0 && !MUTANT(UNREAD_STOCK_STAYS)) {
-        remove_here(self, end);
-    }
+    if (slice_compare(self->key, end) < 0) { remove_here(self, end); }
     self->cleared[self->span] = true;
     self->at_own = self->at_staged = false;
     self->status = STATUS_OK;

@@ -6,7 +6,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "storage/engine/engine.h"
 
 #include <string.h>
@@ -106,7 +105,7 @@ void span_set_deinit(struct span_set *self) {
 }
 
 void span_set_trim(struct span_set *self, size_t size_max) {
-    while (self->size > size_max && !MUTANT(SPANS_UNBOUNDED)) {
+    while (self->size > size_max) {
         if (self->hand >= self->count) { self->hand = 0; }
         if (self->items[self->hand]->used) {
             self->items[self->hand++]->used = false;
@@ -140,7 +139,7 @@ static void merge_cheapest(struct span_set *self, uint32_t first, uint32_t last)
     double least = 0;
     for (uint32_t i = first; i < last; i++) {
         const double cost = merge_cost(self->items[i]->deaths, self->items[i + 1]->deaths, newest);
-        if (i == first || (cost < least && !MUTANT(SPANS_MERGE_BLINDLY))) {
+        if (i == first || cost < least) {
             at = i;
             least = cost;
         }
@@ -148,8 +147,7 @@ static void merge_cheapest(struct span_set *self, uint32_t first, uint32_t last)
     ASSERT(touches_next(self, at));
     struct span *left = steal(self, at);
     struct span *right = steal(self, at);
-    const struct span_deaths deaths =
-        MUTANT(SPAN_MERGE_BACKDATES) ? left->deaths : span_deaths_join(left->deaths, right->deaths);
+    const struct span_deaths deaths = span_deaths_join(left->deaths, right->deaths);
     (void)insert(self, at, (struct span){left->start, right->end, deaths, ++self->origins, true});
     destroy(left);
     destroy(right);
@@ -194,7 +192,7 @@ static void limit_fragments(struct span_set *self, uint32_t at, uint64_t origin)
     while (end < self->count && self->items[end]->origin == origin) {
         end++;
     }
-    if (end - first <= FRAGMENTS_MAX || MUTANT(SPAN_FRAGMENTS_PILE_UP)) { return; }
+    if (end - first <= FRAGMENTS_MAX) { return; }
     size_t longest = 0;
     for (uint32_t i = first + 1; i + 1 < end; i++) {
         const size_t size = common_prefix_size(self->items[i]);
@@ -232,8 +230,8 @@ void span_set_drop(struct span_set *self, struct slice start, struct slice end) 
 // --- Lookups ---
 
 static bool may_skip(const struct span *span, const struct span_query *query) {
-    return (!hlc_before(query->ts, span->deaths.last) || MUTANT(SPAN_HIDES_PAST)) &&
-           (!span->deaths.retained || !query->shows_retained || MUTANT(SPAN_HIDES_RETAINED));
+    return !hlc_before(query->ts, span->deaths.last) &&
+           (!span->deaths.retained || !query->shows_retained);
 }
 
 void span_set_find(struct span_set *self, const struct span_query *query, struct bytes **out_entry,

@@ -5,7 +5,6 @@
 #include "storage/spans/spans.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "storage/spans/spans_internal.h"
 
 #include <string.h>
@@ -87,8 +86,7 @@ static bool is_before(const struct bytes *a, const struct bytes *b) {
 void spans_add(struct engine *cache, const struct spans_guard *guard, const struct span *span) {
     struct spans *self = spans__of(cache);
     lock(self);
-    if (!guard->tracks &&
-        (guard->writes == atomic_load(&self->writes) || MUTANT(SPAN_FROM_OLD_VIEW))) {
+    if (!guard->tracks && guard->writes == atomic_load(&self->writes)) {
         span_set_add(&self->set, span->start, span->end, span->deaths);
     }
     for (uint32_t i = 0; i < guard->unwritten.count; i++) {
@@ -137,7 +135,7 @@ void spans__invalidate(struct spans *self, struct slice changes) {
     invalidate(&self->set, changes);
     span_set_trim(&self->set, self->limits.size_max);
     for (struct spans_guard *it = self->guards; it != NULL; it = it->next) {
-        if (!MUTANT(SPAN_MISSES_RACING_PUT)) { invalidate(&it->unwritten, changes); }
+        invalidate(&it->unwritten, changes);
     }
     unlock(self);
 }

@@ -3,7 +3,6 @@
 // writer needs to know about the cache. Removals count too: they may uncover an older version.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "storage/engine/engine_fault.h"
 #include "storage/spans/spans_internal.h"
 
@@ -23,24 +22,18 @@ static struct batch *batch_of(struct engine_batch *base) {
 
 static void batch_put(struct engine_batch *base, enum engine_family family, struct slice key,
                       struct slice head, struct slice tail) {
-    if (family == ENGINE_VERSION && !MUTANT(SPAN_HIDES_PUT)) {
-        spans__note(&batch_of(base)->changes, key, SLICE_EMPTY);
-    }
+    if (family == ENGINE_VERSION) { spans__note(&batch_of(base)->changes, key, SLICE_EMPTY); }
     engine_put_parts(batch_of(base)->inner, family, key, head, tail);
 }
 
 static void batch_remove(struct engine_batch *base, enum engine_family family, struct slice key) {
-    if (family == ENGINE_VERSION && !MUTANT(SPAN_OUTLIVES_REMOVAL)) {
-        spans__note(&batch_of(base)->changes, key, SLICE_EMPTY);
-    }
+    if (family == ENGINE_VERSION) { spans__note(&batch_of(base)->changes, key, SLICE_EMPTY); }
     engine_remove(batch_of(base)->inner, family, key);
 }
 
 static void batch_remove_range(struct engine_batch *base, enum engine_family family,
                                struct slice start, struct slice end) {
-    if (family == ENGINE_VERSION && !MUTANT(SPAN_OUTLIVES_RANGE)) {
-        spans__note(&batch_of(base)->changes, start, end);
-    }
+    if (family == ENGINE_VERSION) { spans__note(&batch_of(base)->changes, start, end); }
     engine_remove_range(batch_of(base)->inner, family, start, end);
 }
 
@@ -88,9 +81,8 @@ static enum status ops_write(struct engine *base, struct engine_batch *batch, bo
     ASSERT(batch->ops->put == batch_put);
     struct spans *self = spans__of(base);
     const struct slice changes = buf_slice(&batch_of(batch)->changes);
-    if (MUTANT(SPAN_CUT_TOO_EARLY)) { spans__invalidate(self, changes); }
     const enum status st = engine_write(self->store, batch_of(batch)->inner, sync);
-    if (!MUTANT(SPAN_CUT_TOO_EARLY)) { spans__invalidate(self, changes); }
+    spans__invalidate(self, changes);
     return st;
 }
 

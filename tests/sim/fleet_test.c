@@ -145,7 +145,7 @@ static void test_recovery_is_refused_with_its_cause(void **state) {
 }
 
 // Goal: the survivor goes on without what it has missed, and the driver makes it three again. The
-// lost nodes come back as a majority of the old members, and change nothing (RECOVER_UNFENCED).
+// lost nodes come back as a majority of the old members, and change nothing.
 static void test_recovery_loses_what_the_survivor_lacks(void **state) {
     (void)state;
     fleet_stop(fleet, 4);
@@ -172,8 +172,7 @@ static void test_recovery_loses_what_the_survivor_lacks(void **state) {
     assert_int_equal(catalog_setting(fleet_catalog(fleet, 1), CATALOG_KEY_REPAIR), 1);
 }
 
-// Goal: the survivor has missed changes of the members, and its report still counts
-// (RECOVER_OLD_EPOCH).
+// Goal: the survivor has missed changes of the members, and its report still counts.
 static void test_recovery_passes_members_that_the_survivor_has_missed(void **state) {
     (void)state;
     fleet_stop(fleet, 4);
@@ -247,7 +246,7 @@ static bool a_learner_has_the_new_log(void) {
 }
 
 // Goal: the survivor answers a second plan just before it carries out the first. Its new learner
-// then seems to lack a majority, and must not be recovered too (RECOVER_STALE_ANSWER).
+// then seems to lack a majority, and must not be recovered too.
 // Regression: a second recovery used a stale reply, chose a learner, and made two leaders.
 static void test_recovery_refuses_an_outdated_answer(void **state) {
     (void)state;
@@ -310,8 +309,7 @@ static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
     assert_false(holds_data(4));
 }
 
-// Goal: a node that was away, and one whose crash undoes the erasure, hold nothing in the end
-// (ERASE_OPEN_ONLY); another keyspace loses nothing.
+// Goal: a node that was away, and one whose crash undoes the erasure, hold nothing in the end; another keyspace loses nothing.
 static void test_erasure_reaches_every_node(void **state) {
     (void)state;
     fleet_stop(fleet, 4);
@@ -401,7 +399,7 @@ static void decommission(uint32_t node) {
                      CATALOG_NODE_DECOMMISSIONED);
 }
 
-// Goal: a hundred nodes come and go, and the last ones serve as the first did (DELETION_MISSED).
+// Goal: a hundred nodes come and go, and the last ones serve as the first did.
 static void test_places_of_nodes_return(void **state) {
     (void)state;
     for (uint32_t id = 7; id < 107; id++) {

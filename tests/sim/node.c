@@ -230,15 +230,6 @@ static void set_timer(struct sim_node *self) {
     sim_world_put(self->world, &self->timer, at);
 }
 
-// What a mutant of the release before does not know.
-static void set_release(const struct sim_node *self) {
-    bool mixed = (self->world->plan.faults >> SIM_FAULT_OLD_FORMAT & 1) != 0;
-    (void)mixed;
-#ifdef LIGHTCONE_MUTANTS
-    mutant_old_release = mixed && !self->upgraded;
-#endif
-}
-
 void sim_node_turn(struct sim_node *self) {
     struct sim_world *world = self->world;
     if (!self->touched) { return; }
@@ -246,7 +237,6 @@ void sim_node_turn(struct sim_node *self) {
     world->touched--;
     if (!self->up) { return; }
     world->acting = self;
-    set_release(self);
     sim_full_disk_turn(self);
     sim_workers_check_steps(self, node_core_turn);
     struct node_disk_status disk;
@@ -549,7 +539,7 @@ void sim_node_start(struct sim_node *self) {
         }
     }
     sim_upgrade_boot(&world->upgrade, self);
-    bool same = world->plan.mutant == SIM_MUTANT_SAME_BOOT || MUTANT(OLD_BOOT);
+    bool same = world->plan.mutant == SIM_MUTANT_SAME_BOOT;
     if (self->boot == 0 || !same) { self->boot++; }
     self->started_ns = world->now_ns;
     SIM_NOTE(world, self, SIM_TRACE_BOOT, "boot", self->boot, 0, 0);

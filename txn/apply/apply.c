@@ -99,8 +99,7 @@ void apply_set_observer(struct apply *self, const struct apply_observer *observe
 
 struct hlc_ts apply_expiry_bound(struct apply *self, struct shard_id shard) {
     const struct apply_shard *state = apply__shard(self, shard);
-    return state->expiry_bound_known || MUTANT(EXPIRY_BOUND_ASSUMED) ? state->expiry_bound
-                                                                     : HLC_MAX;
+    return state->expiry_bound_known ? state->expiry_bound : HLC_MAX;
 }
 
 struct hlc_ts apply_latest(struct apply *self, struct shard_id shard) {
@@ -111,7 +110,7 @@ void apply__forget(struct apply *self, struct apply_shard *shard) {
     outbox_index_destroy(shard->effects);
     shard->effects = NULL;
     shard->life = 0;
-    if (!MUTANT(WALK_OUTLIVES_STATE)) { apply__walks_drop(shard); }
+    apply__walks_drop(shard);
     apply__middle_drop(shard);
     if (!MUTANT(RECENT_KEPT)) { shard->recording = false; }
     if (self->splitting) { return; }

@@ -21,11 +21,11 @@
 enum status apply_may_merge(struct apply *self, struct shard_id id, struct hlc_ts now,
                             struct err *err) {
     const struct command_held *held = &apply__shard(self, id)->held;
-    if (held->fence.raised && !MUTANT(CEDE_FENCED)) {
+    if (held->fence.raised) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the keyspace is fenced by restore %" PRIu32, held->fence.restore.id);
     }
-    for (uint32_t i = 0; i < held->pin_count && !MUTANT(CEDE_PINNED); i++) {
+    for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         // A continuous backup never releases its pin, so the union takes that one over.
         if (hlc_before(pin->until, now) || command_pin_follows(pin)) { continue; }
@@ -223,7 +223,7 @@ static void join_garbage(const struct pair *self) {
         .used = {.gc = hlc_larger(left->used.gc, right->used.gc),
                  .timestamp = hlc_larger(left->used.timestamp, right->used.timestamp)},
     };
-    if (!MUTANT(UNION_NOT_SWEPT)) { apply__note_writes(self->left, (struct hlc_ts){1}, self->now); }
+    apply__note_writes(self->left, (struct hlc_ts){1}, self->now);
 }
 
 static void join_ranges(const struct pair *self) {

@@ -41,8 +41,8 @@ static const struct apply_walk *keys_of(struct apply *self, const struct command
 static void delete_keys(struct apply *self, const struct apply_walk *keys, struct hlc_ts ts,
                         struct hlc_ts prepared) {
     ASSERT(keys->count <= COMMAND_OPS_MAX);
-    struct mvcc_version version = {.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
-    if (!MUTANT(RANGE_DELETE_UNSTAMPED)) { version.writers = self->writer; }
+    struct mvcc_version version = {
+        .ts = ts, .prepared = prepared, .kind = MVCC_DELETE, .writers = self->writer};
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&keys->rows));
     for (uint32_t i = 0; i < keys->count; i++) {
@@ -244,10 +244,7 @@ static struct mvcc_version version_of(const struct command_mutation *mutation, s
     if (mutation->kind == COMMAND_PUT && (expires.v == 0 || hlc_before(ts, expires))) {
         return (struct mvcc_version){mutation->value, ts, prepared, MVCC_PUT, .expires = expires};
     }
-    if (expires.v != 0) {
-        MARK("apply.born_expired");
-        if (MUTANT(BORN_EXPIRED)) { ts = prepared = expires; }
-    }
+    if (expires.v != 0) { MARK("apply.born_expired"); }
     return (struct mvcc_version){.ts = ts, .prepared = prepared, .kind = MVCC_DELETE};
 }
 
@@ -262,7 +259,6 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE:
-        if (MUTANT(UNKNOWN_ENTRY_IGNORED) && mutant_old_release) { return; }
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE_RANGE:
@@ -288,8 +284,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
 static void put_record(struct apply *self, const struct command_mutation *put, struct hlc_ts ts,
                        struct hlc_ts prepared) {
     const struct command_meta before = meta_before(self, put->key, ts);
-    const struct command_meta after =
-        command_meta_next(before, put->meta, MUTANT(RECORD_CREATED_AT_PREPARE) ? prepared : ts);
+    const struct command_meta after = command_meta_next(before, put->meta, ts);
     uint8_t meta[COMMAND_META_SIZE_MAX];
     struct mvcc_version version = {put->value, ts, prepared, MVCC_PUT,
                                    .meta = command_meta_store(&after, meta)};
@@ -300,8 +295,7 @@ static void put_record(struct apply *self, const struct command_mutation *put, s
 
 static bool rewrites_newer(const struct command_mutation *mutation) {
     struct command_merge merge;
-    return command_merge_of(mutation, &merge) &&
-           (merge.type != COMMAND_MERGE_REGISTER || MUTANT(LATE_REGISTER_WALKS));
+    return command_merge_of(mutation, &merge) && merge.type != COMMAND_MERGE_REGISTER;
 }
 
 void apply__read_ahead(struct apply *self, const struct apply_shard *shard, struct slice commit,
@@ -487,7 +481,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
     ASSERT(opened == STATUS_OK);
     request.txn = reader.txn;
     if (is_repeat(self, shard, &request, out)) { return; }
-    out->status = apply__fence_admit(shard, reader.restore);
+    out->status = command_fence_admit(&shard->held.fence, reader.restore);
     if (out->status != STATUS_OK || is_locked(self, shard, reader.txn, request.commit, out)) {
         return;
     }

@@ -129,7 +129,7 @@ void apply_begin_turn(struct apply *self, uint32_t steps) {
         budget->reader = mvcc_reader_create(&budget->view.base);
         mvcc_reader_use_spans(budget->reader, self->engine);
     }
-    budget->view.steps = MUTANT(TURN_UNBOUNDED) ? UINT64_MAX : steps;
+    budget->view.steps = steps;
     budget->view.bytes = (uint64_t)steps * BYTES_PER_STEP;
     skip_cache_begin_turn(budget->skips, self->jobs, steps);
 }

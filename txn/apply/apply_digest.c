@@ -93,7 +93,7 @@ static struct state_digest *port_digest_open(void *ctx, struct shard_id id) {
     state->digest = hash64_u64(shard->applied) + hash64_u64(shard->timestamp.v);
     state->digest += held_digest(&shard->held) + fence_digest(&shard->held.fence);
     state->span_digests.of[STATE_SPAN_METADATA] = state->digest;
-    if (!MUTANT(RAW_DIGEST)) { state->sieve.gc = shard->held.gc; }
+    state->sieve.gc = shard->held.gc;
     return state;
 }
 

@@ -3,7 +3,6 @@
 // order may arrive late or twice.
 #include "txn/apply/apply_fence.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_internal.h"
 
@@ -29,12 +28,6 @@ void apply__fence_trim(struct command_held *held) {
     }
 }
 
-void apply__fence_split(const struct command_fence *left, struct command_fence *right) {
-    if (left->raised && MUTANT(FENCE_NOT_SPLIT)) { return; }
-    if (!left->raised && MUTANT(RUN_NOT_SPLIT)) { return; }
-    *right = *left;
-}
-
 static enum status raise_fence(struct apply_shard *shard, const struct command_fence_order *order,
                                struct hlc_ts now) {
     struct command_fence *fence = &shard->held.fence;
@@ -44,7 +37,7 @@ static enum status raise_fence(struct apply_shard *shard, const struct command_f
         return STATUS_PERMISSION_DENIED;
     }
     fence->restore = order->restore;
-    if (!same || (!fence->raised && MUTANT(SAME_RUN_REFENCES))) {
+    if (!same) {
         fence->raised = true;
         fence->since = now;
         fence->frozen = HLC_ZERO;
@@ -53,39 +46,36 @@ static enum status raise_fence(struct apply_shard *shard, const struct command_f
         fence->note = order->note;
     }
     const bool draining = fence->raised && lock_table_count(shard->locks) > 0;
-    return draining && !MUTANT(FENCE_SKIPS_PREPARED) ? STATUS_ABORTED_RETRY : STATUS_OK;
+    return draining ? STATUS_ABORTED_RETRY : STATUS_OK;
 }
 
 // FREEZE, DECIDE and LIFT.
 static enum status advance(struct apply_shard *shard, const struct command_fence_order *order) {
     struct command_fence *fence = &shard->held.fence;
-    if (order->restore.id != fence->restore.id ||
-        (order->restore.run != fence->restore.run && !MUTANT(STALE_RUN_DECIDES))) {
+    if (order->restore.id != fence->restore.id || order->restore.run != fence->restore.run) {
         return STATUS_PERMISSION_DENIED;
     }
     if (!fence->raised) { return STATUS_OK; }
     if (order->action == COMMAND_FENCE_FREEZE) {
-        if (fence->frozen.v == 0 || MUTANT(F_CHOSEN_AGAIN)) { fence->frozen = order->at; }
+        if (fence->frozen.v == 0) { fence->frozen = order->at; }
         return STATUS_OK;
     }
-    if (fence->decision == COMMAND_FENCE_UNDECIDED || MUTANT(DECISION_VOLATILE)) {
+    if (fence->decision == COMMAND_FENCE_UNDECIDED) {
         fence->decision = order->decision;
         fence->reopened = order->at;
     }
     if (order->action != COMMAND_FENCE_LIFT) { return STATUS_OK; }
     fence->raised = false;
     // No restore writes to a fenced home, so all of its snapshots stay valid.
-    if (!shard_key_is_in_home(bytes_slice(shard->range_start)) && !MUTANT(GAP_FORGOTTEN)) {
+    if (!shard_key_is_in_home(bytes_slice(shard->range_start))) {
         add_gap(fence, (struct command_gap){fence->frozen, fence->reopened});
     }
-    if (MUTANT(RUN_FORGOTTEN)) { fence->restore = (struct command_restore){0}; }
     return STATUS_OK;
 }
 
 // The later version of the keyspace wins; within one version, the seal does.
 static void set_seal(struct command_fence *fence, bool sealed, uint64_t version) {
-    if (version > fence->seal_version || (sealed && version == fence->seal_version) ||
-        MUTANT(SEAL_UNORDERED)) {
+    if (version > fence->seal_version || (sealed && version == fence->seal_version)) {
         fence->sealed = sealed;
         fence->seal_version = version;
     }
@@ -127,10 +117,6 @@ enum status apply__fence_order(struct apply_shard *shard, const struct log_entry
         break;
     }
     return STATUS_OK;
-}
-
-enum status apply__fence_admit(const struct apply_shard *shard, struct command_restore writer) {
-    return MUTANT(FENCE_AT_GATEWAY) ? STATUS_OK : command_fence_admit(&shard->held.fence, writer);
 }
 
 const struct command_fence *apply_fence(struct apply *self, struct shard_id id) {

@@ -247,7 +247,7 @@ void apply_flush_done(struct apply *self, bool flushed) {
 
 void apply__filters_revoke(struct apply *self, struct apply_shard *shard) {
     shard->garbage = (struct apply_garbage){.used = shard->garbage.used};
-    if (self->filters == NULL || MUTANT(FILTER_NOT_REVOKED)) { return; }
+    if (self->filters == NULL) { return; }
     struct apply__spans spans;
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < spans.count && i != APPLY_SPAN_EFFECTS; i++) {

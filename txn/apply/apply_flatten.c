@@ -8,7 +8,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_internal.h"
@@ -70,7 +69,7 @@ static void recover(struct apply *self) {
         }
     }
     self->flattening.next_name = name;
-    if (!MUTANT(FLATTEN_LEAVES_COPY)) { apply__spaces_clear(self, name, UINT64_MAX); }
+    apply__spaces_clear(self, name, UINT64_MAX);
     apply__write_batch(self);
 }
 
@@ -92,7 +91,7 @@ static bool is_due(const struct apply *self, const struct apply_shard *shard, bo
 // result may have won there, and must keep hiding the loser.
 static void include_shard(const struct apply *self, struct apply_copy *copy,
                           struct apply_shard *shard, const struct bytes *after) {
-    if (apply__lineage_merges(after) > 0 && !MUTANT(FLATTEN_DROPS_WINNER)) {
+    if (apply__lineage_merges(after) > 0) {
         copy->age.now = HLC_ZERO;
         return;
     }
@@ -257,10 +256,9 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
         copy->next = (struct txn_id){0};
     }
     apply__write_batch(self);
-    // Filters go by the lists as they are when a flush ends, so that flush has to cover them.
-    const bool may_finish = !self->is_flushing || MUTANT(FLATTEN_DURING_FLUSH);
     const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
-    if (may_finish && finish(self)) {
+    // Filters go by the lists as they are when a flush ends, so that flush has to cover them.
+    if (!self->is_flushing && finish(self)) {
         return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
     }
     return count_max == 0 ? APPLY_FLATTEN_MORE : APPLY_FLATTEN_IDLE;

@@ -23,7 +23,7 @@ struct command_gaps apply__gaps_at(const struct apply *self, const struct apply_
         gaps.newer_us += hlc_wall_us(now) - limit_us;
         gaps.due = hlc_add_us(gaps.due, hlc_wall_us(now) - limit_us);
     }
-    if (gaps.older_us != 0 && (hlc_before(now, gaps.due) || MUTANT(GAPS_KEPT))) { return gaps; }
+    if (gaps.older_us != 0 && hlc_before(now, gaps.due)) { return gaps; }
     if (gaps.newer_us == 0) { return (struct command_gaps){0}; }
     return (struct command_gaps){.older_us = gaps.newer_us, .due = hlc_add_us(now, self->kept_us)};
 }
@@ -40,9 +40,7 @@ void apply__advance(struct apply *self, struct apply_shard *shard, struct hlc_ts
     if (is_home(shard)) {
         const struct hlc_ts due = shard->held.gaps.due;
         shard->held.gaps = apply__gaps_at(self, shard, now);
-        if (!hlc_equal(shard->held.gaps.due, due) && !MUTANT(GAPS_NOT_STORED)) {
-            apply__held_store(self, shard, now);
-        }
+        if (!hlc_equal(shard->held.gaps.due, due)) { apply__held_store(self, shard, now); }
     }
     shard->timestamp = hlc_larger(shard->timestamp, now);
     self->largest = hlc_larger(self->largest, now);

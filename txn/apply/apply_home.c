@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_stamp.h"
 #include "txn/crdt/crdt.h"
 
@@ -50,9 +49,8 @@ bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *vers
 static struct mvcc_version version_before(struct apply *self, struct slice key,
                                           const struct crdt_write *write) {
     const struct apply_shard *shard = apply__shard(self, self->applying);
-    const bool is_known = shard->expiry_bound_known || MUTANT(HOME_SHARES_FORGOTTEN);
     struct mvcc_version version = {.kind = MVCC_DELETE};
-    if (write->kind == COMMAND_MERGE || shard->has_shares || !is_known) {
+    if (write->kind == COMMAND_MERGE || shard->has_shares || !shard->expiry_bound_known) {
         (void)apply__value_at(self, key, write->ts, HLC_ZERO, &version);
     }
     return version;
@@ -65,7 +63,7 @@ static void add_pending(void *ctx, const struct lock_holder *holder, struct slic
     struct command_merge merge;
     const enum status st = command_merge_decode(encoded, &merge);
     ASSERT(st == STATUS_OK);
-    if (!MUTANT(HOME_IGNORES_PREPARED)) { crdt_pending_add(ctx, &merge); }
+    crdt_pending_add(ctx, &merge);
 }
 
 static bool is_valid_join(const struct crdt_write *write) {
@@ -146,7 +144,7 @@ void apply__home_write(struct apply *self, const struct command_mutation *mutati
     }
     fold(self, key, &write, &version, own);
     if (write.kind != COMMAND_MERGE || !command_merge_shares(&write.merge) ||
-        write.merge.type == COMMAND_MERGE_REGISTER || MUTANT(HOME_LATE_MERGE_LOST)) {
+        write.merge.type == COMMAND_MERGE_REGISTER) {
         return;
     }
     apply__load_above(self, key, ts);

@@ -2,7 +2,6 @@
 // Adds the effects and outcomes of a backup to a shard. Records of other shards are skipped, and an
 // id that has an outcome keeps it.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_gaps.h"
 #include "txn/apply/apply_journal.h"
 
@@ -15,7 +14,6 @@ static void import_effect(struct apply *self, const struct apply_shard *shard,
     memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, fact->start.data, fact->start.size);
     struct command_effect effect = {slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + fact->start.size),
                                     fact->topic, fact->position};
-    if (MUTANT(EFFECT_RENAMED)) { effect.position.commit = self->effects_at; }
     apply__set_effect(self, shard, &effect, SLICE_EMPTY, value);
 }
 
@@ -46,7 +44,7 @@ void apply__import(struct apply *self, struct apply_shard *shard, const struct l
         return;
     }
     // Receivers would take new effects for old ones if their positions were lower.
-    if (!hlc_before(import.at, entry->timestamp) && !MUTANT(IMPORTED_FROM_FUTURE)) {
+    if (!hlc_before(import.at, entry->timestamp)) {
         out->status = STATUS_CLOCK_AHEAD;
         return;
     }

@@ -6,7 +6,6 @@
 #include "txn/apply/apply_journal.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>
@@ -87,7 +86,7 @@ void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
                            const struct command_effect *effect, struct slice head,
                            struct slice tail) {
     const bool removes = tail.size == 0;
-    if (!apply__has_journal(shard) || (removes && MUTANT(CONSUMED_AFTER_T))) { return; }
+    if (!apply__has_journal(shard)) { return; }
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
     struct buf value;
     buf_init(&value, COMMAND_RECORDS_SIZE);
@@ -103,7 +102,7 @@ void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
         put(self, shard, &record, removes ? record.version : HLC_ZERO);
     } else if (st != STATUS_NOT_FOUND) {
         FATAL("cannot retain an outbox message for a backup: %s", status_text(st));
-    } else if (hlc_before(record.version, shard->timestamp) && !MUTANT(REMOVAL_NOT_BACKDATED)) {
+    } else if (hlc_before(record.version, shard->timestamp)) {
         backdate_removal(self, shard, record);
     }
     buf_deinit(&value);
@@ -150,7 +149,7 @@ void apply__journal_follow_pins(struct apply *self, struct apply_shard *shard, s
     const struct hlc_ts needed = needed_after(&shard->held, now);
     const bool pinned = !hlc_equal(needed, HLC_MAX);
     if (!apply__has_journal(shard)) {
-        if (pinned) { *after = MUTANT(JOURNAL_CLAIMS_PAST) ? (struct hlc_ts){1} : now; }
+        if (pinned) { *after = now; }
         return;
     }
     if (!hlc_before(*after, needed)) { return; }
@@ -213,14 +212,13 @@ void apply__journal_absorb(struct apply *self, struct apply_shard *left,
     if (!apply__has_journal(left) && !apply__has_journal(right)) { return; }
     if (apply__has_journal(left) && apply__has_journal(right)) {
         journal->after = hlc_larger(journal->after, right->held.journal.after);
-    } else if (!MUTANT(ABSORB_KEEPS_JOURNAL)) {
+    } else {
         journal->after = now;
     }
     uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
     uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
     engine_remove_range(self->batch, ENGINE_LOCAL, apply__journal_bound(left->id, HLC_ZERO, low),
                         apply__journal_bound(left->id, journal->after, high));
-    const bool copied =
-        MUTANT(RIGHT_JOURNAL_LOST) || !apply__has_journal(right) || copy(self, right, left);
+    const bool copied = !apply__has_journal(right) || copy(self, right, left);
     ASSERT(copied);  // the CEDE has checked the size
 }

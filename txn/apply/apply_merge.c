@@ -13,7 +13,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/port/env.h"
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
@@ -114,13 +113,12 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
         return APPLY_MERGE_OF_ANOTHER_TYPE;
     }
     const struct hlc_ts expires = found ? newest.expires : HLC_ZERO;
-    if (found && expires.v == 0 && merge.expiry.kind != COMMAND_EXPIRES_NEVER &&
-        !MUTANT(INCREMENT_IGNORES_TTL)) {
+    if (found && expires.v == 0 && merge.expiry.kind != COMMAND_EXPIRES_NEVER) {
         commit->rejection = COMMAND_REJECTED_TTL;
         commit->newer = newest.ts;
         return APPLY_MERGE_IS_PERMANENT;
     }
-    if (!MUTANT(MERGE_PAST_EXPIRY)) { commit->until = mvcc_sooner(commit->until, expires); }
+    commit->until = mvcc_sooner(commit->until, expires);
     struct buf merged;
     buf_init(&merged, MERGED_SIZE_MAX);
     st = command_merge_apply(&merge, found ? newest.value : SLICE_EMPTY, found, &merged);
@@ -202,7 +200,7 @@ static void fold(struct apply *self, const struct folding *folding,
 static void fold_above(struct apply *self, const struct folding *folding, struct hlc_ts ts,
                        struct hlc_ts expires) {
     const enum mvcc_kind kind = apply_merge_kind(folding->merge.type);
-    const struct hlc_ts end = expires.v == 0 || MUTANT(MERGE_CROSSES_EXPIRY) ? HLC_MAX : expires;
+    const struct hlc_ts end = expires.v == 0 ? HLC_MAX : expires;
     struct mvcc_version version;
     apply__load_above(self, folding->key, ts);
     while (apply_merged_after(&self->merged, folding->key, ts, &version) && version.kind == kind &&
@@ -228,9 +226,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
         own.writers = command_writers_add(version.writers, self->writer, writers);
     }
     const bool continues = found && version.kind == kind && !command_merge_replaces(&folding.merge);
-    own.expires = continues && !MUTANT(INCREMENT_EXTENDS_TTL)
-                      ? version.expires
-                      : command_expiry_time(folding.merge.expiry, ts);
+    own.expires = continues ? version.expires : command_expiry_time(folding.merge.expiry, ts);
     if (own.expires.v != 0 && !hlc_before(ts, own.expires)) {
         const struct mvcc_version expired = {
             .ts = ts, .prepared = prepared, .kind = MVCC_DELETE, .writers = own.writers};

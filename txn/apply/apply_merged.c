@@ -9,7 +9,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #define uthash_malloc(size)  mem_alloc(size)
 #define uthash_free(p, size) mem_free(p)
@@ -87,10 +86,7 @@ void apply_merged_put(struct apply_merged *self, struct slice key,
                       const struct mvcc_version *version, bool dirty) {
     struct apply_merged_key *entry = find_or_add(self, key);
     ARRAY_RESERVE(entry->versions, entry->count, entry->capacity, 4);
-    const size_t size = MUTANT(MERGED_SIZE_IGNORED)
-                            ? 0
-                            : version->value.size + version->meta.size + version->writers.size;
-    self->size += size;
+    self->size += version->value.size + version->meta.size + version->writers.size;
     struct merged_version copy = {*version, dirty};
     copy.version.value = slice_make(copy_of(version->value), version->value.size);
     if (version->meta.size > 0) { copy.version.meta.data = copy_of(version->meta); }

@@ -87,7 +87,6 @@ static bool known_already(struct apply *self, struct apply_shard *shard,
 
 bool apply_preview_prepare(struct apply *self, struct shard_id shard, struct slice payload,
                            struct hlc_ts now, struct codec_writer *w) {
-    if (MUTANT(RETRY_PREPARE_LOGGED)) { return false; }
     const struct command_prepare_view prepare = command_prepare_of(payload);
     struct command_txn_answer answer;
     if (!known_already(self, apply__shard(self, shard), &prepare, now, &answer)) { return false; }
@@ -179,7 +178,7 @@ static enum status prepare_anew(struct apply *self, struct apply_shard *shard,
     record.state = COMMAND_TXN_PREPARED;
     record.prepared = entry->timestamp;
     record.until = out->until;
-    if (!MUTANT(INCREMENT_VALUE_LOST)) { record.counters = out->counters; }
+    record.counters = out->counters;
     record.prepare = entry->payload;
     apply__record_put(self, shard, prepare->txn, &record);
     const struct lock_holder holder = {.txn = prepare->txn,
@@ -208,7 +207,8 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
             answer = (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
                                                  .reason = COMMAND_REASON_HORIZON};
         } else {
-            out->status = apply__fence_admit(shard, command_commit_restore(prepare.part));
+            out->status =
+                command_fence_admit(&shard->held.fence, command_commit_restore(prepare.part));
             if (out->status != STATUS_OK) { return; }
             out->status = prepare_anew(self, shard, &prepare, entry, &answer);
             if (out->status != STATUS_OK) { return; }

@@ -4,7 +4,6 @@
 #include "txn/apply/apply_purge.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
 
@@ -39,7 +38,7 @@ static enum status read_segment(struct apply_purge_walk *self, struct engine *st
         const struct slice key = engine_cursor_key(cursor);
         const struct slice value = engine_cursor_value(cursor);
         if (slice_compare(key, bytes_slice(self->end)) >= 0) { break; }
-        *out_has_garbage |= !mvcc_sieve_counts(&sieve, key, value) && !MUTANT(PURGE_TRUSTS_FILTER);
+        *out_has_garbage |= !mvcc_sieve_counts(&sieve, key, value);
         size += key.size + value.size;
         if (size < self->segment_size || self->compactions > 0) { continue; }
         ASSERT(key.size > ENGINE_VERSION_SUFFIX_SIZE);

@@ -261,7 +261,7 @@ static bool are_rivals_resolved(struct apply *self, const struct apply_shard *sh
     (void)record_read(self, shard, txn, &value, &stored);
     const struct hlc_ts newest = newest_rival(&stored);
     buf_deinit(&value);
-    return !MUTANT(RIVALS_STAY) && (!hlc_before(resolved, newest) || MUTANT(RIVAL_FORGOTTEN_EARLY));
+    return !hlc_before(resolved, newest) || MUTANT(RIVAL_FORGOTTEN_EARLY);
 }
 
 void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,

@@ -2,7 +2,6 @@
 // One page of an export. An effect that was pending at T is either still there in the first pass,
 // or in some shard's journal by the second. One that goes in between is exported twice.
 // A merge can bring records in before the cursor, which then steps back and repeats others.
-#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
 
@@ -61,7 +60,7 @@ static enum status take_outcome(struct paging *self, struct slice key, struct sl
     const struct hlc_ts came = hlc_larger(outcome.timestamp, self->shard->held.journal.imported);
     if (outcome.status != STATUS_OK || !hlc_before(request->outcomes_after, came) ||
         apply__is_old(self->apply->kept_us, outcome.timestamp, request->at) ||
-        (hlc_before(request->at, outcome.timestamp) && !MUTANT(OUTCOME_AFTER_T))) {
+        hlc_before(request->at, outcome.timestamp)) {
         return STATUS_OK;
     }
     uint8_t name[COMMAND_RECORD_KEY_SIZE_MAX];
@@ -84,8 +83,7 @@ static enum status take(struct paging *self, struct slice key, struct slice valu
 // Returns what the pass has yet to read of this shard.
 static struct snapshot_span rest_of(struct paging *self, uint8_t space[APPLY_OUTCOME_KEY_SIZE]) {
     const struct command_export *request = self->request;
-    const bool resumes =
-        hlc_equal(request->place.merged, self->shard->held.merged) || MUTANT(EXPORT_SKIPS_ABSORBED);
+    const bool resumes = hlc_equal(request->place.merged, self->shard->held.merged);
     const struct slice from = resumes ? request->place.from : SLICE_EMPTY;
     struct snapshot_span span = self->spans.items[APPLY_SPAN_EFFECTS];
     if (self->pass == COMMAND_PASS_OUTCOMES) {
@@ -176,7 +174,7 @@ static enum status fill(struct paging *self) {
 
 // A merge and a split leave the journal of these keys with some earlier shard.
 static bool must_restart(const struct paging *self) {
-    return self->pass == COMMAND_PASS_JOURNAL && !MUTANT(EXPORT_SKIPS_MOVED) &&
+    return self->pass == COMMAND_PASS_JOURNAL &&
            hlc_before(command_export_floor(self->request), self->shard->held.journal.moved);
 }
 

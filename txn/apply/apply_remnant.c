@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
@@ -75,18 +74,14 @@ static bool record_abort(void *ctx, const struct lock_holder *holder) {
 void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct slice key) {
     ASSERT(!shard_is_remnant(shard->id));
     if (shard->hollow || shard->applied == 0 || self->env == NULL ||
-        !env_has_version(self->env, CLUSTER_VERSION_RANGE_RECOVERY) || MUTANT(NO_REMNANT)) {
+        !env_has_version(self->env, CLUSTER_VERSION_RANGE_RECOVERY)) {
         return;
     }
     MARK("apply.remnant");
     // Later entries have later timestamps, and nothing commits below its prepare.
     const struct hlc_ts before_prepared = {lock_table_min_prepared(shard->locks).v - 1};
-    const struct hlc_ts complete = MUTANT(REMNANT_CLAIMS_PREPARED)
-                                       ? shard->timestamp
-                                       : hlc_smaller(shard->timestamp, before_prepared);
-    if (!MUTANT(REMNANT_KEEPS_PREPARED)) {
-        lock_table_each(shard->locks, record_abort, &(struct aborting){self, shard});
-    }
+    const struct hlc_ts complete = hlc_smaller(shard->timestamp, before_prepared);
+    lock_table_each(shard->locks, record_abort, &(struct aborting){self, shard});
     apply__space_close(self, shard);
     create(self, shard, key, complete);
     apply__range_set(self, shard,
@@ -96,7 +91,7 @@ void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct 
 static void trim(struct apply *self, struct apply_shard *remnant, const struct shard_range *taken) {
     struct shard_range rest = apply_range(self, remnant->id);
     const bool has_head = shard_range_splits_at(&rest, taken->start);
-    const bool has_tail = shard_range_splits_at(&rest, taken->end) && !MUTANT(REMNANT_LOSES_TAIL);
+    const bool has_tail = shard_range_splits_at(&rest, taken->end);
     apply__filters_revoke(self, remnant);
     if (has_head && has_tail) { create(self, remnant, taken->end, complete_of(self, remnant->id)); }
     if (has_head) {

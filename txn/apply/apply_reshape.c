@@ -47,7 +47,7 @@ enum status apply__reshape(struct apply *self, struct apply_shard *shard,
     if (trims) { apply__erase(self, reshape->end, held.end); }
     apply__forget_stage(self, shard);
     apply__range_set(self, shard, &(struct shard_range){reshape->epoch, held.start, reshape->end});
-    if (shard->held.ceded && !MUTANT(RESHAPE_KEEPS_CEDE)) {
+    if (shard->held.ceded) {
         shard->held.ceded = false;
         apply__held_store(self, shard, HLC_ZERO);
     }

@@ -320,7 +320,7 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
                            struct hlc_ts now, struct codec_writer *w) {
     uint32_t count = 0;
     struct command_resolution *items = decode(payload, &count);
-    bool is_known = items != NULL && !MUTANT(RETRY_ABORT_LOGGED);
+    bool is_known = items != NULL;
     for (uint32_t i = 0; is_known && i < count; i++) {
         struct resolving resolving = {
             .apply = self, .shard = apply__shard(self, shard), .item = &items[i], .now = now};

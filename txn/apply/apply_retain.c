@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_fence.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_journal.h"
@@ -79,13 +78,13 @@ void apply__held_load(struct apply *self, struct apply_shard *shard) {
 void apply__held_split(struct apply *self, const struct apply_shard *left,
                        struct apply_shard *right) {
     command_held_deinit(&right->held);
-    apply__fence_split(&left->held.fence, &right->held.fence);
+    right->held.fence = left->held.fence;
     right->held.gc = left->held.gc;
     right->held.merged = left->held.merged;
-    if (!MUTANT(GAPS_NOT_SPLIT)) { right->held.gaps = left->held.gaps; }
+    right->held.gaps = left->held.gaps;
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
-    if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
+    if (left->held.pin_count > 0) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
         memcpy(right->held.pins, left->held.pins, left->held.pin_count * sizeof(*left->held.pins));
@@ -120,9 +119,7 @@ static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts f
             frontier = hlc_smaller(frontier, held->pins[i].at);
         }
     }
-    if (held->fence.raised && !MUTANT(GC_PASSES_FENCE)) {
-        frontier = hlc_smaller(frontier, held->fence.since);
-    }
+    if (held->fence.raised) { frontier = hlc_smaller(frontier, held->fence.since); }
     return frontier;
 }
 
@@ -133,8 +130,7 @@ static void override_pins(struct command_held *held, const struct command_retain
     for (uint32_t i = held->pin_count; i > 0 && owner.size > 0; i--) {
         const struct command_pin *pin = &held->pins[i - 1];
         if (hlc_before(pin->at, order->at) &&
-            (slice_has_prefix(slice_from_string(pin->owner), owner) ||
-             MUTANT(FLOOR_DROPS_ANY_PIN))) {
+            slice_has_prefix(slice_from_string(pin->owner), owner)) {
             remove_pin(held, i - 1);
         }
     }
@@ -142,8 +138,8 @@ static void override_pins(struct command_held *held, const struct command_retain
 
 static void move_frontier(struct apply_shard *shard, const struct log_entry *entry,
                           struct hlc_ts want) {
-    struct hlc_ts gc = MUTANT(ABOVE_CLOSED) ? want : hlc_smaller(want, entry->closed);
-    if (!MUTANT(PINS_AT_LEADER)) { gc = below_pins(&shard->held, gc, entry->timestamp); }
+    const struct hlc_ts gc =
+        below_pins(&shard->held, hlc_smaller(want, entry->closed), entry->timestamp);
     if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
     shard->held.gc = hlc_larger(shard->held.gc, gc);
     apply__fence_trim(&shard->held);
@@ -162,14 +158,12 @@ static enum status set_pin(struct command_held *held, const struct command_retai
                            struct hlc_ts now) {
     const uint32_t at = find_pin(held, order->id);
     const struct hlc_ts until = at < held->pin_count ? held->pins[at].until : HLC_ZERO;
-    if (hlc_before(until, order->until_min) && !MUTANT(RENEWS_LOST_PIN)) {
-        return STATUS_SNAPSHOT_TOO_OLD;
-    }
-    if (order->at.v != 0 && hlc_before(order->at, held->gc) && !MUTANT(PIN_TOO_LATE)) {
+    if (hlc_before(until, order->until_min)) { return STATUS_SNAPSHOT_TOO_OLD; }
+    if (order->at.v != 0 && hlc_before(order->at, held->gc)) {
         MARK("apply.pin_too_late");
         return STATUS_SNAPSHOT_TOO_OLD;
     }
-    if (at == held->pin_count && !MUTANT(PIN_IN_FENCE)) {
+    if (at == held->pin_count) {
         // A backup that names no time takes that of this entry.
         const struct hlc_ts wanted = order->at.v != 0 ? order->at : now;
         if (hlc_before(command_fence_read_limit(&held->fence), wanted)) {
@@ -186,14 +180,14 @@ static enum status set_pin(struct command_held *held, const struct command_retai
                              .until = hlc_add_us(now, order->ttl_us), .effects = order->effects};
     memcpy(held->pins[at].owner, order->owner, sizeof(order->owner));
     ASSERT(held->pin_count <= COMMAND_PINS_MAX);  // or the record would not decode
-    ASSERT(!hlc_before(held->pins[at].at, held->gc) || MUTANT(PIN_TOO_LATE));
+    ASSERT(!hlc_before(held->pins[at].at, held->gc));
     return STATUS_OK;
 }
 
 // The pins of a shard that cedes are renewed all the time, so the owner of one that finds no room
 // gets an error at once.
 void apply__pins_absorb(struct command_held *held, const struct command_held *right) {
-    for (uint32_t i = 0; i < right->pin_count && !MUTANT(RIGHT_PINS_LOST); i++) {
+    for (uint32_t i = 0; i < right->pin_count; i++) {
         const struct command_pin *pin = &right->pins[i];
         const uint32_t at = find_pin(held, pin->id);
         if (at == COMMAND_PINS_MAX || !command_pin_follows(pin)) { continue; }
@@ -244,9 +238,7 @@ static void drop_inherited_if_followed(struct command_held *held) {
         if (command_backup_is_inherited(id)) { remove_backup(&own, id); }
     }
     command_backup_add(&worst, &own);
-    if (worst.saved.v != 0 && !MUTANT(INHERITED_ALERT_STAYS)) {
-        remove_backup(held, COMMAND_BACKUP_INHERITED);
-    }
+    if (worst.saved.v != 0) { remove_backup(held, COMMAND_BACKUP_INHERITED); }
 }
 
 // An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
@@ -254,9 +246,9 @@ static void check_frontier(const struct command_held *held, struct hlc_ts before
                            const struct log_entry *entry) {
     if (hlc_equal(held->gc, before)) { return; }
     ASSERT(hlc_before(before, held->gc));
-    ASSERT(!hlc_before(entry->closed, held->gc) || MUTANT(ABOVE_CLOSED));
+    ASSERT(!hlc_before(entry->closed, held->gc));
     for (uint32_t i = 0; i < held->pin_count; i++) {
-        ASSERT(!hlc_before(held->pins[i].at, held->gc) || MUTANT(PINS_AT_LEADER));
+        ASSERT(!hlc_before(held->pins[i].at, held->gc));
     }
 }
 
@@ -276,10 +268,6 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         if (ended || (order.action == COMMAND_RETAIN_UNPIN && pin->id == order.id)) {
             remove_pin(held, i - 1);
         }
-    }
-    if (MUTANT(FENCE_EXPIRES) &&
-        hlc_before(hlc_add_us(held->fence.since, COMMAND_PIN_TTL_US_MAX), entry->timestamp)) {
-        held->fence.raised = false;
     }
     if (order.action == COMMAND_RETAIN_FRONTIER) {
         override_pins(held, &order);
@@ -373,9 +361,8 @@ bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us
     if (out_want->v != 0) { return true; }
     *out_want = hlc_smaller(horizon, garbage->newest);
     const bool silent = hlc_equal(*out_want, garbage->newest);
-    if (garbage->newest.v == 0 || (silent && MUTANT(SILENT_FOR_EVER))) { return false; }
+    if (garbage->newest.v == 0) { return false; }
     const struct hlc_ts reach = below_pins(&shard->held, *out_want, now);
-    if (MUTANT(PINS_AT_LEADER)) { *out_want = reach; }
     if (garbage->oldest.v != 0 && hlc_before(shard->held.gc, reach) &&
         !hlc_before(reach, garbage->oldest) &&
         (silent || !hlc_before(reach, hlc_add_us(shard->held.gc, step_us(retention_us))))) {

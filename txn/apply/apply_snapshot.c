@@ -206,13 +206,11 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
 }
 
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
-    const bool holds =
-        (shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
-         (shard->held.backup_count > 0 && !MUTANT(BACKUP_STATUS_NOT_SENT)) ||
-         shard->held.journal.imported.v != 0 || shard->held.merged.v != 0 ||
-         shard->held.gaps.older_us != 0 || (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
-         (command_fence_is_used(&shard->held.fence) && !MUTANT(FENCE_NOT_SENT))) &&
-        !MUTANT(FRONTIER_NOT_SENT);
+    const bool holds = shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
+                       shard->held.backup_count > 0 || shard->held.journal.imported.v != 0 ||
+                       shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
+                       (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
+                       command_fence_is_used(&shard->held.fence);
     struct codec_writer w;
     buf_init(out, SNAPSHOT_META_SIZE_MAX);
     codec_writer_init(&w, out);
@@ -231,10 +229,7 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
                                            &spans.items[APPLY_SPAN_EFFECTS], 1};
     // The same holds for the journal and version 11.
-    if (spans.count == APPLY_SPAN_COUNT &&
-        (!apply__has_journal(shard) || MUTANT(JOURNAL_NOT_SENT))) {
-        spans.count--;
-    }
+    if (spans.count == APPLY_SPAN_COUNT && !apply__has_journal(shard)) { spans.count--; }
     if (spans.count == APPLY_SPAN_EFFECTS + 1 &&
         (!snapshot_range_has_records(&effects) || MUTANT(MOVE_FORGETS))) {
         spans.count--;
@@ -372,9 +367,7 @@ static void port_ingest_begin(void *ctx, struct shard_id id) {
     struct apply_shard *shard = apply__ranged_shard(self, id, &spans);
     ASSERT(apply__is_written(self));
     // A whole state is given up when it is wrong, and a wrong version misleads a filter.
-    if (!shard->hollow && shard->garbage.used.gc.v != 0 && !MUTANT(MATERIAL_FILTERED)) {
-        shard->spoiled = true;
-    }
+    if (!shard->hollow && shard->garbage.used.gc.v != 0) { shard->spoiled = true; }
     if (shard->spoiled) {
         apply__drop(self, shard);
     } else {
@@ -433,9 +426,7 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
     if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest) ||
         meta_decode(snapshot_ingest_meta(shard->ingest), out_timestamp, out_held) != STATUS_OK) {
         MARK("apply.snapshot_incomplete");
-    } else if ((hlc_before(out_held->gc, used->gc) ||
-                hlc_before(*out_timestamp, used->timestamp)) &&
-               !MUTANT(MATERIAL_FILTERED)) {
+    } else if (hlc_before(out_held->gc, used->gc) || hlc_before(*out_timestamp, used->timestamp)) {
         MARK("apply.snapshot_behind_filter");
         shard->spoiled = true;
     } else {
@@ -449,7 +440,7 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
 static void forget_gaps(struct apply *self, const struct apply_shard *shard) {
     struct apply__spans spans;
     apply__spans(shard, &spans);
-    for (uint32_t i = 0; i < spans.count && !MUTANT(GAP_HIDES_SNAPSHOT); i++) {
+    for (uint32_t i = 0; i < spans.count; i++) {
         const struct snapshot_span *span = &spans.items[i];
         skip_cache_forget(self->budget.skips, span->family, span->start, span->end);
     }

@@ -9,7 +9,6 @@
 // (apply_lineage.h).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
@@ -145,8 +144,7 @@ static bool is_listed(const struct apply *self, uint64_t name) {
 }
 
 bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch) {
-    return is_listed_except(self, apply__space_name(owner, epoch), owner) &&
-           !MUTANT(INHERITED_SPACE_REUSED);
+    return is_listed_except(self, apply__space_name(owner, epoch), owner);
 }
 
 void apply__space_close(struct apply *self, struct apply_shard *shard) {

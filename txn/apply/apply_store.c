@@ -81,7 +81,6 @@ static void load(struct apply *self, struct apply_shard *shard) {
     // The mark first: what stands beside it is a part of something.
     if (local_get(self, apply__shard_key(APPLY_LOCAL_HOLLOW, shard->id, key), &r) == STATUS_OK) {
         shard->hollow = true;
-        if (MUTANT(SEAL_FORGOTTEN)) { return; }
         shard->sealed = get_index(self, APPLY_LOCAL_SEAL, shard->id, &shard->sealed_timestamp);
         return;
     }

@@ -9,7 +9,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "storage/spans/spans.h"
 #include "txn/apply/apply_home.h"
@@ -83,15 +82,14 @@ static bool is_due(const struct apply *self, const struct apply_shard *shard) {
 
 void apply_sweep_urge(struct apply *self, struct shard_id id) {
     struct apply_shard *shard = apply__find(self, id);
-    if (shard != NULL && !shard->hollow && shard->range_start != NULL &&
-        !MUTANT(QUOTA_KEEPS_GARBAGE)) {
+    if (shard != NULL && !shard->hollow && shard->range_start != NULL) {
         shard->garbage.is_urgent = true;
     }
 }
 
 void apply_sweep_set_full(struct apply *self, bool is_full) {
     self->flushed_since |= is_full && !self->disk_is_full;  // an idle node does not flush again
-    self->disk_is_full = is_full && !MUTANT(SWEEP_SKIPS_OUTBOX);
+    self->disk_is_full = is_full;
 }
 
 bool apply_sweep_needs_flush(struct apply *self) {
@@ -208,9 +206,7 @@ void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink
 
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
-    if (sweep->failed && !MUTANT(FAILED_GC_FORGOTTEN)) {
-        schedule_retry(self, sweep, &shard->garbage);
-    }
+    if (sweep->failed) { schedule_retry(self, sweep, &shard->garbage); }
     const bool whole = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
     if (whole && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
@@ -221,7 +217,7 @@ void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     if (whole && sweep->life == apply_life(self, shard->id) &&
         !hlc_equal(sweep->expiry_bound, HLC_MAX)) {
         shard->expiry_bound = hlc_larger(shard->expiry_bound, sweep->expiry_bound);
-        shard->has_shares |= sweep->has_shares && !MUTANT(HOME_SWEEP_MISSES_SHARES);
+        shard->has_shares |= sweep->has_shares;
         shard->expiry_bound_known = true;
     }
     for (uint32_t i = 0; i < sweep->unforgotten_count && self->unforgotten.report != NULL; i++) {

@@ -3,7 +3,6 @@
 #include "txn/apply/apply_walk.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_journal.h"
 
 struct visitor {
@@ -50,7 +49,7 @@ static bool visit_newer(void *ctx, const struct mvcc_version *version) {
     codec_put_u8(&self->rows, version->retained);
     codec_put_slice(&self->rows, version->value);
     codec_put_slice(&self->rows, version->meta);
-    codec_put_slice(&self->rows, MUTANT(LATE_MERGE_DROPS_WRITERS) ? SLICE_EMPTY : version->writers);
+    codec_put_slice(&self->rows, version->writers);
     self->walk->count++;
     return true;
 }

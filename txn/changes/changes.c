@@ -3,7 +3,6 @@
 // The replica does not tell when `closed` moves: while a reader needs that, the shard is polled.
 #include "txn/changes/changes.h"
 
-#include "dataplane/base/mutant.h"
 #include "txn/changes/changes_internal.h"
 
 enum { POLL_NS = 2000000 };
@@ -58,7 +57,7 @@ static void trim_notes(struct changes_shard *shard) {
     const size_t share =
         changes__share(self, self->notes_size - notes->size, HASH_COUNT(self->shards));
     while (notes->size > share || notes->size > self->config.limits.shard_size_max) {
-        if (!MUTANT(NOTES_HIDE_LOSS)) { shard->floor = changes_set_first(notes).ts; }
+        shard->floor = changes_set_first(notes).ts;
         changes_set_drop_first(notes);
     }
 }
@@ -68,7 +67,7 @@ static void on_reset(void *ctx, struct shard_id id) {
     struct changes_shard *shard = find_shard(self, id);
     if (shard == NULL) { return; }
     if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
-    if (!MUTANT(NOTES_OUTLIVE_STATE)) { shard_destroy(self, shard); }
+    shard_destroy(self, shard);
 }
 
 static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts,
@@ -114,10 +113,6 @@ static bool follow(struct changes_shard *shard, struct replica *replica) {
     // Has a leader close what it can, which also keeps the shard from going idle.
     if (shard->urgent) { (void)!replica_read_closed(replica, &(struct replica_read){0}); }
     replica_frontiers(replica, &frontiers);
-    if (MUTANT(WATCH_PAST_PREPARED)) {
-        frontiers.closed =
-            hlc_larger(frontiers.closed, apply_latest(shard->changes->config.apply, shard->id));
-    }
     shard->closed = hlc_larger(shard->closed, frontiers.closed);
     return frontiers.leader.v != 0;
 }
@@ -216,7 +211,7 @@ static void on_split(void *ctx, struct shard_id id, struct slice key, struct sha
     on_reset(self, right_id);
     struct changes_shard *right = shard_for(self, right_id);
     right->asked_ns = left->asked_ns;
-    if (!MUTANT(SPLIT_DROPS_NOTES)) { right->floor = left->floor; }
+    right->floor = left->floor;
     right->first_floor = left->first_floor;
     changes_set_split(&left->notes, key, &right->notes);
     changes__cache_split(left, key, right);
@@ -253,7 +248,7 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
             &(struct command_changes){request.feed, request.number, .next = {.ts = shard->floor}});
         return STATUS_OK;
     }
-    if (request.on_demand && !MUTANT(WATCH_DEMAND_IGNORED)) { note_demand(shard, request.need); }
+    if (request.on_demand) { note_demand(shard, request.need); }
     struct changes_reader *reader = reader_for(shard, from, request.feed);
     if (request.number <= reader->request.number) {
         reader->request.need = hlc_larger(reader->request.need, request.need);

@@ -7,7 +7,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/changes/changes_internal.h"
 
 enum {
@@ -84,7 +83,7 @@ static bool must_wait(const struct changes_entry *entry) {
     const struct changes_query query = {entry->index.kind, bytes_slice(entry->index.start),
                                         .end = bytes_slice(entry->index.end)};
     for (const struct changes_entry *it = entry->shard->entries; it != entry; it = it->next) {
-        if (MUTANT(SCANS_UNFAIR) ? is_loading(it) : is_scan_of(it, &query)) { return true; }
+        if (is_scan_of(it, &query)) { return true; }
     }
     return false;
 }
@@ -130,7 +129,7 @@ static struct changes_entry *join_scan(struct changes_shard *shard,
     struct changes *self = shard->changes;
     const struct hlc_ts to = query->kind == CHANGES_WRITES ? shard->closed : HLC_MAX;
     for (struct changes_entry *it = shard->entries; it != NULL; it = it->next) {
-        if (!is_scan_of(it, query) || it->misses != misses || MUTANT(SCANS_UNSHARED)) { continue; }
+        if (!is_scan_of(it, query) || it->misses != misses) { continue; }
         if (it->index.state == CHANGES_QUEUED) {
             changes_index_widen(&it->index, query->after, to);
             return it;
@@ -214,7 +213,7 @@ const struct changes_index *changes__cache_acquire(struct changes_shard *shard,
                                                    struct changes_handle *handle,
                                                    const struct changes_query *query) {
     if (handle->entry != NULL && !changes_index_covers(&handle->entry->index, query)) {
-        handle->misses += handle->waiting && !MUTANT(SCAN_STARVES_READER);
+        handle->misses += handle->waiting;
         hold(handle, NULL);
     }
     if (handle->entry == NULL || handle->entry->index.state != CHANGES_LOADED) {
@@ -237,7 +236,6 @@ const struct changes_index *changes__cache_acquire(struct changes_shard *shard,
 void changes__cache_add_expiry(struct changes_shard *shard, struct command_place place) {
     for (struct changes_entry *it = shard->entries; it != NULL; it = it->next) {
         if (it->index.kind != CHANGES_EXPIRIES || it->index.state == CHANGES_QUEUED) { continue; }
-        if (MUTANT(EXPIRY_BEHIND_SCAN) && is_loading(it)) { continue; }
         if (changes_index_add(&it->index, place)) { enforce_budget(it); }
     }
 }

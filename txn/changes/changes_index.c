@@ -7,7 +7,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc.h"
 
 #include <string.h>
@@ -65,8 +64,7 @@ void changes_index_widen(struct changes_index *self, struct command_place after,
     assign(&self->to, (struct command_place){.ts = to});
     changes_zones_clear(&self->zones);
     if (self->kind == CHANGES_WRITES) {
-        changes_zones_init(&self->zones, MUTANT(ZONES_COVER_LATER) ? HLC_MAX : to,
-                           self->positions.total);
+        changes_zones_init(&self->zones, to, self->positions.total);
     }
 }
 
@@ -106,7 +104,7 @@ bool changes_index_add(struct changes_index *self, struct command_place place) {
 }
 
 static void evict_first(struct changes_index *self) {
-    if (!MUTANT(INDEX_HIDES_EVICTION)) { assign(&self->from, changes_set_first(&self->positions)); }
+    assign(&self->from, changes_set_first(&self->positions));
     changes_set_drop_first(&self->positions);
 }
 
@@ -118,7 +116,7 @@ void changes_index_shrink(struct changes_index *self, size_t size_max) {
             evict_first(self);
         } else {
             changes_set_drop_last(positions);
-            if (!MUTANT(WALK_CLAIMS_ALL)) { assign(&self->to, changes_set_last(positions)); }
+            assign(&self->to, changes_set_last(positions));
         }
     }
 }
@@ -179,7 +177,7 @@ static void advance(struct scan *scan, struct slice encoded, struct command_plac
         uint8_t sought[MVCC_KEY_SIZE_MAX];
         const size_t size = mvcc_key_encode(target.key, target.ts, sought);
         engine_cursor_seek(scan->cursor, slice_make(sought, size));
-        if (!MUTANT(ZONE_OMITS_SKIPPED)) { widen_zone(&scan->zone, target.ts, ts); }
+        widen_zone(&scan->zone, target.ts, ts);
     } else {
         engine_cursor_next(scan->cursor);
     }

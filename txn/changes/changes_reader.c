@@ -2,7 +2,6 @@
 // Builds pages. Positions come from the notes and indexes; the store says what happened at each.
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/changes/changes_internal.h"
@@ -116,8 +115,7 @@ static const struct command_fence *fence_of(const struct changes_reader *reader)
 static bool sends_types(const struct changes_shard *shard, struct slice key) {
     const struct changes_config *config = &shard->changes->config;
     return env_has_version(config->env, CLUSTER_VERSION_CHANGE_TYPES) ||
-           (shard_key_is_in_home(key) && !MUTANT(HOME_TYPES_AWAIT_VERSION)) ||
-           apply_followed_from(config->apply, shard->id).v != 0;
+           shard_key_is_in_home(key) || apply_followed_from(config->apply, shard->id).v != 0;
 }
 
 static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
@@ -147,9 +145,6 @@ static enum status add_change(const struct changes_reader *reader, struct comman
     bool expired;
     enum status st =
         read_row(reader, place.key, hlc_larger(place.ts, reader->floor), &row, &expired);
-    if (MUTANT(CANCELED_EXPIRY_SENT) && !hlc_equal(row.version, place.ts)) {
-        row = (struct command_row){.version = place.ts};
-    }
     // A later write has canceled the expiry, or a merge that found no room left no version.
     if (st != STATUS_OK || !hlc_equal(row.version, place.ts)) { return st; }
     if (expired && !reader->request.expirations) { return STATUS_OK; }
@@ -167,7 +162,6 @@ static enum status add_change(const struct changes_reader *reader, struct comman
 // Returns how many positions of other ranges a page may skip. A reconnect can leave many readers
 // far behind at once.
 static uint64_t skip_limit(const struct changes_reader *reader) {
-    if (MUTANT(WATCH_SKIPS_UNLIMITED)) { return UINT64_MAX; }
     const uint64_t slice = reader->shard->changes->config.limits.slice;
     return slice + slice * SHARED_SLICES / (HASH_COUNT(reader->shard->readers) + 1);
 }
@@ -215,8 +209,7 @@ static enum status fill(const struct changes_reader *reader, const struct source
 static bool is_too_old(struct changes_reader *reader) {
     const struct command_place after = reader->request.after;
     const struct command_fence *fence = fence_of(reader);
-    if (fence->created.v != 0 && hlc_equal(fence->created, gc_of(reader)) &&
-        !MUTANT(WATCH_STOPS_AT_FLOOR)) {
+    if (fence->created.v != 0 && hlc_equal(fence->created, gc_of(reader))) {
         if (after.ts.v == 1) { reader->floor = fence->created; }
         if (hlc_equal(reader->floor, fence->created)) { return false; }
     }
@@ -257,8 +250,7 @@ static bool fetch(struct changes_reader *reader, struct command_changes *page, b
         if (!needed && command_place_compare(page->next, request->after) == 0) { return false; }
     }
     // A gateway on this node would ask for page after page within one turn.
-    reader->has_yielded =
-        command_place_compare(page->next, sources.to) < 0 && !MUTANT(WATCH_PAGES_IN_ONE_TURN);
+    reader->has_yielded = command_place_compare(page->next, sources.to) < 0;
     reader->scanning = sources.scanning;
     if (sources.scanning) { page->state = COMMAND_CHANGES_WALKING; }
     page->next_expiry = next_expiry(request, sources.expiries, page->next);
@@ -274,7 +266,7 @@ void changes__serve(struct changes_reader *reader, enum command_changes_state st
         const bool ready = stand_by(reader) && state == COMMAND_CHANGES_SERVED;
         if (!ready || request->mode != COMMAND_WATCH_PROBE || is_too_old(reader)) { return; }
         page.state = COMMAND_CHANGES_READY;
-    } else if (is_too_old(reader) && !MUTANT(STREAM_UNCHECKED)) {
+    } else if (is_too_old(reader)) {
         MARK("changes.too_old");
         changes__release_indexes(reader);
         page.state = COMMAND_CHANGES_TOO_OLD;

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/command/command_backup.h"
 
-#include "dataplane/base/mutant.h"
-
 static void lower(struct hlc_ts *earliest, struct hlc_ts time) {
     if (time.v != 0 && (earliest->v == 0 || hlc_before(time, *earliest))) { *earliest = time; }
 }
@@ -42,7 +40,7 @@ void command_backup_bequeath(uint32_t keyspace, const struct command_held *held,
         struct command_backup it = held->backups[i];
         if (it.due.v != 0) {
             lower(&schedule.due, it.due);
-        } else if (it.id == COMMAND_BACKUP_INHERITED || MUTANT(SWAP_MERGES_ALERTS)) {
+        } else if (it.id == COMMAND_BACKUP_INHERITED) {
             lower(&pinned.saved, it.saved);
         } else {
             if (!command_backup_is_inherited(it.id)) {

@@ -15,7 +15,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
@@ -575,7 +574,7 @@ uint64_t command_commit_plain_hash(struct slice commit) {
     size_t start = 0;  // of what is not copied yet
     enum status st = STATUS_OK;
     while (st == STATUS_OK && command_commit_each(&reader, &put)) {
-        if (command_topic_of(&put) > COMMAND_TOPICS_MAX && !MUTANT(GENERATION_HASHED)) {
+        if (command_topic_of(&put) > COMMAND_TOPICS_MAX) {
             // Omit the generation.
             const size_t end = (size_t)(put.value.data - bytes.data) + sizeof(uint32_t) +
                                (put.kind == COMMAND_EMIT ? COMMAND_ORDINAL_SIZE : 0);
@@ -585,9 +584,7 @@ uint64_t command_commit_plain_hash(struct slice commit) {
                             1 + command_topic_slot(command_topic_of(&put)));
             start = end;
         }
-        if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT || MUTANT(DEFAULT_TTL_HASHED)) {
-            continue;
-        }
+        if (put.expiry.kind != COMMAND_EXPIRES_BY_DEFAULT) { continue; }
         const size_t end = bytes.size - codec_remaining(&reader.reader);
         st = buf_append(&plain,
                         slice_make(bytes.data + start, end - expiry_size(put.expiry) - start));
@@ -610,16 +607,14 @@ static uint64_t mutation_hash(const struct command_mutation *self) {
     if (command_is_delete(self)) { return operation_hash(COMMAND_DELETE, self->key, SLICE_EMPTY); }
     // The gateway's part of a stock change differs between attempts.
     if (shard_key_is_in_home(self->key) && command_merge_of(self, &merge) &&
-        merge.home_op != COMMAND_HOME_NONE && !MUTANT(HOME_LIST_HASHED)) {
+        merge.home_op != COMMAND_HOME_NONE) {
         value.size -= COMMAND_HOME_OP_SIZE;
     }
     if (self->kind == COMMAND_EMIT) {  // its ordinal tells the order
         value.data += COMMAND_ORDINAL_SIZE;
         value.size -= COMMAND_ORDINAL_SIZE;
     }
-    if (topic <= COMMAND_TOPICS_MAX || MUTANT(GENERATION_HASHED)) {
-        return operation_hash(kind, self->key, value);
-    }
+    if (topic <= COMMAND_TOPICS_MAX) { return operation_hash(kind, self->key, value); }
     uint8_t *copy = memcpy(mem_alloc(value.size), value.data, value.size);
     codec_store_u32(copy, 1 + command_topic_slot(topic));
     const uint64_t hash = operation_hash(kind, self->key, slice_make(copy, value.size));
@@ -632,7 +627,7 @@ bool command_commit_may_be_named(struct slice encoded, uint32_t version) {
     // A home implies version 2, even if this node has not stored the upgrade yet.
     struct command_commit_reader reader = command_commit_mutations(encoded);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (shard_key_is_in_home(mutation.key)) { return !MUTANT(HOME_COMMIT_UNNAMED); }
+        if (shard_key_is_in_home(mutation.key)) { return true; }
     }
     return false;
 }

@@ -2,7 +2,6 @@
 // Fields are encoded in the order of their structs, behind a format byte.
 #include "txn/command/command_fence.h"
 
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_internal.h"
 
 #include <string.h>
@@ -100,11 +99,10 @@ void command_fence_decode(struct codec_reader *r, struct command_fence *out) {
 }
 
 static bool may_write(const struct command_fence *self, struct command_restore writer) {
-    if (writer.run == 0) { return self->restore.id == 0 || MUTANT(FILL_AFTER_SEAL); }
-    if (!self->raised) { return MUTANT(WRITE_AFTER_UNFENCE); }
+    if (writer.run == 0) { return self->restore.id == 0; }
+    if (!self->raised) { return false; }
     return writer.id == self->restore.id && self->frozen.v != 0 &&
-           self->decision == COMMAND_FENCE_UNDECIDED &&
-           (writer.run == self->restore.run || MUTANT(STALE_RUN_WRITES));
+           self->decision == COMMAND_FENCE_UNDECIDED && writer.run == self->restore.run;
 }
 
 enum status command_fence_admit(const struct command_fence *self, struct command_restore writer) {
@@ -113,11 +111,11 @@ enum status command_fence_admit(const struct command_fence *self, struct command
 }
 
 struct hlc_ts command_fence_read_limit(const struct command_fence *self) {
-    return self->raised && !MUTANT(READS_HALF) ? hlc_larger(self->since, self->frozen) : HLC_MAX;
+    return self->raised ? hlc_larger(self->since, self->frozen) : HLC_MAX;
 }
 
 bool command_fence_predates_creation(const struct command_fence *self, struct hlc_ts at) {
-    return at.v > 1 && hlc_before(at, self->created) && !MUTANT(READS_BEFORE_CREATION);
+    return at.v > 1 && hlc_before(at, self->created);
 }
 
 bool command_gap_contains(struct command_gap gap, struct hlc_ts at) {

@@ -8,7 +8,6 @@
 #include "txn/command/command_merge.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_internal.h"
 
@@ -201,9 +200,8 @@ bool command_merge_is_increment(const struct command_merge *self) {
 }
 
 bool command_merge_shares(const struct command_merge *self) {
-    return !self->removes && !self->assigns &&
-           (self->home_op == COMMAND_HOME_NONE || MUTANT(HOME_SHARES_LOCK)) &&
-           (!command_merge_is_increment(self) || MUTANT(INCREMENT_SHARES_LOCK));
+    return !self->removes && !self->assigns && self->home_op == COMMAND_HOME_NONE &&
+           !command_merge_is_increment(self);
 }
 
 const char *command_rejection_text(uint32_t rejection) {

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_topic.h"
@@ -44,13 +43,12 @@ void command_origin_decode(struct codec_reader *r, struct command_origin *out) {
 }
 
 static uint32_t original_slot(const struct command_origin *self, uint32_t slot) {
-    return self->topics[slot] != 0 && !MUTANT(ORIGIN_IGNORES_TOPICS) ? self->topics[slot] - 1U
-                                                                     : slot;
+    return self->topics[slot] != 0 ? self->topics[slot] - 1U : slot;
 }
 
 struct command_origin command_origin_after(const struct command_origin *self, uint32_t keyspace,
                                            const uint32_t topics[COMMAND_TOPICS_MAX]) {
-    const bool is_first = self->keyspace == 0 || MUTANT(ORIGIN_OVERWRITTEN);
+    const bool is_first = self->keyspace == 0;
     struct command_origin after = {.keyspace = is_first ? keyspace : self->keyspace};
     for (uint32_t before = 0; before < COMMAND_TOPICS_MAX; before++) {
         if (topics[before] == 0) { continue; }
@@ -144,7 +142,6 @@ static enum status move_commit(struct moving *self, struct command_commit_reader
 
 bool command_origin_matches(const struct command_origin *self, struct slice commit, uint64_t hash) {
     ASSERT(self->keyspace != 0);
-    if (MUTANT(ORIGIN_MATCHES_ANY)) { return true; }
     struct moving moving = {.origin = self};
     struct command_commit_reader reader;
     struct buf moved;

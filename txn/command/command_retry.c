@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "txn/command/command_retry.h"
 
-#include "dataplane/base/mutant.h"
-
 enum { SUSPECT_AFTER = 2 };  // one disconnect is routine, and must not cost concurrency
 
 static uint16_t saturate(uint64_t count) {
@@ -43,7 +41,6 @@ bool command_retry_is_open(const struct command_retry_counts *self, uint32_t del
 
 // An answer shows that the message does not crash its consumer, so excused deliveries are dropped.
 bool command_retry_count_answer(struct command_retry_counts *self, uint32_t delivery) {
-    if (MUTANT(RESEND_COUNTED)) { delivery = self->last + 1U; }
     if (!command_retry_is_open(self, delivery)) { return false; }
     const bool counted = delivery == self->last && self->excused == 0;
     *self = (struct command_retry_counts){
@@ -57,7 +54,7 @@ bool command_retry_count_abandoned(struct command_retry_counts *self, uint32_t d
     self->last = saturate(delivery);
     self->abandoned = saturate(self->abandoned + 1U);
     self->excused = saturate(self->excused + 1U);
-    if (alone || MUTANT(BYSTANDER_BLAMED)) {
+    if (alone) {
         self->failures = saturate((uint64_t)self->failures + self->excused);
         self->excused = 0;
     }
@@ -65,10 +62,10 @@ bool command_retry_count_abandoned(struct command_retry_counts *self, uint32_t d
 }
 
 bool command_retry_is_suspect(const struct command_retry_counts *self) {
-    return self->abandoned >= SUSPECT_AFTER && !MUTANT(SUSPECTS_TOGETHER);
+    return self->abandoned >= SUSPECT_AFTER;
 }
 
 bool command_retry_is_exclusive(const struct command_retry_counts *self, uint32_t deliveries_max) {
     return deliveries_max != 0 && self->abandoned > 0 &&
-           1U + self->failures + self->excused >= deliveries_max && !MUTANT(LAST_TRY_SHARED);
+           1U + self->failures + self->excused >= deliveries_max;
 }

@@ -4,7 +4,6 @@
 #include "txn/command/command_stamp.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_trace.h"
 
 #include <string.h>
@@ -77,7 +76,7 @@ struct slice command_writers_of(struct slice commit, const struct txn_id *txn,
 struct slice command_writers_add(struct slice writers, struct slice added,
                                  uint8_t out[COMMAND_WRITERS_SIZE_MAX]) {
     ASSERT(writers.size <= COMMAND_WRITERS_SIZE_MAX);
-    if (writers.size + added.size == 0 || MUTANT(MERGE_KEEPS_ONE_WRITER)) { return added; }
+    if (writers.size + added.size == 0) { return added; }
     struct codec_reader r;
     struct command_writer writer;
     size_t known = 0;
@@ -89,7 +88,7 @@ struct slice command_writers_add(struct slice writers, struct slice added,
     if (known + added.size + UNKNOWN_WRITER_SIZE > COMMAND_WRITERS_SIZE_MAX) { added.size = 0; }
     uint8_t *at = append(append(out, slice_make(writers.data, known)), added);
     const bool is_complete = known > 0 && known == writers.size && added.size > 0;
-    if (!is_complete && !MUTANT(WRITERS_SEEM_COMPLETE)) {
+    if (!is_complete) {
         at = append(at, slice_make((uint8_t[UNKNOWN_WRITER_SIZE]){0}, UNKNOWN_WRITER_SIZE));
     }
     return slice_make(out, (size_t)(at - out));

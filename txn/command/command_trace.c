@@ -7,7 +7,6 @@
 #include "txn/command/command_trace.h"
 
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_stamp.h"
 
@@ -112,7 +111,6 @@ struct slice command_trace_skip(struct slice commit) {
 }
 
 uint64_t command_commit_sent_hash(struct slice commit) {
-    if (MUTANT(STAMP_HASHED)) { return hash64(commit, 0); }
     return hash64(command__without_default(command_commit_bare(commit)), 0);
 }
 

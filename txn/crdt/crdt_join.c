@@ -2,7 +2,6 @@
 // Joins two states in one pass over their sorted entries.
 //   join: receiver's vector | sender's vector | news | entries
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt_internal.h"
 
 #include <string.h>
@@ -16,8 +15,7 @@ struct joining {
 
 // Decides on an entry that only one side has: the other has removed it, or has yet to see it.
 static bool survives(struct joining *self, int side, uint8_t home, struct hlc_ts ts) {
-    const bool unseen =
-        hlc_before(self->vectors[1 - side]->of[home], ts) || MUTANT(HOME_JOIN_IS_UNION);
+    const bool unseen = hlc_before(self->vectors[1 - side]->of[home], ts);
     self->changed |= unseen == (side == 1);
     return unseen;
 }
@@ -43,7 +41,7 @@ static struct crdt_share join_share(struct joining *self, const struct crdt_shar
     const bool is_newer = hlc_before(x->ts, y->ts);
     const struct crdt_share *older = is_newer ? x : y;
     struct crdt_share share = is_newer ? *y : *x;
-    if (hlc_before(share.base_ts, older->base_ts) && !MUTANT(HOME_BASE_LOST)) {
+    if (hlc_before(share.base_ts, older->base_ts)) {
         share.base_ts = older->base_ts;
         memcpy(share.base, older->base, sizeof(share.base));
     }
@@ -101,7 +99,7 @@ enum status crdt_apply_join(struct crdt *self, struct slice encoded, uint32_t ow
     if (st == STATUS_OK) {
         (void)crdt_join_states(self, &join.receiver, &other, &join.sender);
         self->news = join.news;
-        if (!MUTANT(HOME_KEEPS_DEAD) && crdt__drop_dead(self, own)) { self->news.of[own] = ts; }
+        if (crdt__drop_dead(self, own)) { self->news.of[own] = ts; }
     }
     crdt_deinit(&other);
     return st;

@@ -4,7 +4,6 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 static bool is_below(struct slice key, struct slice end) {
     return end.size == 0 || slice_compare(key, end) < 0;
@@ -156,6 +155,5 @@ void crdt_progress_advance(struct crdt_progress *self, const struct crdt_progres
 
 void crdt_progress_scanned(struct crdt_progress *self, const struct crdt_progress *sender,
                            struct slice start, struct slice end) {
-    if (MUTANT(HOME_SCAN_CLAIMS_ALL)) { end = SLICE_EMPTY; }
-    apply_update(self, &(struct update){sender, start, end, !MUTANT(HOME_SCAN_NO_FLOOR)});
+    apply_update(self, &(struct update){sender, start, end, true});
 }

@@ -2,7 +2,6 @@
 // Local writes. The check runs when a commit or prepare is evaluated; applying cannot fail.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt_internal.h"
 
 #include <string.h>
@@ -36,7 +35,7 @@ static struct crdt_share own_share(const struct crdt *self, const struct crdt_wr
 static int64_t loan_size(const struct crdt *self, const struct crdt_write *write) {
     const int64_t rights = crdt_rights(self, write->home, write->merge.inherited);
     const int64_t wanted = write->merge.amount > rights / 2 ? write->merge.amount : rights / 2;
-    return wanted < rights || MUTANT(HOME_LENDS_TOO_MUCH) ? wanted : rights;
+    return wanted < rights ? wanted : rights;
 }
 
 static void change_share(const struct crdt *self, const struct crdt_write *write,
@@ -49,7 +48,7 @@ static void change_share(const struct crdt *self, const struct crdt_write *write
         return;
     }
     share->amounts[write->home] += merge->amount;
-    if (merge->amount <= 0 || MUTANT(HOME_KEEPS_DEPOSIT)) { return; }
+    if (merge->amount <= 0) { return; }
     const uint32_t others = merge->homes & ~(1U << write->home);
     const int64_t part = merge->amount / (__builtin_popcount(others) + 1);
     for (uint32_t to = 0; to < SHARD_HOME_NUMBERS; to++) {
@@ -139,16 +138,13 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
     const struct command_merge *merge = &write->merge;
     const int64_t rights = crdt_rights(self, write->home, write->merge.inherited);
     if (merge->home_op == COMMAND_HOME_LOAN) {
-        const bool is_repeat =
-            crdt_given(self, write->home, merge->homes) != merge->min && !MUTANT(HOME_LENDS_TWICE);
+        const bool is_repeat = crdt_given(self, write->home, merge->homes) != merge->min;
         return rights > 0 && merge->homes != write->home && !is_repeat ? STATUS_OK
                                                                        : STATUS_CONDITION_FAILED;
     }
     if (crdt_sum_after(self, merge) < 0) { return STATUS_CONDITION_FAILED; }
     // An heir's rights can look negative to a gateway with an old catalog.
-    if (merge->amount >= 0 || rights + merge->amount >= 0 || MUTANT(HOME_SELLS_ALL)) {
-        return STATUS_OK;
-    }
+    if (merge->amount >= 0 || rights + merge->amount >= 0) { return STATUS_OK; }
     return merge->home_op == COMMAND_HOME_STOCK ? STATUS_ABORTED_RETRY : STATUS_CONDITION_FAILED;
 }
 
@@ -156,8 +152,7 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
 static bool may_be_sold(const struct crdt *self, const struct crdt_write *write) {
     ASSERT_IF(write->frozen != 0, write->kind == COMMAND_DELETE);
     const int64_t sum = crdt_sum(self, CRDT_STOCK);
-    const uint32_t frozen = MUTANT(FROZEN_BLOCKS_DELETE) ? 0 : write->frozen;
-    return sum > 0 && sum > crdt_rights(self, write->home, frozen ^ 1U << write->home);
+    return sum > 0 && sum > crdt_rights(self, write->home, write->frozen ^ 1U << write->home);
 }
 
 enum status crdt_check(const struct crdt *self, const struct crdt_write *write,
@@ -167,7 +162,7 @@ enum status crdt_check(const struct crdt *self, const struct crdt_write *write,
         return STATUS_FAILED_PRECONDITION;
     }
     if (overwrites(write)) {
-        if (may_be_sold(self, write) && !MUTANT(HOME_DELETES_STOCK)) {
+        if (may_be_sold(self, write)) {
             *out_why = COMMAND_REJECTED_STOCK_LEFT;
             return STATUS_FAILED_PRECONDITION;
         }
@@ -184,7 +179,6 @@ enum status crdt_check(const struct crdt *self, const struct crdt_write *write,
 
 static void clear(struct crdt *self, uint32_t own) {
     self->item_count = 0;
-    if (MUTANT(HOME_DROPS_SHARES)) { self->share_count = 0; }
     for (uint32_t i = 0; i < self->share_count; i++) {
         struct crdt_share *share = &self->shares[i];
         share->base_ts = share->ts;
@@ -204,7 +198,7 @@ static void add_item(struct crdt *self, const struct crdt_write *write, struct s
     if (at == self->item_count || crdt__item_order(&self->items[at], &item) > 0) {
         item.ts = write->ts;
         crdt__insert_item(self, at, &item);
-    } else if (!MUTANT(HOME_ADD_LOSES)) {
+    } else {
         self->items[at].ts = hlc_larger(self->items[at].ts, write->ts);
     }
 }

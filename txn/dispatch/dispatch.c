@@ -3,7 +3,6 @@
 // them, once a second and after each change of leaders; without takers there is none.
 #include "txn/dispatch/dispatch.h"
 
-#include "dataplane/base/mutant.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { SURVEY_NS = 1000 * DISPATCH_MS, SOON_NS = 10 * DISPATCH_MS, WALL_STEP_US = 250000 };
@@ -94,7 +93,7 @@ bool dispatch__may_send(const struct dispatch_queue *queue) {
     const struct replica *replica = replica_of(lead);
     if (replica == NULL || replica_is_transferring(replica)) { return false; }
     const struct command_fence *fence = apply_fence(lead->dispatch->config.apply, lead->shard);
-    return !(fence->raised || fence->sealed) || MUTANT(SENDS_WHILE_FENCED);
+    return !(fence->raised || fence->sealed);
 }
 
 struct dispatch_lead *dispatch__lead(struct dispatch *self, struct shard_id shard) {

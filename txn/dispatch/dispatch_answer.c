@@ -138,7 +138,6 @@ static enum status read_head(struct dispatch_queue *queue, const struct command_
 static void postpone(struct dispatch_queue *queue, const struct command_act *act) {
     struct dispatch_line *line = dispatch__line(queue, act->effect.key);
     if (line == NULL) { line = dispatch__line_create(queue, act->effect.key); }
-    if (MUTANT(KEEPALIVE_LOST_IN_SKIP)) { return; }
     if (line->keepalive == NULL) { line->keepalive = mem_alloc(sizeof(*line->keepalive)); }
     *line->keepalive = (struct dispatch_keepalive){act->effect.position, act->delivery};
     dispatch__sleep(line, dispatch__now(queue->dispatch) + DISPATCH_SKIP_NS);
@@ -188,7 +187,7 @@ static void note_working(struct dispatch *self, struct shard_id shard,
     if (is_out(line, act) && (act->delivery.tries == 0 || !is_held_elsewhere(line, act))) {
         line->taker->suspect_ns = 0;
         dispatch__await(line);
-    } else if (act->delivery.gateway != 0 && !is_superseded(line, act) && !MUTANT(NOT_RECLAIMED)) {
+    } else if (act->delivery.gateway != 0 && !is_superseded(line, act)) {
         reclaim(self, shard, act);
     }
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader computes retry state and logs the result. Its table in memory runs ahead of the
 // records, keeps delays on the monotonic clock, and is all there is below cluster version 11.
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/utf8.h"
 #include "txn/dispatch/dispatch_internal.h"
 
@@ -73,7 +72,7 @@ uint64_t dispatch__due_ns(const struct dispatch_lead *lead, const struct command
     const uint64_t wall_us = not_before_us == 0 ? 0 : env_wall_us(env);
     if (wall_us < not_before_us) { return env_now(env) + (not_before_us - wall_us) * 1000; }
     const uint64_t until_ns = dispatch__failure(lead, effect, &row->retry).until_ns;
-    return until_ns != 0 && until_ns > env_now(env) && !MUTANT(WOKEN) ? until_ns : 0;
+    return until_ns != 0 && until_ns > env_now(env) ? until_ns : 0;
 }
 
 // --- Counting ---
@@ -90,7 +89,7 @@ uint32_t dispatch__delivery_of(const struct dispatch *self, const struct dispatc
 // Returns false for a duplicate.
 static bool count(struct dispatch_failure *failure, const struct command_act *act,
                   uint32_t delivery) {
-    if (act->kind == COMMAND_UNSTARTED && !MUTANT(UNSTARTED_COUNTED)) {
+    if (act->kind == COMMAND_UNSTARTED) {
         return command_retry_is_open(&failure->counts, delivery);
     }
     if (failure->tries < delivery) { failure->tries = delivery; }
@@ -183,8 +182,7 @@ bool dispatch__fail(struct dispatch_lead *lead, const struct dispatch_line *line
     // A gateway that sends a delivery knows of the upgrade, even if this node does not yet.
     const bool durable =
         act->delivery.gateway != 0 || env_has_version(self->config.env, CLUSTER_VERSION_RETRIES);
-    if (durable && (!unstarted || act->later_ms > COMMAND_UNLOGGED_MS_MAX) &&
-        !MUTANT(RETRY_VOLATILE)) {
+    if (durable && (!unstarted || act->later_ms > COMMAND_UNLOGGED_MS_MAX)) {
         log_state(self, &act->effect, &failure, w);
     }
     return dead;

@@ -94,9 +94,7 @@ enum status dispatch_check_emits(struct dispatch *self, struct shard_id shard,
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
         const uint32_t id = command_topic_of(&mutation);
-        if (id == 0 || (mutation.kind == COMMAND_CONSUME && MUTANT(CONSUME_FROM_DELETED))) {
-            continue;
-        }
+        if (id == 0) { continue; }
         const struct command_topic topic =
             self->config.settings(self->config.ctx, shard_keyspace_of(mutation.key), id);
         if (topic.deleted && !MUTANT(EMIT_TO_DELETED)) { return STATUS_NOT_FOUND; }

@@ -2,7 +2,6 @@
 // Strays are keys with effects and without a line. A Bloom filter has them all once a walk has been
 // through their queue. A new effect of any other key is then known to be its first: no search among
 // a million parked ones is needed. When the filter is full, it begins a new era, empty.
-#include "dataplane/base/mutant.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { STRAYS_OF_WORD = 8 };
@@ -26,7 +25,6 @@ void dispatch__strays_clear(struct dispatch *self) {
 void dispatch__stray(const struct dispatch_queue *queue, struct slice key) {
     struct dispatch *self = queue->dispatch;
     const uint64_t hash = hash64(key, queue->topic->id);
-    if (MUTANT(STRAY_FORGOTTEN)) { return; }
     if (self->stray_count == STRAYS_OF_WORD * word_count(self)) { dispatch__strays_clear(self); }
     if (self->strays == NULL) { self->strays = mem_alloc_array(word_count(self), sizeof(hash)); }
     uint64_t *word = &self->strays[hash % word_count(self)];

@@ -167,7 +167,7 @@ static bool is_gone(const struct dispatch_taker *taker) {
     const uint64_t now_ns = dispatch__now(self);
     if (now_ns >= taker->gone_ns) { return true; }
     const struct support_peer *peer = support_find(self->config.support, gateway_of(taker));
-    if (peer == NULL || peer->held_epoch == 0 || MUTANT(FROZEN_GATEWAY_KEEPS)) { return false; }
+    if (peer == NULL || peer->held_epoch == 0) { return false; }
     return !support_is_answering(self->config.support, gateway_of(taker), now_ns);
 }
 

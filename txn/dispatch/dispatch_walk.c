@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks find the keys that no line stands for: those of a new leader, and those that found no room.
 // A walk goes in slices, waits while the list is full, and rests when it has ended.
-#include "dataplane/base/mutant.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum {
@@ -53,7 +52,7 @@ static enum status visit(struct dispatch_queue *queue, struct outbox_walk *walk)
         dispatch__sleep(line, due_ns);
     } else {
         dispatch__stray(queue, walk->at.key);
-        if (!MUTANT(OVERSLEPT)) { dispatch__walk_by(queue, SLICE_EMPTY, due_ns); }
+        dispatch__walk_by(queue, SLICE_EMPTY, due_ns);
     }
     return STATUS_OK;
 }

@@ -2,7 +2,6 @@
 // Ranges and previous values are read after the commit, so they cause no conflicts. A step sees
 // the keys that earlier steps wrote as of the commit, and all others as of just before it.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 static bool is_written_by(const struct etcd_step *step, const struct etcd_step *first,
@@ -15,7 +14,7 @@ static bool is_written_by(const struct etcd_step *step, const struct etcd_step *
 
 static bool is_mixed(const struct etcd_run *run, const struct etcd_step *step) {
     return step->shape == ETCD_MANY_KEYS && is_written_by(step, run->steps, step) &&
-           is_written_by(step, step, run->end) && !MUTANT(ETCD_SEES_LATER_WRITES);
+           is_written_by(step, step, run->end);
 }
 
 struct hlc_ts etcd__shown_at(const struct etcd_run *run, const struct etcd_step *step) {
@@ -30,7 +29,7 @@ struct hlc_ts etcd__shown_at(const struct etcd_run *run, const struct etcd_step 
                             (step->kind == ETCD_STEP_DELETE && step->state.writes) ||
                             (step->kind == ETCD_STEP_PUT && step->request.put->prev_kv);
     if (!shows_keys || run->phase != etcd__answer) { return HLC_ZERO; }
-    if (run->commit.v == 0 || MUTANT(ETCD_ANSWERS_AT_SNAPSHOT)) { return run->snapshot; }
+    if (run->commit.v == 0) { return run->snapshot; }
     return is_written_by(step, run->steps, step) && !is_mixed(run, step) ? run->commit
                                                                          : etcd__before_commit(run);
 }

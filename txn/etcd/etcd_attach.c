@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A put with a lease needs permission for the lease's other keys: otherwise their owner could no
 // longer revoke it. Only the first keys are checked, so that filling a lease takes linear time.
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 enum { CHECKED_KEYS = 8 };  // their values fit in one read
@@ -52,7 +51,7 @@ void etcd__check_leases(struct etcd_run *run) {
     for (; run->step < run->end; run->step++) {
         const int64_t id = run->step->kind == ETCD_STEP_LEASE ? run->step->request.put->lease : 0;
         if (id == 0 || id == run->checked_lease) { continue; }
-        if (etcd__may_write_all(&run->call->caller) || MUTANT(ETCD_ATTACHES_TO_ANY)) { break; }
+        if (etcd__may_write_all(&run->call->caller)) { break; }
         uint8_t start[ETCD_LEASE_KEY_SIZE];
         uint8_t end[ETCD_LEASE_KEY_SIZE];
         const struct command_scan scan = {

@@ -2,7 +2,6 @@
 // Compact only raises the stored revision below which reads and watches are refused. The keyspace's
 // retention frees the space.
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
@@ -54,12 +53,12 @@ static void on_read(struct etcd_op *op) {
                                           etcd_reserved_key(op->keyspace, ETCD_KEY_COMPACTED, key)};
     const struct command_mutation put = {
         .kind = COMMAND_PUT, .key = read.start, .value = etcd_number_encode(self->revision, value)};
-    struct command_commit commit = {
-        .txn = self->txn, .reads = &read, .mutation_count = 1, .mutations = &put};
-    if (!MUTANT(ETCD_COMPACTION_GOES_BACK)) {
-        commit.read_count = 1;
-        commit.snapshot = op->floor;
-    }
+    struct command_commit commit = {.txn = self->txn,
+                                    .snapshot = op->floor,
+                                    .read_count = 1,
+                                    .reads = &read,
+                                    .mutation_count = 1,
+                                    .mutations = &put};
     etcd_op_commit(op, &commit, on_committed);
 }
 

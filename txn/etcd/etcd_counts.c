@@ -3,7 +3,6 @@
 #include "txn/etcd/etcd_counts.h"
 
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -44,12 +43,12 @@ struct etcd_count *etcd_counts_steal(struct etcd *self, int64_t revision,
     struct etcd_count **best = NULL;
     for (struct etcd_count **link = &self->counts; *link != NULL; link = &(*link)->next) {
         const struct etcd_count *entry = *link;
-        if (entry->revision != revision && !MUTANT(ETCD_COUNT_OF_ANY_REVISION)) { continue; }
+        if (entry->revision != revision) { continue; }
         if (extends(entry->range, range) && (best == NULL || entry->count < (*best)->count)) {
             best = link;
         }
     }
-    if (best == NULL || MUTANT(ETCD_COUNT_FORGOTTEN)) { return NULL; }
+    if (best == NULL) { return NULL; }
     struct etcd_count *entry = *best;
     *best = entry->next;
     return entry;

@@ -4,7 +4,6 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_source.h"
 
 #include <string.h>
@@ -110,7 +109,7 @@ void etcd__cursor_offer(struct etcd_cursor *self, const struct command_change *c
     const struct command_place place = {change->now.version, change->key};
     const struct command_place newest = newest_place(self);
     if (change->now.found ? self->options.skips_puts : self->options.skips_deletions) { return; }
-    if (command_place_compare(place, newest) <= 0 && !MUTANT(ETCD_WATCH_REPEATS)) { return; }
+    if (command_place_compare(place, newest) <= 0) { return; }
     const bool has_old = self->options.old_values && change->old.found;
     if (shared[has_old] == NULL) { shared[has_old] = create_event(self->hub, change, has_old); }
     struct etcd_event *event = shared[has_old];
@@ -126,7 +125,7 @@ void etcd__cursor_offer(struct etcd_cursor *self, const struct command_change *c
 }
 
 static bool is_complete(const struct etcd_cursor *self, struct hlc_ts ts) {
-    return !hlc_before(self->source->resolved, ts) || MUTANT(ETCD_WATCH_SPLITS_REVISION);
+    return !hlc_before(self->source->resolved, ts);
 }
 
 bool etcd__cursor_has_batch(const struct etcd_cursor *self) {
@@ -181,7 +180,7 @@ struct hlc_ts etcd_cursor_resolved(const struct etcd_cursor *self) {
                               : hlc_larger(consumed, etcd__hub_mark(self->hub, self->keyspace));
     }
     struct hlc_ts resolved = self->source->resolved;
-    if (self->count > 0 && !MUTANT(ETCD_WATCH_SKIPS_DROPPED)) {
+    if (self->count > 0) {
         resolved = hlc_smaller(resolved, (struct hlc_ts){ts_at(self, 0).v - 1});
     }
     return hlc_larger(consumed, resolved);

@@ -2,7 +2,6 @@
 // Everything that can refuse a call happens here, before the commit. All comparisons see the state
 // before the call, even those of a nested Txn that follows a write.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 // --- Comparisons ---
@@ -130,8 +129,7 @@ static bool decide_step(struct etcd_run *run) {
     if (step->kind == ETCD_STEP_LEASE) { return check_lease(run); }
     if (step->kind != ETCD_STEP_COMPARE && step->kind != ETCD_STEP_DELETE) { return true; }
     if (step->shape == ETCD_MANY_KEYS) {
-        step->state.is_validated =
-            step->kind == ETCD_STEP_COMPARE && !MUTANT(ETCD_RANGE_NOT_VALIDATED);
+        step->state.is_validated = step->kind == ETCD_STEP_COMPARE;
         scan_from(run, step->span.start);
         return false;
     }
@@ -154,7 +152,7 @@ static bool check_revision(struct etcd_run *run) {
     }
     if (!etcd__fetch(run, run->snapshot, input_at)) { return false; }
     const struct etcd_row *row = &run->step->cell->state.row;
-    return revision >= etcd_op_compacted_by(&run->op, row) || MUTANT(ETCD_READS_COMPACTED) ||
+    return revision >= etcd_op_compacted_by(&run->op, row) ||
            etcd__fail(run, &etcd_error_compacted);
 }
 

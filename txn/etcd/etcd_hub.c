@@ -5,7 +5,6 @@
 // every shard, and one unavailable shard would stop every watch.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/etcd/etcd_source.h"
 #include "txn/gateway/gateway_strict.h"
@@ -72,7 +71,7 @@ static bool fits(const struct etcd_source *source, struct range range, struct ra
 }
 
 static bool has_passed(const struct etcd_source *source, struct hlc_ts after) {
-    return hlc_before(after, source->taken) && !MUTANT(ETCD_WATCH_JOINS_LATE);
+    return hlc_before(after, source->taken);
 }
 
 struct etcd_source *etcd__hub_source_for(const struct etcd_cursor *cursor) {
@@ -103,8 +102,7 @@ void etcd__hub_share(struct etcd_source *source) {
     while (live != NULL && !(live->is_live && fits(live, range, wide))) {
         live = live->next;
     }
-    if ((live == NULL && (hub->live_count < EXACT_SOURCES_MAX || covers(range, wide))) ||
-        MUTANT(ETCD_WATCH_UNSHARED)) {
+    if (live == NULL && (hub->live_count < EXACT_SOURCES_MAX || covers(range, wide))) {
         etcd__source_set_live(source, true);
         return;
     }
@@ -170,10 +168,10 @@ static void on_sweep(void *ctx) {
     struct etcd_watches *hub = ctx;
     const bool is_full = etcd__queues_are_full(hub);
     struct census census = {0};
-    if (!MUTANT(ETCD_QUIET_NODE_LAGS)) { refresh_mark(hub); }
+    refresh_mark(hub);
     for (struct etcd_source *source = hub->sources; source != NULL; source = source->next) {
         regroup(source);
-        if (!MUTANT(ETCD_WATCH_UNBOUNDED)) { detach_slow(source, is_full, &census); }
+        detach_slow(source, is_full, &census);
     }
     const struct etcd_source *favored = hub->favored;
     if (favored != NULL && (!is_full || !hlc_before(favored->resolved, hub->favored_until) ||

@@ -3,7 +3,6 @@
 // if the stored clock has moved since its last renewal, so about once a second at most.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_lease.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
@@ -167,9 +166,8 @@ static void on_read(struct etcd_op *op) {
         const struct etcd_lease before = self->leases[i];
         const struct etcd_lease after = etcd_lease_renewed(before.id, before.ttl, clock_ms);
         if (before.ttl == 0 || before.deadline_ms >= after.deadline_ms) { continue; }
-        const uint8_t kind = MUTANT(ETCD_RENEWAL_BLIND) ? ETCD_KEY_LEASE : ETCD_KEY_RENEWAL;
-        reads[commit.read_count++] =
-            (struct command_span){.start = etcd_lease_key(op->keyspace, kind, before.id, keys[i])};
+        reads[commit.read_count++] = (struct command_span){
+            .start = etcd_lease_key(op->keyspace, ETCD_KEY_RENEWAL, before.id, keys[i])};
         commit.mutation_count += etcd_lease_change(op->keyspace, before, after, &rows[i],
                                                    writes + commit.mutation_count);
     }

@@ -4,7 +4,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_table.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
@@ -58,7 +57,6 @@ struct etcd_keeper {
 
 static uint64_t clock_ns(const struct duty *self, uint64_t now_ns) {
     const uint64_t running_ns = self->base_ns + (now_ns - self->based_at_ns);
-    if (MUTANT(ETCD_CLOCK_UNCAPPED) && self->limit_ns != 0) { return running_ns; }
     return min_u64(running_ns, self->limit_ns);
 }
 
@@ -118,7 +116,7 @@ static bool gets_more_time(const struct duty *self, const struct etcd_revocation
 static void on_expired(struct etcd_op *op) {
     struct duty *self = op->ctx;
     struct etcd_revocation *revocation = (struct etcd_revocation *)op;
-    if (gets_more_time(self, revocation) && !MUTANT(ETCD_EXPIRY_STARVES)) {
+    if (gets_more_time(self, revocation)) {
         revocation->page_ns *= 2;
         etcd__revoke(revocation, on_expired);
         return;
@@ -136,7 +134,7 @@ static void expire(struct duty *self, int64_t id) {
     expiry->revocation = (struct etcd_revocation){
         .lease.id = id, .due_ms = clock_ms(self), .page_ns = ETCD_ATTEMPT_NS};
     etcd__system_op_init(&expiry->revocation.page.op, self->etcd, self->sweep.keyspace, self);
-    if (!MUTANT(ETCD_FORGETS_STALLS)) { expiry->revocation.page.stalls = &self->stalls; }
+    expiry->revocation.page.stalls = &self->stalls;
     DL_APPEND(self->expiries, expiry);
     self->expiry_count++;
     etcd__revoke(&expiry->revocation, on_expired);
@@ -223,11 +221,11 @@ static void on_queue_head(struct etcd_op *op) {
                                           etcd_reserved_key(op->keyspace, ETCD_KEY_CLOCK, key)};
     const struct command_mutation put = {COMMAND_PUT, read.start,
                                          .value = etcd_number_encode(self->stored_ms, value)};
-    struct command_commit commit = {.mutation_count = 1, .reads = &read, .mutations = &put};
-    if (!MUTANT(ETCD_CLOCK_BLIND)) {
-        commit.snapshot = op->ts;
-        commit.read_count = 1;
-    }
+    struct command_commit commit = {.snapshot = op->ts,
+                                    .read_count = 1,
+                                    .reads = &read,
+                                    .mutation_count = 1,
+                                    .mutations = &put};
     etcd_op_commit(op, &commit, on_clock_written);
 }
 
@@ -271,7 +269,7 @@ static struct duty *duty_create(struct etcd *etcd, uint32_t keyspace) {
     self->round.is_required = self->sweep.is_required = true;
     self->round_timer = (struct timer){.fire = on_round_timer, .ctx = self};
     self->sweep_timer = (struct timer){.fire = on_sweep_timer, .ctx = self};
-    self->interval_ns = MUTANT(ETCD_KEEPER_STARTS_SLOWLY) ? ROUND_NS : FIRST_ROUND_NS;
+    self->interval_ns = FIRST_ROUND_NS;
     on_round_timer(self);
     return self;
 }
@@ -304,8 +302,7 @@ static const struct shard_descriptor *first_shard_from(struct etcd *etcd, uint32
 static bool is_keeper(const struct etcd_config *config, struct shard_id first, uint32_t keyspace) {
     const struct replica *replica = replica_table_find(config->table, first);
     return replica != NULL && replica_is_leader(replica) &&
-           (config->is_in_use == NULL || config->is_in_use(config->ctx, keyspace) ||
-            MUTANT(ETCD_KEEPS_UNFINISHED));
+           (config->is_in_use == NULL || config->is_in_use(config->ctx, keyspace));
 }
 
 static struct duty *duty_take(struct duty **list, uint32_t keyspace) {

@@ -9,7 +9,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 #define MEMORY_POLL_NS UINT64_C(50000000)
@@ -81,7 +80,7 @@ void etcd__succeed(struct etcd_run *run) {
 }
 
 bool etcd__fail(struct etcd_run *run, const struct etcd_error *error) {
-    if (run->commit.v != 0 && !MUTANT(ETCD_APPLIED_AS_FAILED)) {
+    if (run->commit.v != 0) {
         const struct etcd_error *applied =
             run->batches != NULL ? &partly_deleted : &applied_without_response;
         error = error == &too_much_data ? applied : &etcd_error_timeout;
@@ -139,7 +138,7 @@ static void poll_memory(void *ctx) {
 // A read waits without its rows, since two that kept theirs could block each other.
 static bool wait_or_fail(struct etcd_run *run) {
     struct etcd *etcd = run->op.etcd;
-    if (run->may_write || run->snapshot.v == 0 || MUTANT(ETCD_READS_NEVER_WAIT) ||
+    if (run->may_write || run->snapshot.v == 0 ||
         etcd->waiting_size + run->size > etcd->memory.capacity / 16) {
         return etcd__fail(run, &etcd_error_too_many_requests);
     }
@@ -258,7 +257,7 @@ bool etcd__check(struct etcd_run *run) {
     }
     const bool is_unreachable = op->status == STATUS_DEADLINE_EXCEEDED ||
                                 op->status == STATUS_UNAVAILABLE || op->status == STATUS_NOT_LEADER;
-    if (may_fall_back && is_unreachable && !MUTANT(ETCD_SERIALIZABLE_WAITS)) {
+    if (may_fall_back && is_unreachable) {
         read_without_quorum(run);
         return false;
     }
@@ -340,8 +339,6 @@ static void start(struct etcd *etcd, struct etcd_call *call, enum etcd_step_kind
     run->is_blind = run->may_write && etcd__can_write_blindly(run);
     if (run->is_serializable) {
         start_serializable(run);
-    } else if (MUTANT(ETCD_RANGE_WITHOUT_FLOOR) && kind == ETCD_STEP_RANGE) {
-        attempt(run, gateway_mark(etcd->config.gateway, run->op.keyspace));
     } else {
         etcd_op_floor(&run->op, etcd__on_snapshot);
     }

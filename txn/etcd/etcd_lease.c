@@ -4,7 +4,6 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
@@ -125,7 +124,7 @@ static void on_grant_read(struct etcd_op *op) {
         finish(self, NULL, &etcd_error_lease_exists);
         return;
     }
-    if (lease->deadline_ms == ETCD_LEASE_SEALED && !MUTANT(ETCD_GRANT_WHILE_SEALED)) {
+    if (lease->deadline_ms == ETCD_LEASE_SEALED) {
         // The new lease must not inherit the remaining keys.
         self->revocation.due_ms = ETCD_LEASE_SEALED;
         etcd__revoke(&self->revocation, on_id_freed);

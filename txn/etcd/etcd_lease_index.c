@@ -4,7 +4,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
 enum {
@@ -94,8 +93,7 @@ static void on_records(struct etcd_op *op) {
     }
     for (struct etcd_row row; self->compared < self->count && etcd_op_next_row(op, &row);) {
         struct etcd_index_entry *entry = &self->entries[self->compared++];
-        entry->is_attached =
-            row.lease == etcd_lease_of_key(entry->index_key) || MUTANT(ETCD_TRUSTS_INDEX);
+        entry->is_attached = row.lease == etcd_lease_of_key(entry->index_key);
         self->values_size += row.value.size;
     }
     if (self->values_size >= VALUES_SIZE_MAX && self->compared < self->count) {

@@ -3,7 +3,6 @@
 // hurries while it finds such rows, and otherwise works for at most 1% of the time.
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
 #define REST_NS (10000 * ETCD_MS)
@@ -65,11 +64,11 @@ static void prune(struct etcd_pruner *self) {
         reads[count] = (struct command_span){.start = key};
         writes[count++] = (struct command_mutation){COMMAND_DELETE, .key = key};
     }
-    struct command_commit commit = {.mutation_count = count, .reads = reads, .mutations = writes};
-    if (!MUTANT(ETCD_PRUNE_BLIND)) {
-        commit.snapshot = page->at;
-        commit.read_count = count;
-    }
+    struct command_commit commit = {.snapshot = page->at,
+                                    .read_count = count,
+                                    .reads = reads,
+                                    .mutation_count = count,
+                                    .mutations = writes};
     self->in_flight = count;
     etcd_op_commit(&self->page.op, &commit, on_commit);
 }

@@ -2,7 +2,6 @@
 // An unsafe recovery rolls back some shards but not others, so any row of a lease can be missing.
 // One pass over the keyspace rewrites the rows, and seals the leases that have lost their TTL.
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply.h"
@@ -198,8 +197,7 @@ static bool last_recovery(const struct etcd_repair *self, int64_t *out) {
     const struct replica *replica =
         first != NULL ? replica_table_find(config->table, first->id) : NULL;
     if (replica == NULL || !replica_is_leader(replica)) { return false; }
-    const struct hlc_ts restored =
-        MUTANT(ETCD_TRUSTS_RESTORED) ? HLC_ZERO : apply_fence(config->apply, first->id)->created;
+    const struct hlc_ts restored = apply_fence(config->apply, first->id)->created;
     *out = (int64_t)hlc_larger(restored, etcd_recovered_at(config->map, self->scan.keyspace)).v;
     return true;
 }
@@ -213,7 +211,7 @@ static void on_timer(void *ctx) {
         bytes_unref(self->resume);
         self->resume = NULL;
     }
-    if (self->is_done || MUTANT(ETCD_NEVER_REPAIRS)) {
+    if (self->is_done) {
         rest(self);
     } else {
         etcd_op_floor(with_deadline(&self->scan), read_marker);

@@ -2,12 +2,10 @@
 // The TTL and the deadline are separate rows, so that keep-alives do not conflict with puts.
 #include "txn/etcd/etcd_lease_rows.h"
 
-#include "dataplane/base/mutant.h"
-
 struct etcd_lease etcd_lease_renewed(int64_t id, int64_t ttl, int64_t stored_clock_ms) {
     // Unsigned, because a raw write can put any number into a row.
-    const uint64_t lead_ms = MUTANT(ETCD_DEADLINE_WITHOUT_LEAD) ? 0 : ETCD_LEASE_LEAD_MS;
-    const uint64_t deadline_ms = (uint64_t)stored_clock_ms + lead_ms + (uint64_t)ttl * 1000;
+    const uint64_t deadline_ms =
+        (uint64_t)stored_clock_ms + ETCD_LEASE_LEAD_MS + (uint64_t)ttl * 1000;
     return (struct etcd_lease){id, ttl, (int64_t)deadline_ms};
 }
 

@@ -5,7 +5,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_counts.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
@@ -201,7 +200,7 @@ static void on_rest_counted(struct etcd_op *op) {
 static void on_gap_counted(struct etcd_op *op) {
     struct etcd_run *run = op->ctx;
     if (!etcd__check(run)) { return; }
-    if (!MUTANT(ETCD_COUNT_KEEPS_GAP)) { run->step->state.found.total -= op->count; }
+    run->step->state.found.total -= op->count;
     finish_page(run);
 }
 
@@ -269,7 +268,7 @@ static void fit_limit(struct etcd_run *run, const struct etcd_row *next) {
     const size_t count = run->step->state.found.count;
     const bool is_page = run->step->parent == NULL && self->options.limit > 0 &&
                          self->options.sort_target == TARGET(KEY) && !has_filters(&self->options);
-    if (!is_page || count < 2 || MUTANT(ETCD_PAGE_NEVER_SHORT)) { return; }
+    if (!is_page || count < 2) { return; }
     const Etcdpb__KeyValue item = etcd_row_message(next);
     if (item_size(&item) <= etcd__room(run)) { return; }
     self->wanted = count;

@@ -12,7 +12,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv.h"
 #include "txn/etcd/etcd_lease.h"
 #include "txn/etcd/etcd_lock_internal.h"
@@ -131,7 +130,7 @@ static void on_entered(struct etcd_contender *self, const Etcdpb__TxnResponse *r
     const Etcdpb__KeyValue *before = response->responses[0]->response_put->prev_kv;
     self->mod_revision = response->header->revision;
     self->create_revision = before != NULL ? before->create_revision : self->mod_revision;
-    self->may_withdraw = before == NULL || MUTANT(ETCD_HOLDER_WITHDRAWS);
+    self->may_withdraw = before == NULL;
     self->step = STEP_CHECK;
 }
 
@@ -151,7 +150,7 @@ static void on_checked(struct etcd_contender *self, const Etcdpb__TxnResponse *r
     self->may_withdraw |= earlier->n_kvs > 0;
     if (self->call == NULL) {
         self->step = self->may_withdraw ? STEP_WITHDRAW : STEP_END;
-    } else if (earlier->n_kvs == 0 && is_overwritten && !MUTANT(ETCD_WINS_OVERWRITTEN)) {
+    } else if (earlier->n_kvs == 0 && is_overwritten) {
         self->step = STEP_REWRITE;
     } else if (earlier->n_kvs == 0) {
         acquire(self, response->header);
@@ -212,7 +211,6 @@ static void build_txn(struct etcd_contender *self) {
         txn->range.max_create_revision = self->create_revision - 1;
         txn->range.keys_only = true;
         etcd__lock_txn_get(txn, key);
-        if (MUTANT(ETCD_LOCKS_WITHOUT_KEY)) { return; }
         etcd__lock_txn_require(txn, key, ETCDPB__COMPARE__COMPARE_TARGET__CREATE,
                                self->create_revision);
     } else if (self->step == STEP_REWRITE) {
@@ -222,7 +220,6 @@ static void build_txn(struct etcd_contender *self) {
                                self->create_revision);
     } else {
         etcd__lock_txn_delete(txn, key);
-        if (MUTANT(ETCD_WITHDRAWAL_BLIND)) { return; }
         etcd__lock_txn_require(txn, key, ETCDPB__COMPARE__COMPARE_TARGET__MOD, self->mod_revision);
     }
 }

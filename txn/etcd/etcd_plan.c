@@ -4,7 +4,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 enum {
@@ -225,8 +224,8 @@ bool etcd__permits(const struct etcd_caller *caller, enum etcd_access access,
 static bool is_permitted(const struct etcd_caller *caller, const struct etcd_step *step) {
     const bool returns_old = (step->kind == ETCD_STEP_PUT && step->request.put->prev_kv) ||
                              (step->kind == ETCD_STEP_DELETE && step->request.erase->prev_kv);
-    const bool reads = returns_old || step->kind == ETCD_STEP_RANGE ||
-                       (step->kind == ETCD_STEP_COMPARE && !MUTANT(ETCD_COMPARE_UNCHECKED));
+    const bool reads =
+        returns_old || step->kind == ETCD_STEP_RANGE || step->kind == ETCD_STEP_COMPARE;
     return (!reads || etcd__permits(caller, ETCD_READ, step->span)) &&
            (!is_write(step) || etcd__permits(caller, ETCD_WRITE, step->span));
 }

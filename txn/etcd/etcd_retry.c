@@ -4,7 +4,6 @@
 // keeps losing claims the keys that it reads.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 enum { CLAIM_KEYS_MAX = 256 };
@@ -21,7 +20,7 @@ struct etcd_claims {
 
 void etcd__note_read(struct etcd_run *run, struct slice key) {
     struct etcd_claims *self = run->claims;
-    if (self == NULL || self->key_count == CLAIM_KEYS_MAX || MUTANT(ETCD_NEVER_CLAIMS)) { return; }
+    if (self == NULL || self->key_count == CLAIM_KEYS_MAX) { return; }
     // A claim delays writers, which a mere reader must not be able to do.
     if (!etcd__permits(&run->call->caller, ETCD_WRITE_OPTIONAL,
                        (struct command_span){.start = key})) {

@@ -6,7 +6,6 @@
 //     \-- first page --> sealed -- pages -- last page -----/
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_lease_internal.h"
 
 enum {
@@ -25,7 +24,7 @@ static void on_commit(struct etcd_op *op) {
     if (op->status == STATUS_OK) { self->was_found = true; }
     if (op->status == STATUS_OK && !self->is_last) {
         // From now on, a live lease with this id is a new one.
-        if (!MUTANT(ETCD_REVOKES_SUCCESSOR)) { self->due_ms = ETCD_LEASE_SEALED; }
+        self->due_ms = ETCD_LEASE_SEALED;
         if (self->page_ns != 0) { op->deadline_ns = etcd_now(op->etcd) + self->page_ns; }
     } else if (op->status == STATUS_ABORTED_RETRY && etcd_now(op->etcd) < op->deadline_ns) {
         self->conflicts++;
@@ -66,11 +65,9 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
     struct etcd_lease_rows rows;
     const struct etcd_lease after = {id, 0, self->is_last ? 0 : ETCD_LEASE_SEALED};
     commit.mutation_count = etcd_lease_change(keyspace, self->lease, after, &rows, writes);
-    if (!MUTANT(ETCD_EXPIRY_BLIND)) {
-        reads[commit.read_count++].start = etcd_lease_key(keyspace, ETCD_KEY_RENEWAL, id, keys[2]);
-    }
-    if (has_read_index && !MUTANT(ETCD_INDEX_UNVALIDATED)) { reads[commit.read_count++] = index; }
-    const bool prunes = only_prunes(self) && !MUTANT(ETCD_STALE_ROWS_DIVIDE);
+    reads[commit.read_count++].start = etcd_lease_key(keyspace, ETCD_KEY_RENEWAL, id, keys[2]);
+    if (has_read_index) { reads[commit.read_count++] = index; }
+    const bool prunes = only_prunes(self);
     if (page->count > 0 && !prunes) {
         writes[commit.mutation_count++] =
             (struct command_mutation){COMMAND_DELETE_RANGE, index.start, .value = index.end};
@@ -79,7 +76,7 @@ static void commit_page(struct etcd_revocation *self, bool has_read_index) {
         const struct etcd_index_entry *entry = &page->entries[i];
         if (prunes ? entry->is_attached : !entry->is_attached) { continue; }
         const struct slice key = prunes ? entry->index_key : entry->key;
-        if (!MUTANT(ETCD_KEY_UNVALIDATED)) { reads[commit.read_count++].start = key; }
+        reads[commit.read_count++].start = key;
         writes[commit.mutation_count++] = (struct command_mutation){COMMAND_DELETE, .key = key};
     }
     const struct command_stamp own = page->op.stamp;
@@ -105,13 +102,13 @@ static bool is_permitted(const struct etcd_revocation *self) {
 static void on_page(struct etcd_op *op) {
     struct etcd_revocation *self = (struct etcd_revocation *)op;
     const bool checks = self->caller != NULL && self->lease.ttl != 0;
-    const bool more = self->page.resume != NULL && !MUTANT(ETCD_ENDS_AT_FIRST_PAGE);
+    const bool more = self->page.resume != NULL;
     if (op->status == STATUS_OK && checks && !is_permitted(self)) {
         op->status = STATUS_PERMISSION_DENIED;
     }
     if (op->status != STATUS_OK) {
         self->done(op);
-    } else if (checks && more && !MUTANT(ETCD_CHECKS_FIRST_PAGE)) {
+    } else if (checks && more) {
         // Sealing dooms all keys, so all are checked before it.
         self->only_seals = true;
         etcd__index_next(&self->page, on_page);
@@ -162,8 +159,7 @@ static void on_lease(struct etcd_op *op) {
         self->done(op);
     } else if (self->lease.ttl == 0) {
         read_sealer(self);
-    } else if (self->conflicts >= CONFLICTS_MAX && self->caller == NULL &&
-               !MUTANT(ETCD_REVOKE_STARVES)) {
+    } else if (self->conflicts >= CONFLICTS_MAX && self->caller == NULL) {
         commit_page(self, false);
     } else {
         etcd__index_next(&self->page, on_page);

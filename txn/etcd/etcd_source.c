@@ -5,7 +5,6 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 #include <string.h>
@@ -161,8 +160,7 @@ static void open_watch(struct etcd_source *self) {
 
 static bool may_take(struct etcd_source *self, uint64_t now_ns) {
     struct etcd_watches *hub = self->hub;
-    if (MUTANT(ETCD_WATCH_UNBOUNDED)) { return true; }
-    if (watch_has_urgent(self->watch) && !MUTANT(ETCD_WATCH_HOLDS_URGENT)) { return true; }
+    if (watch_has_urgent(self->watch)) { return true; }
     if (self->count == 1 && self->cursors[0]->size >= ETCD_BATCH_SIZE &&
         etcd__cursor_has_batch(self->cursors[0])) {
         // It falls behind with its only consumer, so others should not join it.
@@ -204,7 +202,7 @@ static void advance(struct etcd_source *self, uint64_t now_ns) {
     if (self->watch == NULL) { open_watch(self); }
     const struct hlc_ts mark = etcd__hub_mark(self->hub, self->keyspace);
     const struct command_gap restore = watch_first_restore(self->watch);
-    const bool has_restore = restore.before.v != 0 && !MUTANT(ETCD_WATCH_PASSES_RESTORE);
+    const bool has_restore = restore.before.v != 0;
     const struct hlc_ts limit = has_restore ? hlc_larger(restore.after, self->taken) : HLC_MAX;
     take_changes(self, limit, now_ns);
     const struct hlc_ts reached = hlc_smaller(watch_resolved(self->watch), limit);
@@ -228,9 +226,7 @@ static void advance(struct etcd_source *self, uint64_t now_ns) {
 static void on_timer(void *ctx) {
     struct etcd_source *self = ctx;
     const uint64_t now_ns = etcd_now(self->hub->etcd);
-    const bool is_paused = heap_has(&self->pause.node) &&
-                           !(MUTANT(ETCD_SOURCE_NEVER_YIELDS) && now_ns >= self->pause.node.key);
-    if (!is_paused && self->count > 0) { advance(self, now_ns); }
+    if (!heap_has(&self->pause.node) && self->count > 0) { advance(self, now_ns); }
     if (self->count == 0) { etcd__source_destroy(self); }
 }
 

@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_share.h"
 #include "txn/router/router_route.h"
 
@@ -125,9 +124,7 @@ static struct gateway_tick *begin_tick(struct etcd_op *self, etcd_op_fn done) {
 }
 
 static struct hlc_ts named_at(const struct etcd_op *self) {
-    return self->keyspace == self->etcd->keyspace && !MUTANT(ETCD_IGNORES_RENAME)
-               ? self->etcd->named_at
-               : HLC_ZERO;
+    return self->keyspace == self->etcd->keyspace ? self->etcd->named_at : HLC_ZERO;
 }
 
 void etcd_op_floor(struct etcd_op *self, etcd_op_fn done) {
@@ -232,7 +229,7 @@ static bool retry(struct etcd_op *self, enum status st, const struct router_resu
 static uint64_t delivery_ns(struct etcd_op *self) {
     if (!self->is_starting) { return TIMER_AT_ONCE; }
     self->work += CALL_WORK + self->count + self->result.size / ROW_WORK_SIZE;
-    if (self->work < TURN_WORK_MAX || MUTANT(ETCD_SCAN_NEVER_YIELDS)) { return TIMER_AT_ONCE; }
+    if (self->work < TURN_WORK_MAX) { return TIMER_AT_ONCE; }
     self->work = 0;
     return etcd_now(self->etcd) + 1;
 }

@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/etcd/etcd_cursor.h"
 #include "txn/gateway/gateway_strict.h"
@@ -199,7 +198,7 @@ static void send_batch(struct watcher *watcher, struct etcd_batch batch) {
     mem_free(response.events);
     mem_free(parts);
     etcd_cursor_consume(&watcher->cursor, batch);
-    self->fragmenting = batch.is_fragment && !MUTANT(ETCD_WATCH_MIXES_FRAGMENTS) ? watcher : NULL;
+    self->fragmenting = batch.is_fragment ? watcher : NULL;
     watcher->had_events = true;
     watcher->notification = HLC_ZERO;
 }
@@ -215,7 +214,7 @@ static size_t serve(struct session *self, struct watcher *watcher) {
         cancel(watcher, watcher->compacted, "");
     } else if (cursor->compact_revision != 0) {
         cancel(watcher, cursor->compact_revision, cursor->is_oversized ? OVERSIZED_TEXT : "");
-    } else if (!is_permitted(watcher) && !MUTANT(ETCD_WATCH_KEEPS_GRANT)) {
+    } else if (!is_permitted(watcher)) {
         cancel(watcher, 0, DENIED_TEXT);
     } else if (batch.count > 0) {
         send_batch(watcher, batch);
@@ -272,14 +271,11 @@ static void answer_progress(struct session *self, uint64_t now_ns) {
     if (progress->target.v == 0) { start_round(self, HOLD_NS_MIN, now_ns); }
     bool is_ignored = self->watchers == NULL;
     for (const struct watcher *it = self->watchers; it != NULL; it = it->hh.next) {
-        if (hlc_before(etcd_cursor_resolved(&it->cursor), progress->target) &&
-            !MUTANT(ETCD_PROGRESS_EARLY)) {
-            return;
-        }
+        if (hlc_before(etcd_cursor_resolved(&it->cursor), progress->target)) { return; }
         is_ignored = is_ignored || starts_after(it, progress->target);
     }
     const int64_t revision = etcd_revision(progress->target);
-    if (revision < self->newest_revision && !MUTANT(ETCD_PROGRESS_BEHIND)) {
+    if (revision < self->newest_revision) {
         start_round(self, min_u64(2 * progress->hold_ns, HOLD_NS_MAX), now_ns);
         return;
     }
@@ -507,8 +503,7 @@ static void on_timer(void *ctx) {
     if (self->pending.retry_ns != 0 && now_ns >= self->pending.retry_ns) { take_floor(self); }
     if (progress->held_until_ns != 0 && now_ns >= progress->held_until_ns) { end_hold(self); }
     // Answers go first, or a busy watch would take all the room of a slow client.
-    const bool is_held = self->pending.kind == PENDING_CREATE && progress->held_until_ns != 0 &&
-                         !MUTANT(ETCD_PROGRESS_STARVES);
+    const bool is_held = self->pending.kind == PENDING_CREATE && progress->held_until_ns != 0;
     if (self->pending.is_prepared && !is_held && may_answer(self)) { answer_request(self); }
     const bool owes_progress = progress->queued + progress->covered > 0;
     if (owes_progress && may_answer(self)) { answer_progress(self, now_ns); }

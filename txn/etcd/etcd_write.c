@@ -3,7 +3,6 @@
 // hold and the leases exist, and commits that as conditions. Other attempts commit their reads.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/etcd/etcd_kv_internal.h"
 
 #include <stdlib.h>
@@ -63,9 +62,7 @@ static void add_condition(struct draft *draft, enum command_condition_kind kind,
 
 static void add_assumptions(struct draft *draft, const struct etcd_step *step) {
     const struct slice key = step->span.start;
-    if (step->kind == ETCD_STEP_LEASE && !MUTANT(ETCD_PUT_IGNORES_LEASE)) {
-        add_condition(draft, COMMAND_EXISTS, key, HLC_ZERO);
-    }
+    if (step->kind == ETCD_STEP_LEASE) { add_condition(draft, COMMAND_EXISTS, key, HLC_ZERO); }
     if (step->kind != ETCD_STEP_COMPARE) { return; }
     const int64_t revision = step->request.compare->mod_revision;
     if (revision == 0) {
@@ -74,7 +71,7 @@ static void add_assumptions(struct draft *draft, const struct etcd_step *step) {
     }
     add_condition(draft, COMMAND_VERSION_EQUALS, key, etcd_timestamp(revision));
     // A deletion has a timestamp too.
-    if (!MUTANT(ETCD_MATCHES_DELETION)) { add_condition(draft, COMMAND_EXISTS, key, HLC_ZERO); }
+    add_condition(draft, COMMAND_EXISTS, key, HLC_ZERO);
 }
 
 // --- Mutations ---
@@ -106,7 +103,7 @@ static void add_put(struct draft *draft, const struct etcd_step *step) {
     const int64_t lease = put->ignore_lease ? known_lease(step) : put->lease;
     add_mutation(draft, (struct command_mutation){
                             .kind = COMMAND_PUT, .key = key, .value = value, .meta.lease = lease});
-    if (!MUTANT(ETCD_PUT_NOT_INDEXED)) { add_index_row(draft, COMMAND_PUT, key, lease); }
+    add_index_row(draft, COMMAND_PUT, key, lease);
     if (known_lease(step) != lease) {
         add_index_row(draft, COMMAND_DELETE, key, known_lease(step));
     }
@@ -138,8 +135,7 @@ static void add_range_deletes(struct draft *draft, struct etcd_run *run) {
     ASSERT(draft->commit.mutation_count == 0);
     for (struct etcd_step *step = run->steps; step < run->end; step++) {
         if (!step->state.is_active || step->kind != ETCD_STEP_DELETE ||
-            step->shape != ETCD_MANY_KEYS ||
-            (!step->state.writes && MUTANT(ETCD_SKIPS_EMPTY_RANGE))) {
+            step->shape != ETCD_MANY_KEYS) {
             continue;
         }
         step->state.writes = true;
@@ -175,7 +171,7 @@ static void on_committed(struct etcd_op *op) {
     if (op->status == STATUS_CONDITION_FAILED) {
         // That outcome is final for its id. Its timestamp is published, and above the floor.
         run->is_blind = false;
-        if (!MUTANT(ETCD_REUSES_DECIDED_ID)) { run->txn = (struct txn_id){0}; }
+        run->txn = (struct txn_id){0};
         op->status = STATUS_OK;
         etcd__on_snapshot(op);
     } else if (op->status == STATUS_ABORTED_RETRY) {
@@ -198,7 +194,7 @@ static void on_committed(struct etcd_op *op) {
 static void fill(struct draft *draft, struct etcd_run *run) {
     add_range_deletes(draft, run);
     for (const struct etcd_step *step = run->steps; step < run->end; step++) {
-        if (step->state.is_validated && !MUTANT(ETCD_READS_NOT_VALIDATED)) {
+        if (step->state.is_validated) {
             draft->reads[draft->commit.read_count++] = step->span;
             draft->commit.snapshot = run->snapshot;
         }

@@ -8,7 +8,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_backup.h"
 #include "txn/fence/fence_survey.h"
 
@@ -92,7 +91,7 @@ static void cut_parts(struct fence_job *self) {
 // running for those.
 static void extend_first_part(struct fence_job *self, struct slice end) {
     struct part *first = &self->parts[0];
-    if (reaches(bytes_slice(first->end), end) || MUTANT(MERGED_REOPENS_EARLY)) { return; }
+    if (reaches(bytes_slice(first->end), end)) { return; }
     bytes_unref(first->end);
     first->end = bytes_copy(end);
     uint32_t kept = 1;

@@ -3,7 +3,6 @@
 // at a different point, so then every shard has to show the steps that were taken before it.
 #include "txn/fence/fence_survey.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
 #include "dataplane/shard/shard_recovery.h"
 
@@ -64,7 +63,7 @@ enum status fence_survey_check(const struct fence_survey *self, const struct fen
     // A staging keyspace is fenced under its own id, and has no clients.
     const uint32_t own = shard_restore_id(config->keyspace);
     if (restore == own || latest == own) { return STATUS_OK; }
-    if ((result->raised || restore == latest) && !MUTANT(TORN_RESTORE_ENDS) &&
+    if ((result->raised || restore == latest) &&
         is_torn(self, &result->first, recovered_at(config->map, config->keyspace))) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
                        "an unsafe recovery may have lost part of restore %" PRIu32
@@ -73,8 +72,7 @@ enum status fence_survey_check(const struct fence_survey *self, const struct fen
                        latest);
     }
     const uint32_t staging = config->keyspace - own + restore;  // it has the mode of its target
-    if (decides_to_finish(config, &result->first) && recovered_at(config->map, staging).v != 0 &&
-        !MUTANT(RECOVERED_STAGING_USED)) {
+    if (decides_to_finish(config, &result->first) && recovered_at(config->map, staging).v != 0) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
                        "the staging keyspace may have lost rows in an unsafe recovery: "
                        "abort this restore, and start it again");

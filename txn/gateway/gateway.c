@@ -23,7 +23,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/timers.h"
 #include "txn/command/command_stamp.h"
 #include "txn/gateway/gateway_forget.h"
@@ -164,7 +163,7 @@ static void fit_trace(const struct gateway *self, struct router_call *call) {
 static const char *why_too_new(const struct gateway *self, const struct router_call *call) {
     const uint32_t version = env_version(self->config.env);
     if (version < CLUSTER_VERSION_PROVENANCE && call->kind == COMMAND_COMMIT &&
-        command_stamp_of(call->payload).size > 0 && !MUTANT(STAMP_UNGATED)) {
+        command_stamp_of(call->payload).size > 0) {
         return "notes and provenance require cluster version 12: run `lightcone cluster upgrade`";
     }
     return command_too_new(call->kind, call->payload, version);

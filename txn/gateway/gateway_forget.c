@@ -75,9 +75,7 @@ void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id t
                     struct txn_attempt attempt, struct hlc_ts commit) {
     const struct shard_descriptor *descriptor = shard_map_by_id(self->config.map, shard);
     const struct slice start = descriptor != NULL ? bytes_slice(descriptor->start) : SLICE_EMPTY;
-    if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE || MUTANT(FORGET_NEVER_RESENT)) {
-        return;
-    }
+    if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return; }
     if (self->forget == NULL) {
         self->forget = mem_alloc(sizeof(*self->forget));
         buf_init(&self->forget->payload, COMMAND_PAYLOAD_SIZE_MAX);
@@ -188,8 +186,7 @@ static void step(struct gateway *gateway) {
         return;
     }
     self->is_forgetting = true;
-    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END) ||
-                             MUTANT(RIVALS_END_UNGATED);
+    const bool ends_rivals = env_has_version(gateway->config.env, CLUSTER_VERSION_RIVALS_END);
     send_forgets(gateway, shard, batch->items, batch->count,
                  ends_rivals ? batch->newest : HLC_ZERO);
 }

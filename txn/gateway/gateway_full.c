@@ -3,7 +3,6 @@
 // needs no abort records, which would use up the ballast. A stale entry costs one round trip.
 #include "txn/gateway/gateway_full.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/command/command_reach.h"
 
@@ -42,11 +41,11 @@ static bool adds_data(const struct gateway_member *member) {
 
 void gateway__full_begin(struct gateway_txn *txn) {
     struct coordinator *coordinator = &txn->coordinator;
-    if (coordinator->first < coordinator->count || MUTANT(FULL_SHARD_NOT_FIRST)) { return; }
+    if (coordinator->first < coordinator->count) { return; }
     for (uint32_t i = 0; i < coordinator->count; i++) {
         const struct gateway_member *member = &txn->members[i];
         const struct gateway_full_shard *full = find(member);
-        if (full != NULL && (full->refuses_all || adds_data(member) || MUTANT(FULL_DELETE_FIRST))) {
+        if (full != NULL && (full->refuses_all || adds_data(member))) {
             const struct command_txn_answer why = {.state = COMMAND_TXN_ABORTED,
                                                    .reason = COMMAND_REASON_SUPERSEDED};
             coordinator_begin_with(coordinator, i, &why);
@@ -66,7 +65,7 @@ void gateway__full_note(const struct gateway_member *member, bool is_refused) {
     }
     if (!adds_data(member)) {
         full->refuses_all = is_refused;
-    } else if (!is_refused && !MUTANT(FULL_SHARD_KEPT)) {
+    } else if (!is_refused) {
         HASH_DEL(self->full_shards, full);
         mem_free(full);
     }

@@ -4,7 +4,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_reach.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_read_partial.h"
@@ -76,7 +75,7 @@ bool gateway_gaps_first(struct slice gaps, const struct command_scan *scan,
 // --- Failures ---
 
 uint64_t gateway_partial_deadline_ns(uint64_t now_ns, uint64_t deadline_ns, uint32_t partial_ms) {
-    if (deadline_ns <= now_ns || MUTANT(PARTIAL_USES_ALL_TIME)) { return deadline_ns; }
+    if (deadline_ns <= now_ns) { return deadline_ns; }
     return now_ns + min_u64(partial_ms * UINT64_C(1000000), (deadline_ns - now_ns) / 2);
 }
 

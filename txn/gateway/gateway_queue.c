@@ -13,7 +13,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
 
@@ -114,8 +113,7 @@ static void destroy(struct gateway_ticket *ticket) {
 // A waiter's reads are usually stale by its turn, so the turn is wasted unless its client retries
 // promptly, here and with the same ID. While clients do not, commits with reads bypass the queue.
 static bool bypasses(const struct gateway_ticket *ticket) {
-    return ticket->set.snapshot.v != 0 && ticket->gateway->queue.penalty >= PENALTY_LIMIT &&
-           !MUTANT(TURN_ALWAYS_KEPT);
+    return ticket->set.snapshot.v != 0 && ticket->gateway->queue.penalty >= PENALTY_LIMIT;
 }
 
 // Where commits are slow, because of distance or load, so are the reads of a retry.
@@ -123,9 +121,7 @@ static void await_retry(struct gateway_ticket *ticket) {
     const uint64_t now_ns = gateway__now(ticket->gateway);
     const uint64_t took_ns = now_ns - ticket->started_ns;
     const uint64_t until_ns = now_ns + min_u64(max_u64(2 * took_ns, RETRY_NS_MIN), RETRY_NS_MAX);
-    if (until_ns > ticket->turn_end_ns || bypasses(ticket) || MUTANT(TURN_NOT_KEPT)) {
-        release_keys(ticket);
-    }
+    if (until_ns > ticket->turn_end_ns || bypasses(ticket)) { release_keys(ticket); }
     ticket->state = TICKET_AWAITING_RETRY;
     set_timer(ticket, until_ns);
 }
@@ -160,14 +156,14 @@ static struct shard_id contended_shard(const struct gateway_ticket *ticket) {
 }
 
 static bool is_blocked(struct gateway_ticket *ticket, uint64_t now_ns, bool has_turn) {
-    const bool overtakes_all = has_turn || now_ns < OVERTAKE_NS || MUTANT(WAITER_ALWAYS_PASSED);
+    const bool overtakes_all = has_turn || now_ns < OVERTAKE_NS;
     return gateway__keys_conflict(&ticket->gateway->queue.keys, &ticket->set,
                                   overtakes_all ? 0 : now_ns - OVERTAKE_NS, &ticket->conflict);
 }
 
 static uint64_t wait_end_ns(const struct router_call *call, uint64_t now_ns) {
     const uint64_t left_ns = call->deadline_ns > now_ns ? call->deadline_ns - now_ns : 0;
-    return now_ns + min_u64(WAIT_NS, MUTANT(QUEUE_IGNORES_DEADLINE) ? left_ns : left_ns / 2);
+    return now_ns + min_u64(WAIT_NS, left_ns / 2);
 }
 
 static void begin_wait(struct gateway_ticket *ticket, uint64_t now_ns) {
@@ -224,7 +220,7 @@ static void on_looked_up(struct router_call *lookup, const struct router_result 
         (struct gateway_ticket *)(void *)((char *)lookup - offsetof(struct gateway_ticket, lookup));
     ticket->is_uncommitted = result->status == STATUS_NOT_FOUND &&
                              result->certificate.method != COMMAND_METHOD_NONE &&
-                             (result->payload.size == 0 || MUTANT(PREPARED_REFUSED_EARLY));
+                             result->payload.size == 0;
     if (!ticket->is_uncommitted) { ticket->set.stale = NULL; }
     ticket->state = TICKET_READY;
     set_timer(ticket, TIMER_AT_ONCE);
@@ -248,9 +244,7 @@ static void look_up(struct gateway_ticket *ticket) {
 
 static void set_running(struct gateway_ticket *ticket) {
     ticket->state = TICKET_RUNNING;
-    if (ticket->set.state == GATEWAY_KEYS_HELD && !MUTANT(TURN_NEVER_ENDS)) {
-        set_timer(ticket, ticket->turn_end_ns);
-    }
+    if (ticket->set.state == GATEWAY_KEYS_HELD) { set_timer(ticket, ticket->turn_end_ns); }
 }
 
 static void resume(struct gateway_ticket *ticket) {
@@ -331,7 +325,7 @@ static void on_done(struct router_call *call, const struct router_result *result
 
 static bool is_eligible(const struct router_call *call, struct command_commit_reader *out_reader) {
     if (call->ticket != NULL || call->maybe_applied) { return false; }
-    if (call->holds_claims && !MUTANT(CLAIMER_QUEUES)) { return false; }
+    if (call->holds_claims) { return false; }
     return command_commit_open(out_reader, call->payload) == STATUS_OK &&
            out_reader->restore.id == 0 && out_reader->condition_count == 0 &&
            out_reader->read_count + out_reader->mutation_count <= OPS_MAX;
@@ -345,7 +339,7 @@ static struct gateway_ticket *create(struct gateway *self, struct router_call *c
     ticket->done = call->done;
     ticket->timer = (struct timer){.fire = on_timer, .ctx = ticket};
     ticket->bucket = bucket;
-    ticket->is_uncommitted = call->is_only_copy || MUTANT(REPEAT_REFUSED_EARLY);
+    ticket->is_uncommitted = call->is_only_copy;
     ticket->set.keys = ticket->keys;
     ticket->started_ns = ticket->set.arrived_ns = gateway__now(self);
     LL_PREPEND2(*bucket, ticket, bucket_next);
@@ -385,9 +379,7 @@ bool gateway__queue_enter(struct gateway *self, struct router_call *call, bool i
 // A commit that got its age only at its turn would be the youngest on every shard, and wait-die
 // would abort it at any lock.
 struct hlc_ts gateway__queue_begin(const struct router_call *call) {
-    if (call->begin.v != 0 || call->ticket == NULL || MUTANT(QUEUE_FORGETS_AGE)) {
-        return call->begin;
-    }
+    if (call->begin.v != 0 || call->ticket == NULL) { return call->begin; }
     return call->ticket->begin;
 }
 

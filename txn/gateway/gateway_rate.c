@@ -9,7 +9,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
@@ -57,8 +56,8 @@ static void add(struct balance *self, double tokens) {
     const double most = (double)self->rate;
     const double least = -DEBT_S_MAX * most;
     self->tokens += tokens;
-    if (self->tokens > most && !MUTANT(RATE_SAVES_UP)) { self->tokens = most; }
-    if (self->tokens < least && !MUTANT(RATE_DEBT_UNBOUNDED)) { self->tokens = least; }
+    if (self->tokens > most) { self->tokens = most; }
+    if (self->tokens < least) { self->tokens = least; }
 }
 
 // Returns the time until the balance is positive.
@@ -69,9 +68,7 @@ static uint64_t debt_ns(const struct balance *self) {
 
 static void settle(struct balance *self, uint64_t deposit, uint64_t cost) {
     add(self, (double)deposit - (double)cost);
-    if (!MUTANT(RATE_NO_DEPOSIT)) {
-        self->deposit = (3 * self->deposit + min_u64(cost, self->rate)) / 4;
-    }
+    self->deposit = (3 * self->deposit + min_u64(cost, self->rate)) / 4;
 }
 
 // Returns the time until both balances are positive.
@@ -141,7 +138,7 @@ static bool is_lifted(const struct gateway_bucket *bucket) {
 
 // Decides a toll that cannot wait any longer.
 static void decide(struct gateway_bucket *bucket, struct gateway_toll *toll) {
-    if (!is_lifted(bucket) && (toll->mode == GATEWAY_RATE_NEW || MUTANT(RATE_BREAKS_TRANSACTION))) {
+    if (!is_lifted(bucket) && toll->mode == GATEWAY_RATE_NEW) {
         refuse(bucket, toll);
     } else {
         admit(bucket, toll);
@@ -173,7 +170,6 @@ static void on_toll_timer(void *ctx) {
 
 static uint64_t patience_ns(const struct gateway_toll *toll, uint64_t now_ns) {
     uint64_t rest_ns = left_ns(toll, now_ns);
-    if (MUTANT(RATE_WAITS_TO_DEADLINE)) { return rest_ns; }
     if (toll->mode == GATEWAY_RATE_ONGOING) { rest_ns -= min_u64(rest_ns, RESERVE_NS); }
     return min_u64(rest_ns / 2, WAIT_NS_MAX);
 }
@@ -187,13 +183,12 @@ void gateway_rate_enter(struct gateway *self, struct gateway_toll *toll) {
     // Ongoing work goes first, because a transaction that waits is more likely to conflict.
     if (toll->mode == GATEWAY_RATE_URGENT ||
         (toll->mode == GATEWAY_RATE_ONGOING && owed_ns < WAIT_NS_MAX / 2) ||
-        (owed_ns == 0 && (bucket->waiters == NULL || MUTANT(RATE_OVERTAKES)))) {
+        (owed_ns == 0 && bucket->waiters == NULL)) {
         admit(bucket, toll);
         return;
     }
     // All ask for the same room, or small requests would keep a large one out.
-    if (wait_ns == 0 || (!fair_pool_admits(queue, toll->keyspace, GATEWAY_RATE_WAITER_SIZE_MIN) &&
-                         !MUTANT(RATE_QUEUE_UNBOUNDED))) {
+    if (wait_ns == 0 || !fair_pool_admits(queue, toll->keyspace, GATEWAY_RATE_WAITER_SIZE_MIN)) {
         decide(bucket, toll);
         return;
     }
@@ -211,7 +206,7 @@ void gateway_rate_settle(struct gateway *self, const struct gateway_toll *toll,
     ASSERT(toll->has_result);
     ASSERT(toll->bucket == NULL);
     struct gateway_bucket *bucket = find(self, toll->keyspace);
-    if (bucket == NULL || MUTANT(RATE_RESULTS_FREE)) { return; }
+    if (bucket == NULL) { return; }
     (void)refill(bucket);
     settle(&bucket->ops, toll->deposit.ops, result.ops);
     settle(&bucket->bytes, toll->deposit.size, result.size);
@@ -246,8 +241,7 @@ static void on_bucket_timer(void *ctx) {
 // The catalog can change in the middle of a turn, so a timer starts the waiters.
 static void set_rate(struct gateway_bucket *bucket, struct balance *balance, uint64_t rate) {
     if (balance->rate == rate) { return; }
-    const bool keeps_debt = balance->tokens < 0 && MUTANT(RATE_DEBT_OUTLIVES_LIMIT);
-    *balance = (struct balance){rate, .tokens = keeps_debt ? balance->tokens : (double)rate};
+    *balance = (struct balance){rate, .tokens = (double)rate};
     timer_by(&bucket->gateway->share.timers, &bucket->timer, TIMER_AT_ONCE);
 }
 

@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_rate.h"
@@ -57,14 +56,14 @@ static uint64_t request_ops(const struct router_call *call) {
     struct command_read_reader read;
     struct command_snapshot snapshot;
     if (call->kind == COMMAND_COMMIT && command_commit_open(&commit, call->payload) == STATUS_OK) {
-        return is_upkeep(call->payload, commit) && !MUTANT(RATE_DELAYS_UPKEEP)
+        return is_upkeep(call->payload, commit)
                    ? 0
                    : max_u64((uint64_t)commit.mutation_count + commit.condition_count, 1);
     }
     if (call->kind == COMMAND_READ && command_read_open(&read, call->payload) == STATUS_OK) {
         return read.snapshot.ignores_fence ? 0 : read.key_count;
     }
-    if (call->kind == COMMAND_VERSIONS && !MUTANT(RATE_HISTORY_FREE)) { return 1; }
+    if (call->kind == COMMAND_VERSIONS) { return 1; }
     return (call->kind == COMMAND_SCAN || call->kind == COMMAND_COUNT_ROWS) &&
            command_snapshot_peek(call->payload, &snapshot) == STATUS_OK && !snapshot.ignores_fence;
 }
@@ -133,8 +132,7 @@ static void on_checked(struct gateway_payer *payer, const struct router_result *
         release(payer, NULL);
         return;
     }
-    const bool is_new = (is_missing && result->certificate.method != COMMAND_METHOD_NONE) ||
-                        MUTANT(RATE_HIDES_DOUBT);
+    const bool is_new = is_missing && result->certificate.method != COMMAND_METHOD_NONE;
     if (!is_new) { err_wrap(&payer->refusal, "cannot check for an earlier attempt"); }
     release(payer, &(struct router_result){is_new ? STATUS_OVERLOADED : STATUS_UNKNOWN_OUTCOME,
                                            .detail = slice_from_string(payer->refusal.message),
@@ -167,7 +165,7 @@ static void on_decided(void *ctx, const struct router_result *refusal) {
     if (refusal == NULL && payer->toll.has_result) {
         payer->state = PAYER_READING;
         gateway_share_start(payer->gateway, call);
-    } else if (refusal != NULL && call->kind == COMMAND_COMMIT && !MUTANT(RATE_REFUSES_APPLIED)) {
+    } else if (refusal != NULL && call->kind == COMMAND_COMMIT) {
         check_id(payer, refusal);
     } else {
         release(payer, refusal);

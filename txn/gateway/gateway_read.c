@@ -295,7 +295,7 @@ static void pinned(struct gateway_read *read) {
 
 // What was acknowledged before the read began is resolved at each leader, whose clock is above it.
 static void choose_clock(struct gateway_read *read) {
-    for (uint32_t i = 0; i < read->part_count && !MUTANT(PIN_BY_OWN_CLOCK); i++) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
         read->r = hlc_larger(read->r, read->parts[i].contact);
     }
     pinned(read);
@@ -305,7 +305,7 @@ static void choose_clock(struct gateway_read *read) {
 static void choose_closed(struct gateway_read *read) {
     struct hlc_ts r = HLC_MAX;
     for (uint32_t i = 0; i < read->part_count; i++) {
-        if (read->parts[i].failure != 0 && !MUTANT(GAP_CHOOSES_SNAPSHOT)) { continue; }
+        if (read->parts[i].failure != 0) { continue; }
         r = hlc_smaller(r, read->parts[i].certificate.timestamp);
     }
     read->r = r;
@@ -338,7 +338,7 @@ static void end_round(struct gateway_read *read, uint64_t pause_ns) {
         set_timer(read);
         return;
     }
-    if (read->failure_count > 0 && (first_present(read) == NULL || MUTANT(PARTIAL_SKIPS_ROUNDS))) {
+    if (read->failure_count > 0 && first_present(read) == NULL) {
         finish(read);
         return;
     }
@@ -401,8 +401,8 @@ static void part_done(struct router_call *call, const struct router_result *resu
     if (read->call == NULL) { return; }  // cancelled
     story_join(read->call->story, &part->story);
     // An old token or an idle shard may point below a floor, or into a restore.
-    const bool missed = result->status == STATUS_SNAPSHOT_TOO_OLD && read->snapshot.at.v == 0 &&
-                        !is_strong(read) && !MUTANT(OLD_TOKEN_FAILS);
+    const bool missed =
+        result->status == STATUS_SNAPSHOT_TOO_OLD && read->snapshot.at.v == 0 && !is_strong(read);
     const bool stale = missed || result->status == STATUS_STALE_SHARD_MAP;
     read->made_strong = read->made_strong || missed;
     read->stale = read->stale || stale;
@@ -419,9 +419,7 @@ static void part_done(struct router_call *call, const struct router_result *resu
                                       : "too little memory for the rows; read fewer keys at once");
         return;
     }
-    if (read->calling == 0 && !read->starting) {
-        end_round(read, MUTANT(COUNT_ALWAYS_PAUSES) ? PAGE_PAUSE_NS : 0);
-    }
+    if (read->calling == 0 && !read->starting) { end_round(read, 0); }
 }
 
 // --- Asking ---
@@ -434,8 +432,7 @@ static struct hlc_ts bounded_floor(const struct gateway_read *read) {
 
 static bool is_partitioned(const struct gateway_read_part *part) {
     const struct gateway_config *config = &part->read->gateway->config;
-    return config->is_partitioned != NULL && config->is_partitioned(config->ctx, part->shard) &&
-           !MUTANT(PARTITIONED_NEEDS_FLOOR);
+    return config->is_partitioned != NULL && config->is_partitioned(config->ctx, part->shard);
 }
 
 static struct command_snapshot part_snapshot(const struct gateway_read *read,
@@ -557,8 +554,7 @@ static bool reads_at_token(const struct gateway_read *read) {
     for (uint32_t i = 0; is_old && i < read->part_count; i++) {
         if (is_partitioned(&read->parts[i])) { return false; }
     }
-    return config->read_age == NULL || MUTANT(TOKEN_IGNORES_AGE) ||
-           config->read_age(config->ctx, some_key(read)).max_us == 0;
+    return config->read_age == NULL || config->read_age(config->ctx, some_key(read)).max_us == 0;
 }
 
 static void begin(struct gateway_read *read) {

@@ -3,7 +3,6 @@
 // in the order of the request.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_read_partial.h"
 
@@ -76,9 +75,7 @@ static enum status join_rows(struct gateway_read *read, struct codec_writer *w) 
     for (uint32_t i = 0; i < read->key_count; i++) {
         struct command_row row;
         struct gateway_read_part *part = &read->parts[read->key_parts[i]];
-        if (read->has_gaps) {
-            codec_put_u8(w, part->failure != 0 && !MUTANT(MISSING_AS_NOT_FOUND));
-        }
+        if (read->has_gaps) { codec_put_u8(w, part->failure != 0); }
         if (part->failure != 0) {
             row = (struct command_row){.found = false};
         } else if (!next_row(part, &row)) {

@@ -13,7 +13,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
@@ -65,14 +64,14 @@ struct gateway_pass {
 // --- Active keyspaces ---
 
 static void note(struct gateway_share *self, uint32_t keyspace, uint64_t now_ns) {
-    const uint32_t serial = MUTANT(SHARE_AMONG_HOMES) ? keyspace : shard_keyspace_serial(keyspace);
+    const uint32_t serial = shard_keyspace_serial(keyspace);
     if (serial != self->latest) { self->others_until_ns = self->latest_until_ns; }
     self->latest = serial;
     self->latest_until_ns = now_ns + ACTIVE_NS;
 }
 
 static bool is_shared(const struct gateway_share *self, uint64_t now_ns) {
-    return now_ns < self->others_until_ns || MUTANT(SHARE_WHEN_ALONE);
+    return now_ns < self->others_until_ns;
 }
 
 // --- Windows ---
@@ -81,15 +80,13 @@ static bool is_shared(const struct gateway_share *self, uint64_t now_ns) {
 static bool fits(const struct gateway_pass *pass) {
     const struct gateway_lane *lane = pass->lane;
     const uint64_t size = lane->gateway->share.config.window_size * (lane->target_ns / TARGET_NS);
-    return (lane->used_size == 0 && !MUTANT(SHARE_STARVES_LARGE)) ||
-           lane->used_size + pass->cost <= size + lane->extra_size;
+    return lane->used_size == 0 || lane->used_size + pass->cost <= size + lane->extra_size;
 }
 
 // The pass may be gone when this returns.
 static void enter_window(struct gateway_pass *pass, uint64_t now_ns) {
     struct gateway *gateway = pass->lane->gateway;
-    const uint64_t bytes_ns =
-        MUTANT(SHARE_LEAKS_LARGE) ? 0 : min_u64(pass->call->payload.size * BYTE_NS, BYTE_NS_MAX);
+    const uint64_t bytes_ns = min_u64(pass->call->payload.size * BYTE_NS, BYTE_NS_MAX);
     pass->state = PASS_IN_WINDOW;
     pass->since_ns = now_ns;
     pass->lane->used_size += pass->cost;
@@ -105,9 +102,9 @@ static void leave_window(struct gateway_pass *pass, bool is_served, uint64_t now
     ASSERT(pass->state == PASS_IN_WINDOW);
     ASSERT(lane->used_size >= pass->cost);
     lane->used_size -= pass->cost;
-    if (now_ns - pass->since_ns > lane->target_ns && !MUTANT(SHARE_NEVER_SHRINKS)) {
+    if (now_ns - pass->since_ns > lane->target_ns) {
         lane->extra_size -= min_u64(lane->extra_size, pass->cost / 2);
-    } else if ((is_served && lane->waiters != NULL) || MUTANT(SHARE_GROWS_UNPROVEN)) {
+    } else if (is_served && lane->waiters != NULL) {
         lane->extra_size += pass->cost / 2;
     }
 }
@@ -117,14 +114,12 @@ static void leave_window(struct gateway_pass *pass, bool is_served, uint64_t now
 // An overloaded leader keeps serving commits. Silence means that they wait for a lock or another
 // shard, which those behind them may not need.
 static uint64_t blocked_at_ns(const struct gateway_lane *lane) {
-    return MUTANT(SHARE_SPREADS_OUTAGE) ? UINT64_MAX
-                                        : lane->moved_ns + lane->target_ns + SILENCE_NS;
+    return lane->moved_ns + lane->target_ns + SILENCE_NS;
 }
 
 // Overload delays all commits alike, so one that was overtaken by this much is blocked.
 static bool overtakes_blocked(const struct gateway_pass *pass) {
-    return pass->since_ns > pass->lane->started->since_ns + SILENCE_NS &&
-           !MUTANT(SHARE_HIDES_BLOCKED);
+    return pass->since_ns > pass->lane->started->since_ns + SILENCE_NS;
 }
 
 // A window may be too small, as on a slow disk, so a waiter starts anyway while it has time.
@@ -132,7 +127,7 @@ static void begin_wait(struct gateway_pass *pass, uint64_t now_ns) {
     struct gateway *gateway = pass->lane->gateway;
     struct router_call *call = pass->call;
     const uint64_t left_ns = max_u64(call->deadline_ns, now_ns) - now_ns;
-    const uint64_t reserved_ns = MUTANT(SHARE_STARTS_LATE) ? 0 : left_ns / 2;
+    const uint64_t reserved_ns = left_ns / 2;
     pass->state = PASS_WAITING;
     pass->since_ns = now_ns;
     call->id = GATEWAY_ID_QUEUE;
@@ -210,9 +205,7 @@ static void destroy_pass(struct gateway *self, struct gateway_pass *pass, bool i
     if (pass->state == PASS_WAITING) {
         end_wait(pass, now_ns);
     } else {
-        if (is_served && !overtakes_blocked(pass) && !MUTANT(SHARE_BUSY_AS_BLOCKED)) {
-            pass->lane->moved_ns = now_ns;
-        }
+        if (is_served && !overtakes_blocked(pass)) { pass->lane->moved_ns = now_ns; }
         DL_DELETE(pass->lane->started, pass);
     }
     pass->call->done = pass->done;
@@ -238,7 +231,7 @@ static void on_pass_timer(void *ctx) {
     if (pass->state == PASS_WAITING) {
         end_wait(pass, now_ns);
         enter_window(pass, now_ns);
-    } else if (!MUTANT(SHARE_NEVER_OVERDUE)) {
+    } else {
         // It may be waiting for a lock whose holder needs the window.
         leave_window(pass, false, now_ns);
         pass->state = PASS_OVERDUE;
@@ -258,23 +251,19 @@ static void update_target(struct gateway_lane *lane, const struct shard_descript
     }
     // A strict keyspace adds the floor and the publication.
     const uint64_t trips = shard != NULL && shard_key_is_strict(bytes_slice(shard->start)) ? 4 : 2;
-    const uint64_t target_ns =
-        TARGET_NS + (MUTANT(SHARE_IGNORES_DISTANCE) ? 0 : trips * farthest_ns);
-    if (lane->waiters == NULL || target_ns < lane->target_ns || MUTANT(SHARE_TARGET_DRIFTS)) {
-        lane->target_ns = target_ns;
-    }
+    const uint64_t target_ns = TARGET_NS + trips * farthest_ns;
+    if (lane->waiters == NULL || target_ns < lane->target_ns) { lane->target_ns = target_ns; }
 }
 
 static struct gateway_pass *create_pass(struct gateway *self, struct router_call *call,
                                         bool has_conditions) {
     const struct shard_descriptor *shard = shard_map_find(self->config.map, call->key);
     const uint64_t cost = max_u64(call->payload.size, GATEWAY_SHARE_COST_MIN);
-    const struct lane_key key = {
-        .keyspace = MUTANT(SHARE_MIXES_KEYSPACES) ? 0 : shard_keyspace_of(call->key),
-        .leader = shard == NULL || MUTANT(SHARE_MIXES_LEADERS) ? 0 : shard->leader.v,
-        .is_large = cost > GATEWAY_SHARE_COST_MIN && !MUTANT(SHARE_MIXES_SIZES),
-        .is_conditional =
-            has_conditions && cost == GATEWAY_SHARE_COST_MIN && !MUTANT(SHARE_DELAYS_RENEWAL)};
+    const struct lane_key key = {.keyspace = shard_keyspace_of(call->key),
+                                 .leader = shard == NULL ? 0 : shard->leader.v,
+                                 .is_large = cost > GATEWAY_SHARE_COST_MIN,
+                                 .is_conditional =
+                                     has_conditions && cost == GATEWAY_SHARE_COST_MIN};
     struct gateway_pass *pass = mem_alloc(sizeof(*pass));
     *pass = (struct gateway_pass){.call = call,
                                   .done = call->done,
@@ -299,9 +288,9 @@ static bool is_ignored(const struct gateway *self, const struct router_call *cal
 
 // Others wait for the holder of a claim, and a restore paces itself.
 static bool is_limited(const struct router_call *call, struct command_commit_reader *out_reader) {
-    return call->kind == COMMAND_COMMIT && (!call->holds_claims || MUTANT(SHARE_DELAYS_HOLDER)) &&
+    return call->kind == COMMAND_COMMIT && !call->holds_claims &&
            command_commit_open(out_reader, call->payload) == STATUS_OK &&
-           (out_reader->restore.id == 0 || MUTANT(SHARE_DELAYS_RESTORE));
+           out_reader->restore.id == 0;
 }
 
 void gateway_share_start(struct gateway *self, struct router_call *call) {
@@ -317,7 +306,7 @@ void gateway_share_start(struct gateway *self, struct router_call *call) {
         return;
     }
     struct gateway_pass *pass = create_pass(self, call, reader.condition_count > 0);
-    if ((pass->lane->waiters == NULL || MUTANT(SHARE_OVERTAKES)) && fits(pass)) {
+    if (pass->lane->waiters == NULL && fits(pass)) {
         enter_window(pass, now_ns);
     } else {
         begin_wait(pass, now_ns);

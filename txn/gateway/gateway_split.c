@@ -9,7 +9,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_stamp.h"
 
 #include <string.h>
@@ -289,7 +288,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
     home_first(self, shard_map_find(map, home_key(&homes))->id);
     if (self->part_count == 1) { return STATUS_OK; }
     self->trace = command_trace_of(encoded);
-    self->stamp = MUTANT(PART_UNSTAMPED) ? SLICE_EMPTY : command_stamp_of(encoded);
+    self->stamp = command_stamp_of(encoded);
     self->restore = command_commit_restore(encoded);
     if (!lay_out(self)) {
         return err_set(err, STATUS_RESOURCE_EXHAUSTED, "out of memory splitting the commit");

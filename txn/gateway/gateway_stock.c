@@ -5,7 +5,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/base/timers.h"
 #include "txn/command/command_stamp.h"
@@ -121,7 +120,6 @@ static bool select_all(struct gateway_sale *self, struct slice first) {
             if (has_reached == (pass == 0)) { add_item(self, &mutation); }
         }
     }
-    if (MUTANT(HOME_BORROWS_IN_TURN) && self->item_count > 1) { self->item_count = 1; }
     return self->item_count > 0;
 }
 
@@ -175,8 +173,7 @@ static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
     bool waits = false;
     const struct shard_homes homes = homes_of(self);
     // Loans to a home that has an heir would go to the heir.
-    self->is_final =
-        is_out_of_time(self) || shard_home_has_heir(&homes, own) || MUTANT(HOME_NEVER_BORROWS);
+    self->is_final = is_out_of_time(self) || shard_home_has_heir(&homes, own);
     for (uint32_t i = 0; i < self->item_count && !self->is_final; i++) {
         const struct sale_item *item = &self->items[i];
         struct crdt stock;

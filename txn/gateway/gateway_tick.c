@@ -116,7 +116,7 @@ static void on_wait_timer(void *ctx) {
     if (tick->ahead.v == 0) {
         fail_wait(tick, STATUS_DEADLINE_EXCEEDED,
                   ticker->failure_count > 0 ? ticker->cause : "no leader responded in time");
-    } else if (now_ns >= tick->parked_until_ns || MUTANT(PUBLICATION_NOT_RETRIED)) {
+    } else if (now_ns >= tick->parked_until_ns) {
         end_wait(tick, STATUS_CLOCK_AHEAD,
                  "the timestamp to publish is too far ahead of this node's clock; see `node skew`");
     } else if (gateway__publish_later(gateway, tick->keyspace, tick->ahead)) {
@@ -179,7 +179,7 @@ static struct hlc_ts oldest_mark(const struct gateway_ticker *ticker) {
                                  : 0;
     const uint64_t age_us = half_us != 0 ? min_u64(half_us, MARK_AGE_US_MAX) : MARK_AGE_US_MAX;
     const uint64_t now_us = hlc_wall_us(hlc_peek(config->hlc, env_wall_us(config->env)));
-    return age_us < now_us && !MUTANT(MARK_GROWS_OLD) ? hlc_from_wall(now_us - age_us) : HLC_ZERO;
+    return age_us < now_us ? hlc_from_wall(now_us - age_us) : HLC_ZERO;
 }
 
 static void send_request(struct gateway_ticker *ticker, uint64_t now_ns) {

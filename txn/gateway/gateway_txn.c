@@ -288,8 +288,7 @@ static void begin_where_refused(struct gateway_txn *txn, const struct gateway_sp
     for (uint32_t i = 0; descriptor != NULL && i < split->part_count; i++) {
         if (!shard_id_equal(split->parts[i].shard, descriptor->id)) { continue; }
         MARK("gateway.begins_alone");
-        if (env_has_version(txn->gateway->config.env, CLUSTER_VERSION_STARVING_CLAIMS) &&
-            !MUTANT(PREPARE_WAITS_CLAIMING)) {
+        if (env_has_version(txn->gateway->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
             gateway__claims_release(txn->gateway, txn->txn);
         }
         coordinator_begin_with(&txn->coordinator, i, &why);
@@ -359,8 +358,7 @@ static void begin_by_split(struct gateway_txn *txn, enum status st, const struct
 }
 
 static enum status cut(struct gateway *self, const struct router_call *call, struct err *err) {
-    self->split.home_by_first_key =
-        env_has_version(self->config.env, CLUSTER_VERSION_6) && !MUTANT(HOME_BY_SMALLEST);
+    self->split.home_by_first_key = env_has_version(self->config.env, CLUSTER_VERSION_6);
     return gateway_split_commit(&self->split, self->config.map, call->payload, err);
 }
 
@@ -496,8 +494,7 @@ static void note_wait(const struct gateway_txn *txn, const struct command_txn_an
 // shard did prepare it, recovery aborts it.
 static bool awaits_full_shard(const struct gateway_txn *txn) {
     return txn->begins_at_full && coordinator_may_abandon(&txn->coordinator) &&
-           txn->participants[txn->coordinator.first].state != COMMAND_TXN_PREPARED &&
-           !MUTANT(FULL_TIMEOUT_LOGGED);
+           txn->participants[txn->coordinator.first].state != COMMAND_TXN_PREPARED;
 }
 
 static void prepare_done(struct router_call *call, const struct router_result *result) {
@@ -586,8 +583,7 @@ static void send_resolution(struct gateway_txn *txn, uint32_t i, enum coordinato
 // No pool pays for them once the call has ended, so large ones then count as lost, and probes
 // decide the outcome.
 static void end_prepares(struct gateway_txn *txn) {
-    const bool may_keep = txn->call != NULL || txn->prepares.size <= GATEWAY_KEPT_SIZE_MAX ||
-                          MUTANT(PREPARES_OUTLIVE_CALL);
+    const bool may_keep = txn->call != NULL || txn->prepares.size <= GATEWAY_KEPT_SIZE_MAX;
     if (txn->coordinator.phase == COORDINATOR_PREPARING && may_keep) { return; }
     cancel_prepares(txn);
     for (uint32_t i = 0; i < txn->coordinator.count; i++) {

@@ -6,7 +6,6 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/prng.h"
 #include "txn/command/command_txn.h"
 #include "txn/heat/heat_internal.h"
@@ -121,7 +120,7 @@ static void offer_keys(struct heat *self, struct heat_sample *sample, enum comma
 
 bool heat__needs_leader(enum command_kind kind, struct slice payload) {
     struct command_snapshot snapshot;
-    return kind == COMMAND_COMMIT || kind == COMMAND_PREPARE || MUTANT(FOLLOWER_READS_LOAD) ||
+    return kind == COMMAND_COMMIT || kind == COMMAND_PREPARE ||
            (command_snapshot_peek(payload, &snapshot) == STATUS_OK &&
             command_consistency_is_strong(snapshot.consistency));
 }

@@ -2,7 +2,6 @@
 // A search has its own reservoir, because the node's sample holds one truncated key per request.
 // This one holds the smallest and largest key in full, and exists only while its shard is hot.
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/prng.h"
 #include "txn/command/command_txn.h"
 #include "txn/heat/heat_internal.h"
@@ -112,15 +111,13 @@ static uint32_t busier_side(const struct heat_search *self, const struct bytes *
     uint32_t right = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         const struct span *sample = &self->samples[i];
-        const struct bytes *high = MUTANT(SPLIT_SPANNED) ? sample->low : sample->high;
         left += slice_compare(bytes_slice(sample->low), bytes_slice(key)) < 0;
-        right += slice_compare(bytes_slice(high), bytes_slice(key)) >= 0;
+        right += slice_compare(bytes_slice(sample->high), bytes_slice(key)) >= 0;
     }
     const uint32_t busier = left > right ? left : right;
     const uint32_t spanning = left + right - self->count;
     if (spanning * 100 > self->count * SPANNING_PERCENT_MAX) { return UINT32_MAX; }
-    return busier * 100 <= self->count * SIDE_PERCENT_MAX || MUTANT(SPLIT_HOT_KEY) ? busier
-                                                                                   : UINT32_MAX;
+    return busier * 100 <= self->count * SIDE_PERCENT_MAX ? busier : UINT32_MAX;
 }
 
 // Both return NULL if there is no such key.
@@ -152,8 +149,7 @@ static struct bytes *hot_key_of(const struct heat_search *self) {
 
 static enum heat_verdict verdict_of(const struct heat_search *self, struct bytes *median,
                                     struct bytes **out_key) {
-    if (self->median != NULL &&
-        (busier_side(self, self->median) != UINT32_MAX || MUTANT(SPLIT_UNVERIFIED))) {
+    if (self->median != NULL && busier_side(self, self->median) != UINT32_MAX) {
         *out_key = self->median;
         return HEAT_SPLITS;
     }

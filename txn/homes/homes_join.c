@@ -3,7 +3,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/homes/homes_receiver.h"
 
 // Larger joins would hold their locks, and the shard loop, for too long.
@@ -85,7 +84,6 @@ struct slice homes__join_scan_start(const struct homes_link *link) {
 static enum status compare(struct homes_receiver *self, const struct command_row *local) {
     struct homes_join *join = &self->join;
     struct homes_change *change = homes_batch_find(&join->batch, local->key);
-    if (change == NULL && MUTANT(HOME_SCAN_MISSES)) { return STATUS_OK; }
     if (change == NULL) {
         change = add_row(join, join->link->pages, &(struct homes_row){.key = local->key});
     }
@@ -177,11 +175,10 @@ void homes__join_commit(struct homes_receiver *self) {
         mutations[i].value = codec_get_raw(&r, mutations[i].value.size);
     }
     self->phase = HOMES_COMMITTING;
-    homes__call_commit(&self->call,
-                       (struct command_commit){.condition_count = !MUTANT(HOME_JOIN_UNCHECKED),
-                                               .conditions = &unchanged,
-                                               .mutation_count = count,
-                                               .mutations = mutations});
+    homes__call_commit(&self->call, (struct command_commit){.condition_count = 1,
+                                                            .conditions = &unchanged,
+                                                            .mutation_count = count,
+                                                            .mutations = mutations});
     buf_deinit(&encoded);
     mem_free(mutations);
 }

@@ -3,7 +3,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "txn/homes/homes_receiver.h"
 
@@ -136,20 +135,19 @@ static struct slice scan_start(const struct crdt_progress *progress,
          span++) {
         start = span->end;
     }
-    return link->scans && !MUTANT(HOME_SCAN_RESTARTS) ? start : SLICE_EMPTY;
+    return link->scans ? start : SLICE_EMPTY;
 }
 
 // A scan stalls if either home has lost a shard. It must not keep the other homes pinned then.
 static bool is_scan_advancing(const struct homes_receiver *self, const struct homes_link *link) {
     if (!link->scans || link->session == 0) { return false; }
-    if (MUTANT(HOME_STALL_PINS)) { return true; }
     return link->pages == NULL ? link->timeouts == 0
                                : homes__now(self->homes) < link->active_ns + STALL_NS;
 }
 
 // A stream may have to wait for the scan of another home, so its sender has to know of that scan.
 static bool reports_scan(const struct homes_receiver *self, const struct homes_link *link) {
-    if (link->received == 0 || MUTANT(HOME_WAITS_UNPINNED)) { return link->scans; }
+    if (link->received == 0) { return link->scans; }
     for (uint32_t home = 0; home < SHARD_HOME_NUMBERS; home++) {
         if (is_scan_advancing(self, &self->links[home])) { return true; }
     }

@@ -6,7 +6,6 @@
 // lost sender expires.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/homes/homes_sender.h"
 
 enum { TTL_US_MIN = 10000000, TTL_US_MAX = 30000000 };
@@ -61,10 +60,10 @@ void homes__pin_step(struct homes_sender *self) {
         pin->until_ns = now_ns + 2 * (now_ns - pin->since_ns) + HOMES_TIMEOUT_NS;
     }
     if (homes__call_take(&pin->call) && pin->call.status == STATUS_OK) { update_next_shard(self); }
-    if (pin->call.state != HOMES_CALL_IDLE || MUTANT(HOME_SCAN_UNPINNED)) { return; }
+    if (pin->call.state != HOMES_CALL_IDLE) { return; }
     if (now_ns > pin->until_ns || self->phase == HOMES_FAILED || has_caught_up(self)) {
         pin->until_ns = 0;
-        if (pin->is_held && !MUTANT(HOME_PIN_NOT_RELEASED)) { start_round(self, false); }
+        if (pin->is_held) { start_round(self, false); }
         return;
     }
     if (now_ns >= pin->due_ns) {

@@ -4,7 +4,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 
 enum { ATTEMPTS_MAX = 30 };
 // After a restart, the reported lag starts from the stored progress.
@@ -132,7 +131,7 @@ static void find_work(struct homes_receiver *self, uint64_t now_ns) {
         struct homes_link *link = &self->links[self->turn];
         if (link->pages != NULL && link->state == HOMES_LINK_OPEN) { serve(self, link); }
     }
-    if (self->phase == HOMES_READY && self->is_unstored && !MUTANT(HOME_IDLE_UNSTORED) &&
+    if (self->phase == HOMES_READY && self->is_unstored &&
         now_ns >= self->stored_ns +
                       homes__quarter_retention_ns(self->homes, self->keyspace, STORE_INTERVAL_NS)) {
         homes__join_begin(self, NULL);

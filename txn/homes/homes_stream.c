@@ -2,7 +2,6 @@
 // Turns a watch of the whole home into pages. The changes of one timestamp gather in a group first,
 // so that the page can still end before them.
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/homes/homes_sender.h"
 
 enum {
@@ -57,7 +56,7 @@ static bool stops_at_floor(const struct homes_sender *self) {
         crdt_vector_drop_known(&missing, &self->request.vector);
         if (crdt_vector_homes(&missing) != 0) { return true; }
     }
-    return MUTANT(HOME_PAGE_PER_FLOOR);
+    return false;
 }
 
 static void close_group(struct homes_sender *self) {
@@ -94,12 +93,10 @@ static enum status add_change(struct homes_sender *self, struct command_change *
     struct homes_row row;
     change->now.key = shard_user_key(change->key);
     const enum status st = homes__sender_row(self, &change->now, &row);
-    if (st != STATUS_OK || (MUTANT(HOME_SENDS_OWN_ONLY) && row.news.of[own].v == 0)) { return st; }
-    if (MUTANT(HOME_ECHOES)) { row.news.of[own] = change->now.version; }
+    if (st != STATUS_OK) { return st; }
     crdt_vector_drop_known(&row.news, &self->request.vector);
     // A key that is in the page must have its state at the page's end.
-    if (crdt_vector_homes(&row.news) != 0 ||
-        (homes_batch_find(&stream->page, row.key) != NULL && !MUTANT(HOME_PAGE_STALE_STATE))) {
+    if (crdt_vector_homes(&row.news) != 0 || homes_batch_find(&stream->page, row.key) != NULL) {
         (void)homes_batch_add(&stream->group, &row);
     }
     if (stream->group.count > self->homes->config.limits.join_keys ||
@@ -115,7 +112,6 @@ static void send_when_due(struct homes_sender *self) {
     struct homes_stream *stream = &self->stream;
     struct hlc_ts resolved = watch_resolved(stream->watch);
     if (hlc_equal(resolved, watch_origin(stream->watch))) { resolved = self->position; }
-    if (MUTANT(HOME_PAGE_CUT)) { resolved = hlc_larger(resolved, stream->group_ts); }
     if (stream->group_ts.v != 0 && !hlc_before(resolved, stream->group_ts)) { close_group(self); }
     const uint64_t due_ns =
         self->sent_ns + (stream->page.count > 0 ? PAGE_INTERVAL_NS : HOMES_HEARTBEAT_NS);

@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "txn/interactive/interactive_internal.h"
 
 #include <string.h>
@@ -70,9 +69,7 @@ void interactive_retry_note(struct interactive_retry *self, const struct interac
     for (uint32_t i = 0; i < self->key_count; i++) {
         (void)add_key(&next, bytes_slice(self->keys[i]));
     }
-    if (conflicts >= STARVING_AFTER && !MUTANT(RETRY_NEVER_LOCKS_ALL)) {
-        interactive__each_key(attempt, add_key, &next);
-    }
+    if (conflicts >= STARVING_AFTER) { interactive__each_key(attempt, add_key, &next); }
     interactive_retry_deinit(self);
     *self = next;
 }

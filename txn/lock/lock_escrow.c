@@ -45,13 +45,9 @@ static enum lock_escrow_verdict decide_counter(const struct lock_escrow *self,
     const __int128_t high = self->up + number + own.amount;
     if (high < INT64_MIN || low > INT64_MAX) { return LOCK_ESCROW_FAILS; }
     // An overflow and a violated bound are different answers.
-    if (low < INT64_MIN || high > INT64_MAX) {
-        return MUTANT(MERGE_OVERFLOWS) ? LOCK_ESCROW_SUCCEEDS : LOCK_ESCROW_DEPENDS;
-    }
+    if (low < INT64_MIN || high > INT64_MAX) { return LOCK_ESCROW_DEPENDS; }
     if (high < own.min || low > own.max) { return LOCK_ESCROW_FAILS; }
-    if (low < own.min || high > own.max) {
-        return MUTANT(MERGE_ASSUMES_WORST) ? LOCK_ESCROW_SUCCEEDS : LOCK_ESCROW_DEPENDS;
-    }
+    if (low < own.min || high > own.max) { return LOCK_ESCROW_DEPENDS; }
     const bool breaks_another =
         (own.amount < 0 && low < self->floor) || (own.amount > 0 && high > self->ceiling);
     return breaks_another ? LOCK_ESCROW_DEPENDS : LOCK_ESCROW_SUCCEEDS;
@@ -60,7 +56,7 @@ static enum lock_escrow_verdict decide_counter(const struct lock_escrow *self,
 static enum lock_escrow_verdict decide_set(const struct lock_escrow *self,
                                            const struct command_merge *merge, struct slice value) {
     const __int128_t size = self->up + value.size + lock_escrow_share_of(merge).amount;
-    if (size <= SHARD_VALUE_SIZE_MAX || MUTANT(MERGE_OVERFILLS)) { return LOCK_ESCROW_SUCCEEDS; }
+    if (size <= SHARD_VALUE_SIZE_MAX) { return LOCK_ESCROW_SUCCEEDS; }
     // The others only add, so a set that is full stays full, and a member stays a member.
     struct buf merged;
     buf_init(&merged, SHARD_VALUE_SIZE_MAX + 2 * COMMAND_MERGE_ELEMENT_SIZE_MAX);
@@ -78,7 +74,7 @@ enum lock_escrow_verdict lock_escrow_decide(const struct lock_escrow *self,
     ASSERT(command_merge_shares(merge));
     ASSERT_IF(!exists, value.size == 0);
     const uint32_t other_types = self->types & ~(UINT32_C(1) << merge->type);
-    if (other_types != 0 && !MUTANT(MERGE_MIXES_TYPES)) { return LOCK_ESCROW_DEPENDS; }
+    if (other_types != 0) { return LOCK_ESCROW_DEPENDS; }
     if (merge->type == COMMAND_MERGE_REGISTER) { return LOCK_ESCROW_SUCCEEDS; }
     if (is_set(merge->type)) { return decide_set(self, merge, value); }
     int64_t number = 0;

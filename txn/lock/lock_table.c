@@ -457,7 +457,7 @@ bool lock_changes_set(const struct command_mutation *mutation) {
     struct command_merge merge;
     return command_merge_of(mutation, &merge) && !merge.assigns &&
            (merge.type == COMMAND_MERGE_SET || merge.type == COMMAND_MERGE_GROW_SET ||
-            (merge.home_op == COMMAND_HOME_JOIN && !MUTANT(JOIN_SIZE_UNBOUNDED)));
+            merge.home_op == COMMAND_HOME_JOIN);
 }
 
 uint32_t lock_set_count(struct slice commit) {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/outbox/outbox.h"
 
 void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
@@ -50,6 +49,5 @@ enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
 
 uint64_t outbox_due_us(const struct command_effect *effect, const struct command_outbox_row *row) {
     const uint64_t commit_us = hlc_wall_us(effect->position.commit);
-    if (MUTANT(SCHEDULED_COUNTS_AS_DUE)) { return commit_us; }
     return max_u64(commit_us, max_u64(hlc_wall_us(row->emit.not_before), row->retry.due_us));
 }

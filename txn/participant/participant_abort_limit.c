@@ -4,14 +4,13 @@
 // equivalent to a lost one: its sender retries, and reports no outcome meanwhile.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
 #define RECORD_NS UINT64_C(1000000000)
 #define BURST_NS  (256 * RECORD_NS)
 
 void participant_limit_aborts(struct participant *self, bool is_limited) {
-    self->limits_aborts = is_limited && !MUTANT(ABORTS_UNLIMITED);
+    self->limits_aborts = is_limited;
 }
 
 bool participant__aborts_exhausted(const struct participant *self) {
@@ -59,7 +58,7 @@ bool participant__refuses_aborts(struct participant_exec *self, const struct rep
         aborts += decision == COMMAND_DECIDE_ABORT || decision == COMMAND_DECIDE_PROBE;
     }
     if (aborts == reader.count && participant__aborts_exhausted(participant) &&
-        (!releases_local_lock(self) || MUTANT(ABORT_LIMIT_KEEPS_LOCK))) {
+        !releases_local_lock(self)) {
         participant__refuse(out, STATUS_NO_SPACE, "the disk has no space for abort records");
         return true;
     }

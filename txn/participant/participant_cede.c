@@ -59,7 +59,6 @@ static bool propose(struct participant_exec *self, struct replica *replica, stru
 }
 
 static uint64_t drain_ns(uint64_t first_ns, uint8_t timeouts) {
-    if (MUTANT(DRAIN_NOT_DOUBLED)) { return first_ns; }
     return max_u64(first_ns, min_u64(first_ns << min_u64(timeouts, DOUBLINGS_MAX), DRAIN_NS_MAX));
 }
 

@@ -13,7 +13,6 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_claim.h"
 #include "txn/command/command_merge.h"
@@ -137,7 +136,7 @@ static bool is_replication(struct slice commit) {
     struct command_commit_reader reader = command_commit_mutations(commit);
     struct command_mutation first;
     struct command_merge merge;
-    if (!command_commit_each(&reader, &first) || MUTANT(HOME_JOIN_AWAITS_CLAIM)) { return false; }
+    if (!command_commit_each(&reader, &first)) { return false; }
     return shard_key_is_progress(first.key) ||
            (command_merge_of(&first, &merge) &&
             (merge.home_op == COMMAND_HOME_JOIN || merge.home_op == COMMAND_HOME_LOAN));
@@ -145,7 +144,6 @@ static bool is_replication(struct slice commit) {
 
 // The holder needs two round trips to learn that it has the key, read it and send its commit.
 static uint64_t prepare_wait_ns(const struct participant_exec *self) {
-    if (MUTANT(CLAIM_WAIT_FIXED)) { return PREPARE_WAIT_NS; }
     return PREPARE_WAIT_NS + 2 * participant__farthest_ns(self->participant, self->shard);
 }
 
@@ -157,15 +155,15 @@ static uint64_t before_deadline(const struct participant_exec *self, uint64_t un
 // Counts from the claim, since the request may have come again and again.
 static uint64_t protected_until(const struct participant_exec *self,
                                 const struct participant_claim *claim) {
-    const uint64_t age_ns = MUTANT(STARVING_CLAIM_BRIEF) ? 0 : starved_ns(self, claim);
-    return before_deadline(self, claim->since_ns + max_u64(COMMIT_WAIT_NS, age_ns));
+    return before_deadline(self,
+                           claim->since_ns + max_u64(COMMIT_WAIT_NS, starved_ns(self, claim)));
 }
 
 static bool park(struct participant_exec *self, const struct participant_claim *claim,
                  uint64_t until_ns) {
     story_holder(self->story, claim->txn);
     const struct txn_id name = name_of(slice_make(claim->key, claim->key_size));
-    const bool may_go_stale = self->kind == COMMAND_PREPARE && !MUTANT(STALE_PREPARE_SLEEPS) &&
+    const bool may_go_stale = self->kind == COMMAND_PREPARE &&
                               command_commit_has_reads(command_prepare_of(self->payload).part);
     return participant__park_in_line(self,
                                      may_go_stale ? WAITROOM_PASSES_OR_DIES : WAITROOM_PASSES_BY,
@@ -182,8 +180,7 @@ static bool outranks(const struct participant_exec *self, const struct participa
 enum participant_yield participant__yield_to_starving(struct participant_exec *self,
                                                       const struct command_prepare_view *prepare,
                                                       struct participant_blocker *out) {
-    if (self->participant->claims.count == 0 || is_replication(prepare->part) ||
-        MUTANT(STARVING_CLAIM_PASSED)) {
+    if (self->participant->claims.count == 0 || is_replication(prepare->part)) {
         return PARTICIPANT_PROCEEDS;
     }
     struct command_commit_reader reader = command_commit_mutations(prepare->part);
@@ -208,7 +205,7 @@ static void give_way(const struct participant_exec *self, struct slice commit,
     struct command_commit_reader reader;
     struct command_span read;
     if (!env_has_version(participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS) ||
-        MUTANT(COMMIT_WAITS_CLAIMING) || command_commit_open(&reader, commit) != STATUS_OK) {
+        command_commit_open(&reader, commit) != STATUS_OK) {
         return;
     }
     const struct participant_blocker blocker = {other->txn, .begin = other->begin};

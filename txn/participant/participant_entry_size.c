@@ -6,7 +6,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
 
@@ -94,8 +93,7 @@ bool participant__refuses_sets(const struct participant_exec *self, const struct
                                struct slice commit, struct command_response *out) {
     const uint64_t limit = entry_size_max(self->participant);
     struct command_commit_reader reader = command_commit_mutations(commit);
-    if (reader.mutation_count <= limit / SHARD_VALUE_SIZE_MAX || !replica_is_ready(replica) ||
-        MUTANT(COMMIT_SETS_UNBOUNDED)) {
+    if (reader.mutation_count <= limit / SHARD_VALUE_SIZE_MAX || !replica_is_ready(replica)) {
         return false;
     }
     uint64_t size = 0;
@@ -103,7 +101,7 @@ bool participant__refuses_sets(const struct participant_exec *self, const struct
         if (!lock_changes_set(&mutation)) { continue; }
         size += stored_size(self->participant, &mutation);
         if (size <= limit) { continue; }
-        if (is_retry(self, replica, reader.txn) && !MUTANT(LARGE_RETRY_REFUSED)) { break; }
+        if (is_retry(self, replica, reader.txn)) { break; }
         refuse(self->participant, replica, &mutation, out);
         return true;
     }
@@ -176,8 +174,8 @@ bool participant__propose_resolutions(struct participant_exec *self, struct repl
     struct command_resolve_reader reader;
     const enum status st = command_resolve_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
-    const bool is_limited = self->participant->config.memory_mb != 0 && reader.count > 1 &&
-                            replica_is_ready(replica) && !MUTANT(RESOLVE_UNBOUNDED);
+    const bool is_limited =
+        self->participant->config.memory_mb != 0 && reader.count > 1 && replica_is_ready(replica);
     struct slice items = SLICE_EMPTY;
     const uint32_t count = is_limited ? fitting_prefix(self, reader, &items) : reader.count;
     if (count == reader.count) { return participant__propose(self, replica, out); }

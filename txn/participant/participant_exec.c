@@ -159,7 +159,7 @@ static bool needs_confirmed_time(const struct participant_exec *self) {
     const struct replica *replica = participant__replica(self);
     if (replica == NULL || !replica_is_leader(replica)) { return false; }
     const struct slice start = bytes_slice(replica_descriptor(replica)->start);
-    if (shard_key_is_in_home(start) && !MUTANT(HOME_WAITS_FOR_CLOCKS)) { return false; }
+    if (shard_key_is_in_home(start)) { return false; }
     struct command_retain retain;
     const bool pins = self->kind == COMMAND_RETAIN &&
                       command_retain_decode(self->payload, &retain) == STATUS_OK &&

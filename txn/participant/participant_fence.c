@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers requests that meet a fence. The log decides what a fence refuses; the leader checks first
 // only to keep retries out of it. No refusal is certified, since none leaves a record.
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
 #include "txn/participant/participant_internal.h"
 
@@ -109,20 +108,15 @@ bool participant__exec_fence(struct participant_exec *self, struct replica *repl
     }
     // So the emits that are proposed behind this entry, before it is applied, are checked too.
     if (order.action == COMMAND_FENCE_TOPICS &&
-        !dispatch_has_catalog(participant->config.dispatch, order.version) &&
-        !MUTANT(STALE_LEADER_FENCES)) {
+        !dispatch_has_catalog(participant->config.dispatch, order.version)) {
         participant__refuse(out, STATUS_UNAVAILABLE, "the catalog of a leader is out of date");
         return true;
     }
     if (order.action == COMMAND_FENCE_RAISE && fence->raised &&
-        order.restore.run == fence->restore.run && lock_table_count(participant__locks(self)) > 0 &&
-        !MUTANT(FENCE_SKIPS_PREPARED)) {
+        order.restore.run == fence->restore.run && lock_table_count(participant__locks(self)) > 0) {
         participant__answer_later(self, WAITROOM_NOT_IN_LINE, out);
         return true;
     }
-    if (!MUTANT(UNFENCE_BELOW_F)) {
-        out->status =
-            hlc_observe(participant->config.hlc, order.at, participant__wall(participant));
-    }
+    out->status = hlc_observe(participant->config.hlc, order.at, participant__wall(participant));
     return out->status != STATUS_OK || participant__propose(self, replica, out);
 }

@@ -10,7 +10,6 @@
 // the same entry differently.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
 
@@ -68,7 +67,7 @@ static void find_undecided(const struct participant_exec *self, struct slice key
 // A home has tighter limits, and apply counts all prepared merges against them.
 static bool may_exceed_home(struct slice key, const struct command_merge *merge,
                             const struct mvcc_version *newest, const struct lock_escrow *escrow) {
-    if (!shard_key_is_in_home(key) || MUTANT(HOME_LIMIT_ASSUMES_WORST)) { return false; }
+    if (!shard_key_is_in_home(key)) { return false; }
     const struct crdt_write write = {shard_home_number(shard_keyspace_of(key)), HLC_MAX,
                                      COMMAND_MERGE, .merge = *merge};
     // An element counts at most twice as much in a home as in the escrow.
@@ -86,12 +85,12 @@ static bool may_exceed_home(struct slice key, const struct command_merge *merge,
 // rival may add another version, and as many may be pending on the transaction's other sets.
 static bool overtakes_too_much(const struct rivals *rivals, const struct command_merge *merge,
                                const struct mvcc_version *newest) {
-    if (merge->type == COMMAND_MERGE_REGISTER || MUTANT(LATE_MERGE_UNBOUNDED)) { return false; }
+    if (merge->type == COMMAND_MERGE_REGISTER) { return false; }
     uint64_t size =
         newest->value.size + newest->meta.size + newest->writers.size + LOCK_VERSION_OVERHEAD;
     if (!command_merge_is_counter(merge)) {
         size += min_u64((uint64_t)rivals->escrow.up, SHARD_VALUE_SIZE_MAX);
-        if (!MUTANT(REWRITE_LIMIT_PER_SET)) { size *= max_u64(rivals->set_count, 1); }
+        size *= max_u64(rivals->set_count, 1);
     }
     return rivals->rewrite_size + rivals->count * size > REWRITE_SIZE_MAX;
 }
@@ -123,8 +122,7 @@ static enum lock_escrow_verdict decide(const struct participant *self, struct sl
     }
     const enum lock_escrow_verdict if_live = lock_escrow_decide(escrow, merge, newest.value, true);
     // The entry's timestamp may fall on either side of the expiry.
-    return expires && if_live != if_absent && !MUTANT(ESCROW_IGNORES_EXPIRY) ? LOCK_ESCROW_DEPENDS
-                                                                             : if_live;
+    return expires && if_live != if_absent ? LOCK_ESCROW_DEPENDS : if_live;
 }
 
 enum participant_merges participant__check_merges(const struct participant_exec *self,

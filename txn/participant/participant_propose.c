@@ -152,7 +152,7 @@ static void on_proposed(struct replica_proposal *proposal,
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
     } else {
-        if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
+        if (self->kind == COMMAND_ACTS) {
             dispatch_forget(participant->config.dispatch, self->shard);
         }
         participant__answer_route(self, applied ? result->applied.status : result->status,
@@ -286,7 +286,7 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
     if (propose_of(self, replica, stamping, event, out)) { return true; }
-    if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
+    if (stamping.is_tracked) {
         self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
     }
     return false;
@@ -533,9 +533,7 @@ static bool refuse_prepare(struct participant_exec *self, struct replica *replic
 static bool may_wait(const struct participant_exec *self,
                      const struct command_prepare_view *prepare,
                      const struct participant_blocker *blocker) {
-    return self->alone ||
-           txn_is_older(prepare->begin, prepare->txn, blocker->begin, blocker->txn) ||
-           MUTANT(WAITS_FOR_OLDER);
+    return self->alone || txn_is_older(prepare->begin, prepare->txn, blocker->begin, blocker->txn);
 }
 
 static bool is_prepared(const struct participant_exec *self,
@@ -604,8 +602,7 @@ static bool refuses_locks(const struct participant_exec *self, const struct repl
                           struct command_response *out) {
     const struct fair_pool *pool = self->participant->latches.pool;
     uint64_t owner = self->owner;
-    if (fair_owner_is_privileged(owner) && pool->used >= pool->capacity + pool->capacity / 2 &&
-        !MUTANT(ROOT_LOCKS_UNBOUNDED)) {
+    if (fair_owner_is_privileged(owner) && pool->used >= pool->capacity + pool->capacity / 2) {
         owner =
             participant_owner(self->kind, bytes_slice(replica_descriptor(replica)->start), false);
     }

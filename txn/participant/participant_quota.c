@@ -2,7 +2,6 @@
 // Each part of a transaction is judged alone. One refused part aborts them all.
 #include "txn/participant/participant_quota.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_meta.h"
@@ -27,13 +26,12 @@ static bool is_upkeep(const struct command_mutation *mutation) {
 }
 
 bool participant__is_exempt_from_quota(const struct participant_exec *self, struct slice commit) {
-    const bool allows_upkeep = !MUTANT(QUOTA_REFUSES_UPKEEP);
     // Only a restore writes through a fence.
-    if (participant__fence(self)->raised && allows_upkeep) { return true; }
+    if (participant__fence(self)->raised) { return true; }
     struct command_commit_reader reader = command_commit_mutations(commit);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (removes(&mutation) && !MUTANT(QUOTA_REFUSES_DELETES)) { continue; }
-        if (!is_upkeep(&mutation) || !allows_upkeep) { return false; }
+        if (removes(&mutation)) { continue; }
+        if (!is_upkeep(&mutation)) { return false; }
     }
     return true;
 }

@@ -403,7 +403,7 @@ static bool may_see_expiry(const struct participant_exec *self) {
 // Resolutions in flight need no lookup: their transactions still hold locks, or are in flight too.
 static bool avoids_writes_in_flight(const struct participant_exec *self) {
     struct command_read_reader reader;
-    if (self->kind != COMMAND_READ || may_see_expiry(self) || MUTANT(READ_PASSES_NOTHING) ||
+    if (self->kind != COMMAND_READ || may_see_expiry(self) ||
         command_read_open(&reader, self->payload) != STATUS_OK) {
         return false;
     }
@@ -454,9 +454,7 @@ bool participant__exec_tick(struct participant_exec *self, struct replica *repli
         return true;
     }
     // Timestamps within a restore cannot be read, so the mark skips them.
-    const struct hlc_ts restored = MUTANT(MARK_WITHIN_RESTORE)
-                                       ? HLC_ZERO
-                                       : command_fence_last_gap_end(participant__fence(self));
+    const struct hlc_ts restored = command_fence_last_gap_end(participant__fence(self));
     hlc_adopt(self->participant->config.hlc, restored);
     self->read = (struct replica_read){.at_least = hlc_larger(tick.publish, restored),
                                        .read_index = tick.read_index,

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // The export and import of a backup's effects and outcomes, at the leader.
-#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
 enum status participant__export_rows(struct participant_exec *self, const char **out_detail) {
@@ -27,10 +26,7 @@ static bool take_oldest(void *out, const struct lock_holder *holder) {
 // Whatever its keys, a transaction that was prepared by then may leave an outcome.
 bool participant__export_blocked(const struct participant_exec *self,
                                  const struct lock_table *locks, struct lock_conflict *out) {
-    if (hlc_before(self->snapshot.at_least, lock_table_min_prepared(locks)) ||
-        MUTANT(EXPORT_IGNORES_LOCKS)) {
-        return false;
-    }
+    if (hlc_before(self->snapshot.at_least, lock_table_min_prepared(locks))) { return false; }
     lock_table_each(locks, take_oldest, out);
     return true;
 }
@@ -57,7 +53,7 @@ bool participant__exec_import(struct participant_exec *self, struct replica *rep
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the records");
         return true;
     }
-    if (!MUTANT(IMPORT_TO_CLOSED) && refuses_records(self, import.records, out)) { return true; }
+    if (refuses_records(self, import.records, out)) { return true; }
     if (hlc_observe(participant->config.hlc, import.at, participant__wall(participant)) !=
         STATUS_OK) {
         participant__refuse(out, STATUS_CLOCK_AHEAD,

@@ -6,7 +6,6 @@
 // Only younger prepares yield, so reservations cannot starve them in turn. They wait only if they
 // hold no locks, so there is no cycle.
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
@@ -89,16 +88,15 @@ static bool has_lock_older_than(const struct participant_exec *self, uint64_t ag
 // Returns how long a waiting commit may reserve its keys, or 0. Behind a stuck lock, a reservation
 // would only block others too.
 static uint64_t request_lease_ns(const struct participant_exec *self, struct slice commit) {
-    if (is_join(commit)) { return MUTANT(HOME_JOIN_OVERTAKEN) ? 0 : LEASE_NS; }
-    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS) ||
-        MUTANT(WRITER_OVERTAKEN)) {
+    if (is_join(commit)) { return LEASE_NS; }
+    if (!env_has_version(self->participant->config.env, CLUSTER_VERSION_STARVING_CLAIMS)) {
         return 0;
     }
     const uint64_t held_ns =
         LOCK_ROUND_TRIPS * participant__farthest_ns(self->participant, self->shard);
     const uint64_t lease_ns = LEASE_NS + held_ns;
     if (note_wait(self, lease_ns) < STARVING_NS + held_ns) { return 0; }
-    return has_lock_older_than(self, lease_ns) && !MUTANT(RESERVES_BEHIND_STUCK) ? 0 : lease_ns;
+    return has_lock_older_than(self, lease_ns) ? 0 : lease_ns;
 }
 
 // A lock table takes only prepares, so this wraps the commit in one. Without memory it stays empty.
@@ -139,7 +137,7 @@ void participant__reserve(struct participant_exec *self, struct slice commit, bo
     }
     if (txn_id_equal(reservation->txn, self->waiter.txn)) {
         reservation->until_ns = now_ns + lease_ns;
-        reservation->excludes_merges |= depends && !MUTANT(MERGE_OVERTAKEN);
+        reservation->excludes_merges |= depends;
     }
 }
 

@@ -3,7 +3,6 @@
 // on other shards, and then latch the key for a round. So the leader looks for that case, as far as
 // its cache allows. The log finds all others.
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_job.h"
 
 enum { READS_MAX = 100 };
@@ -31,16 +30,15 @@ static bool may_be_retry(const struct participant_exec *self, struct txn_id txn)
     struct apply *apply = self->participant->config.apply;
     const enum command_txn_state state = apply_txn_state(apply, self->shard, txn);
     struct command_outcome outcome;
-    return (state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
-            apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) &&
-           !MUTANT(RETRY_TAKEN_AS_STALE);
+    return state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
+           apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND;
 }
 
 bool participant__is_stale(const struct participant_exec *self,
                            const struct command_prepare_view *prepare,
                            struct command_txn_answer *out) {
     struct command_commit_reader reader;
-    if (!command_commit_has_reads(prepare->part) || MUTANT(STALE_PREPARE_WAITS) ||
+    if (!command_commit_has_reads(prepare->part) ||
         command_commit_open(&reader, prepare->part) != STATUS_OK || reader.read_count > READS_MAX) {
         return false;
     }

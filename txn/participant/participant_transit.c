@@ -3,8 +3,6 @@
 // among them, so a busy link would hide a loss.
 #include "txn/participant/participant_transit.h"
 
-#include "dataplane/base/mutant.h"
-
 struct participant_transit participant_transit_send(const struct env *env, struct node_id peer,
                                                     enum peer_message_type type,
                                                     struct slice body) {
@@ -16,7 +14,7 @@ struct participant_transit participant_transit_send(const struct env *env, struc
 
 uint64_t participant_transit_until_ns(struct participant_transit *self, const struct env *env,
                                       uint64_t patience_ns) {
-    if (self->hop.v == 0 || MUTANT(RESENDS_IN_TRANSIT)) { return 0; }
+    if (self->hop.v == 0) { return 0; }
     // The message stays on its link if a detour begins or ends.
     const struct env_queue queue = env_queue(env, self->hop, true);
     if (queue.hop.v == 0 || queue.idle_ns >= patience_ns) { return 0; }

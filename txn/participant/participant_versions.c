@@ -3,7 +3,6 @@
 // what is prepared on the key is waited for, so that no version can appear below one that was
 // shown.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_versions.h"
 #include "txn/crdt/crdt_view.h"
@@ -34,7 +33,7 @@ static bool fits(struct walk *self, const struct mvcc_version *version, size_t s
 // The walk must pass the newest version at or below gc, since that one hides all older ones.
 static struct hlc_ts newest_to_visit(const struct walk *self) {
     if (self->before.v == 0) { return HLC_ZERO; }
-    return MUTANT(HISTORY_SHOWS_GARBAGE) ? self->before : hlc_larger(self->before, self->gc);
+    return hlc_larger(self->before, self->gc);
 }
 
 static bool add_version(void *ctx, const struct mvcc_version *version) {

@@ -17,7 +17,6 @@
 // route only updates the map.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/router/router_count.h"
 #include "txn/router/router_internal.h"
 
@@ -434,8 +433,8 @@ static struct command_request make_request(struct router_slot *slot, uint64_t no
         .hlc = hlc_peek(self->config.hlc, router__wall(self)),
         .budget_us = budget_us > 0 ? budget_us : 1,
         .payload = slot->call->payload,
-        .privileged = slot->call->privileged && !MUTANT(PRIVILEGE_NOT_FORWARDED) &&
-                      env_has_version(self->config.env, CLUSTER_VERSION_PRIVILEGE),
+        .privileged =
+            slot->call->privileged && env_has_version(self->config.env, CLUSTER_VERSION_PRIVILEGE),
     };
 }
 
@@ -612,7 +611,7 @@ static bool ends_as_too_slow(struct router_slot *slot, const struct command_resp
     if (now_ns < slot->late_ns) { return false; }
     slot->late_ns = now_ns + hlc->lead_us_max * 1000;
     slot->late_arrivals++;
-    if (slot->late_arrivals < LATE_ARRIVALS_MAX || MUTANT(LATE_PREPARE_REPEATS)) { return false; }
+    if (slot->late_arrivals < LATE_ARRIVALS_MAX) { return false; }
     router__finish_text(slot, STATUS_UNAVAILABLE,
                         "the transaction takes longer than clock.max_lead_ms to reach one of its "
                         "shards; write less at once, or raise that setting");

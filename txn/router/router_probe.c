@@ -8,7 +8,6 @@
 //
 // A probe is an empty commit for epoch 0, which every release refuses at once: a follower with
 // NOT_LEADER, the leader with STALE_SHARD_MAP.
-#include "dataplane/base/mutant.h"
 #include "txn/router/router_internal.h"
 
 enum { LARGE_SIZE_MIN = 1024 };  // a smaller request costs a follower little more than a probe
@@ -27,7 +26,7 @@ void router__probe_note_timeout(struct router_slot *slot) {
     struct router_probes *self = &slot->probes;
     const struct router_call *call = slot->call;
     const bool is_connected = env_queue(slot->router->config.env, slot->target, false).hop.v != 0;
-    if (self->is_probing || !is_connected || MUTANT(RESENDS_IN_TRANSIT)) { return; }
+    if (self->is_probing || !is_connected) { return; }
     self->unanswered |= bit_of(slot->target);
     self->rounds ^= bit_of(slot->target);
     self->seeks_leader = call->payload.size >= LARGE_SIZE_MIN && call->kind != COMMAND_CATALOG &&

@@ -15,7 +15,6 @@
 #include "txn/router/router_route.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #define BACKOFF_NS_MIN UINT64_C(2000000)
 #define BACKOFF_NS_MAX UINT64_C(100000000)
@@ -74,8 +73,7 @@ static enum router_step retry_now_if(const struct router_judgement *self, bool i
 // Catalog commands have no ID, so the catalog cannot recognize a retry. ALREADY_EXISTS and
 // NOT_FOUND are true whoever caused them, and idempotent callers rely on them.
 static bool may_be_own_doing(const struct router_judgement *self) {
-    return self->is_once_only && self->maybe_applied && !MUTANT(OWN_CHANGE_REFUSED) &&
-           self->status == STATUS_FAILED_PRECONDITION;
+    return self->is_once_only && self->maybe_applied && self->status == STATUS_FAILED_PRECONDITION;
 }
 
 struct router_verdict router_route_judge(const struct router_judgement *self) {

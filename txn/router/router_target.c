@@ -6,7 +6,6 @@
 // until it ends, and so does the next.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_reach.h"
 #include "txn/router/router_internal.h"
 
@@ -132,7 +131,7 @@ static void route_catalog(struct router_slot *slot) {
 // Nodes measure round trips only if they share a shard, which those of a read region rarely do.
 static bool is_local_reader(const struct router *self, const struct shard_descriptor *shard,
                             struct node_id node) {
-    return self->config.is_local_reader != NULL && !MUTANT(LOCAL_READER_UNUSED) &&
+    return self->config.is_local_reader != NULL &&
            self->config.is_local_reader(self->config.ctx, shard, node);
 }
 
@@ -192,7 +191,7 @@ static uint32_t list_possible_leaders(const struct shard_descriptor *shard,
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         if (shard->replicas[i].role == SHARD_VOTER) { out[count++] = shard->replicas[i].node; }
     }
-    for (uint32_t i = 0; i < shard->target_count && !MUTANT(TARGETS_NOT_ROUTED); i++) {
+    for (uint32_t i = 0; i < shard->target_count; i++) {
         const struct shard_target *target = &shard->targets[i];
         const struct shard_replica *known = shard_descriptor_replica(shard, target->node);
         if (target->role == SHARD_VOTER && (known == NULL || known->role != SHARD_VOTER)) {

@@ -116,7 +116,7 @@ bool subscription_is_stalled(const struct subscription *self) {
 // --- Heartbeats ---
 
 bool subscription__is_frozen(const struct subscription *self) {
-    return self->silence_ns_max != 0 && !MUTANT(FROZEN_CONSUMER_FED) &&
+    return self->silence_ns_max != 0 &&
            env_now(self->table->env) - self->heard_ns > self->silence_ns_max;
 }
 
@@ -166,7 +166,7 @@ static uint32_t share_of(const struct subscription *self, const struct source *s
                          uint32_t backlogs) {
     if (source->silent || self->held_size >= self->config.room_size) { return 0; }
     if (subscription__is_frozen(self)) { return 0; }
-    if (self->refused_size > 0 && !MUTANT(TAKES_WITHOUT_MEMORY)) { return 0; }
+    if (self->refused_size > 0) { return 0; }
     if (self->exclusive != NULL || (backlogs > 0 && !source->backlog)) { return 0; }
     if (self->expects_exclusive) { return source->backlog && self->free > 0; }
     const uint32_t share = backlogs > 0 ? (self->config.room + backlogs - 1) / backlogs
@@ -175,7 +175,6 @@ static uint32_t share_of(const struct subscription *self, const struct source *s
 }
 
 static uint64_t timeout_ns(const struct subscription *self, const struct source *source) {
-    if (MUTANT(TAKE_TIMEOUT_FIXED)) { return OVERDUE_NS; }
     return OVERDUE_NS + router_distance_ns(self->table->router, source->node);
 }
 

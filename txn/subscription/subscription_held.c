@@ -131,7 +131,7 @@ static void on_timer(void *ctx) {
                                            .reason = SLICE_LITERAL(COMMAND_TIMED_OUT_TEXT),
                                            .delivery.alone = alone});
     self->excused = self->delivered;
-    self->hung = !MUTANT(HUNG_BLAMES_ALL);
+    self->hung = true;
     give_up(self, held);
 }
 
@@ -235,7 +235,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
     uint32_t *tries = &answer.delivery.tries;
     struct held *held = find(self, &act->effect);
     const bool working = act->kind == COMMAND_WORKING;
-    if (!MUTANT(HUNG_FOREVER)) { self->hung = false; }
+    self->hung = false;
     if (held == NULL && working && *tries != 0 && HASH_COUNT(self->held) < HELD_MAX) {
         held = hold(self, &act->effect);
         held->tries = *tries;
@@ -246,7 +246,7 @@ void subscription_answer(struct subscription *self, const struct command_act *ac
     } else if (held != NULL &&
                (act->kind == COMMAND_DONE || *tries >= held->tries || !is_claimed(held))) {
         release(self, held);
-    } else if (held != NULL && held->deferred != NULL && !MUTANT(DEFERRED_AFTER_ANSWER)) {
+    } else if (held != NULL && held->deferred != NULL) {
         // This late answer may delay or dead-letter the message, so the leader decides again.
         report_held(held, (struct command_act){.kind = COMMAND_UNSTARTED});
         release(self, held);

@@ -19,7 +19,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 
 #include <stddef.h>
@@ -379,7 +378,7 @@ static void look(struct waitroom *self, struct waitroom_holder *holder, uint64_t
         in_ns = report_in_ns(self, holder, lock, now_ns, wall);
         MARK("waitroom.reported");
         heap_put(&self->looks, &holder->timer, now_ns + in_ns);
-        if (self->config.recover != NULL && !MUTANT(NO_RECOVERY)) {
+        if (self->config.recover != NULL) {
             self->config.recover(self->config.ctx, holder->shard, lock);
         }
         return;

@@ -3,7 +3,6 @@
 // begin their notes before it chooses its origin, so that it needs no walk.
 #include "txn/watch/watch.h"
 
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/watch/watch_internal.h"
 
@@ -12,7 +11,7 @@ enum { MESSAGE_SIZE_MAX = 4 * SHARD_KEY_SIZE_MAX, STEP_BACK_US = 1000000, EXPIRY
 #define RETRY_NS   UINT64_C(500000000)
 
 static bool starts_at_floor(const struct watch *self) {
-    return self->strict.keyspace != 0 && !MUTANT(WATCH_STARTS_AT_CLOCK);
+    return self->strict.keyspace != 0;
 }
 
 static void choose_origin(struct watch *self) {
@@ -64,11 +63,11 @@ static bool is_origin_closed(const struct watch *self) {
 
 // A leader whose clock is behind could still commit at or below the origin.
 static void open_when_closed(struct watch *self) {
-    if (!is_origin_closed(self) && !MUTANT(ORIGIN_NOT_CLOSED)) { return; }
-    if (hlc_before(self->readable, self->origin) && !MUTANT(ORIGIN_IN_RESTORE)) {
+    if (!is_origin_closed(self)) { return; }
+    if (hlc_before(self->readable, self->origin)) {
         self->origin = self->readable;
         restart_feeds(self, self->origin);
-        if (!MUTANT(ORIGIN_COLLECTED)) { return; }
+        return;
     }
     self->phase = WATCH_OPEN;
     self->config.wake(self->config.ctx);
@@ -87,7 +86,6 @@ static void seek_oldest(struct watch *self) {
         self->origin = self->retained;
         self->need = hlc_larger(self->need, (struct hlc_ts){self->origin.v + 1});
         restart_feeds(self, self->origin);
-        if (MUTANT(OLDEST_OF_ONE_SHARD)) { self->phase = WATCH_OPEN; }
     } else if (lacks_history(self) || is_origin_closed(self)) {
         self->phase = WATCH_OPEN;
         self->config.wake(self->config.ctx);
@@ -102,9 +100,7 @@ static bool awaits_restore(const struct watch *self) {
 }
 
 static void find_origin(struct watch *self, uint64_t now_ns) {
-    if (self->phase == WATCH_SEEKING || (self->config.oldest && MUTANT(OLDEST_SKIPS_LATER))) {
-        seek_oldest(self);
-    }
+    if (self->phase == WATCH_SEEKING) { seek_oldest(self); }
     if (self->phase == WATCH_CLOSING && awaits_restore(self)) {
         restart_feeds(self, HLC_MAX);
         self->phase = WATCH_NOTING;
@@ -123,9 +119,7 @@ static void find_origin(struct watch *self, uint64_t now_ns) {
 static void follow_clock(struct watch *self) {
     const struct hlc_ts before = self->clock;
     self->clock = hlc_peek(self->table->hlc, env_wall_us(self->table->env));
-    if (!hlc_before(hlc_add_us(self->clock, STEP_BACK_US), before) || MUTANT(WATCH_KEEPS_CLOCK)) {
-        return;
-    }
+    if (!hlc_before(hlc_add_us(self->clock, STEP_BACK_US), before)) { return; }
     self->need = hlc_larger(self->latest, self->clock);
     if (self->phase != WATCH_CLOSING) { return; }
     restart_feeds(self, HLC_MAX);
@@ -150,7 +144,7 @@ static void on_timer(void *ctx) {
     follow_clock(self);
     find_origin(self, now_ns);
     watch__publish(self);
-    if (!MUTANT(EXPIRY_NOT_AWAITED)) { await_expiries(self, now_ns); }
+    await_expiries(self, now_ns);
     if (now_ns >= self->tick_ns) {
         self->need = hlc_larger(self->need, self->clock);
         self->tick_ns = now_ns + self->config.interval_ns;
@@ -169,7 +163,7 @@ struct hlc_ts watch_origin(const struct watch *self) {
 
 struct watch_feed *watch__first_feed(const struct watch *self) {
     struct watch_feed *first = (struct watch_feed *)heap_peek(&self->order);
-    if (!self->config.on_demand || MUTANT(WATCH_KEYS_UNORDERED)) { return first; }
+    if (!self->config.on_demand) { return first; }
     struct watch_feed *feed = self->feeds;
     while (feed->order.key != first->order.key) {
         feed = feed->next;
@@ -225,8 +219,7 @@ struct hlc_ts watch_resolved(const struct watch *self) {
 struct hlc_ts watch_snapshot(const struct watch *self) {
     const struct command_gap gap = ((const struct watch_feed *)heap_peek(&self->order))->gap;
     const struct hlc_ts resolved = watch_resolved(self);
-    return command_gap_contains(gap, resolved) && !MUTANT(RESOLVED_IN_RESTORE) ? gap.after
-                                                                               : resolved;
+    return command_gap_contains(gap, resolved) ? gap.after : resolved;
 }
 
 bool watch_is_too_old(const struct watch *self) {

@@ -4,7 +4,6 @@
 #include "txn/watch/watch_batch.h"
 
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 #include "txn/command/command_watch.h"
 
@@ -30,18 +29,18 @@ enum status watch_cursor_decode(struct slice encoded, struct watch_cursor *out) 
 }
 
 bool watch_batch_add(struct watch_batch *self, struct hlc_ts version) {
-    if (!hlc_before(self->snapshot, version) && !MUTANT(INITIAL_ROWS_REPEATED)) { return false; }
+    if (!hlc_before(self->snapshot, version)) { return false; }
     self->latest = hlc_larger(self->latest, version);
     return true;
 }
 
 static bool is_whole(const struct watch_batch *self, struct hlc_ts resolved) {
-    return resolved.v != 0 && (!hlc_before(resolved, self->latest) || MUTANT(CURSOR_SPLITS_COMMIT));
+    return resolved.v != 0 && !hlc_before(resolved, self->latest);
 }
 
 bool watch_batch_should_end(const struct watch_batch *self, struct hlc_ts resolved,
                             struct hlc_ts taken, size_t size) {
-    if (!is_whole(self, resolved) || MUTANT(BATCH_NEVER_ENDS)) { return false; }
+    if (!is_whole(self, resolved)) { return false; }
     // The commits before a restore must not wait for its end.
     const bool precedes_restore = size > 0 && hlc_before(resolved, taken);
     return self->is_open || precedes_restore || size >= COMMAND_WATCH_PAGE_SIZE / 2;

@@ -6,7 +6,6 @@
 // The feed remembers the page's first timestamp, so earlier changes of other shards need not wait.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
 enum {
@@ -53,7 +52,7 @@ static bool reserve(struct watch_feed *feed) {
         return true;
     }
     if (watch__first_feed(watch) != feed || watch->urgent != NULL ||
-        hlc_before(watch->strict.published, feed->floor) || MUTANT(WATCH_WAITS_FOR_PREFETCH)) {
+        hlc_before(watch->strict.published, feed->floor)) {
         return false;
     }
     // A consumer that has stopped reading must not occupy the urgent pool.
@@ -104,7 +103,7 @@ static uint32_t page_size(const struct watch_feed *feed) {
 
 void watch__feed_step(struct watch_feed *feed) {
     struct watch *watch = feed->watch;
-    const bool whole = !lacks(feed, feed->after) || MUTANT(RESOLVED_SPLITS);
+    const bool whole = !lacks(feed, feed->after);
     feed->has_head = command_change_next(&feed->rows, &feed->head);
     heap_put(&watch->order, &feed->order,
              feed->has_head ? feed->head.now.version.v
@@ -134,7 +133,7 @@ void watch__feed_move(struct watch_feed *feed, struct command_place after) {
 // Switches to a replica that needs no scan.
 static void on_ready(struct watch_feed *feed, struct node_id from) {
     const struct watches *table = feed->watch->table;
-    if (!feed->scanning || MUTANT(NO_WATCH_PROBE)) { return; }
+    if (!feed->scanning) { return; }
     feed->node = from;
     feed->scanning = feed->refused = false;
     feed->chosen_ns = env_now(table->env);
@@ -147,7 +146,7 @@ static void on_ready(struct watch_feed *feed, struct node_id from) {
 static void note_gap(struct watch_feed *feed, const struct command_changes *page) {
     struct watch *watch = feed->watch;
     if (command_place_compare(page->next, place_of(feed)) == 0 &&
-        page->state != COMMAND_CHANGES_WALKING && !MUTANT(STALE_REPLICA_ENDS_GAP)) {
+        page->state != COMMAND_CHANGES_WALKING) {
         return;
     }
     feed->gap = page->gap;
@@ -170,9 +169,7 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
         on_ready(feed, from);
         return STATUS_OK;
     }
-    if (feed == NULL || (page.number < feed->first_number && !MUTANT(STALE_PAGE_TAKEN))) {
-        return STATUS_OK;
-    }
+    if (feed == NULL || page.number < feed->first_number) { return STATUS_OK; }
     struct watch *watch = feed->watch;
     const uint64_t now_ns = env_now(table->env);
     timer_by(table->timers, &watch->timer, TIMER_AT_ONCE);
@@ -184,7 +181,7 @@ enum status watches_on_page(struct watches *table, struct node_id from, struct s
     }
     if (page.state == COMMAND_CHANGES_REFUSED) {
         // A standby that lacks the shard refuses too.
-        if (!node_id_equal(from, feed->node) && !MUTANT(STANDBY_REFUSES_FEED)) { return STATUS_OK; }
+        if (!node_id_equal(from, feed->node)) { return STATUS_OK; }
         feed->refused = page.number == feed->number;
         if (feed->refused) { feed->ask_ns = now_ns + PAUSE_NS; }
         return STATUS_OK;
@@ -232,7 +229,7 @@ static void cut(struct watch_feed *feed, const struct shard_descriptor *shard) {
 // A follower learns of commits and closed timestamps only with the next entry or heartbeat.
 static bool should_try_leader(const struct watch_feed *feed, const struct shard_descriptor *shard,
                               uint64_t now_ns) {
-    return feed->watch->config.on_demand && !MUTANT(WATCH_STAYS_WITH_FOLLOWER) &&
+    return feed->watch->config.on_demand &&
            shard_descriptor_replica(shard, shard->leader) != NULL &&
            (feed->leader_term != shard->term || (!node_id_equal(feed->node, shard->leader) &&
                                                  now_ns > feed->chosen_ns + LEADER_RETRY_NS));
@@ -284,7 +281,6 @@ static void ask(struct watch_feed *feed, struct shard_id shard, struct node_id n
 static void ask_standbys(struct watch_feed *feed, const struct shard_descriptor *shard,
                          uint64_t now_ns) {
     if (now_ns < feed->standby_ns || feed->watch->phase == WATCH_NOTING ||
-        MUTANT(NO_WATCH_STANDBY) ||
         !env_has_version(feed->watch->table->env, CLUSTER_VERSION_WATCH_STANDBY)) {
         return;
     }
@@ -312,7 +308,7 @@ static void renew(struct watch_feed *feed, uint64_t now_ns) {
     const bool wanted = feed->has_head
                             ? hlc_before(hlc_peek(table->hlc, env_wall_us(table->env)), feed->after)
                             : lacks(feed, feed->watch->need);
-    if (!wanted || MUTANT(IDLE_NOT_RENEWED)) { return; }
+    if (!wanted) { return; }
     if (now_ns < feed->renew_ns) {
         timer_by(table->timers, &feed->watch->timer, feed->renew_ns);
         return;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A watch on a strict keyspace publishes its changes before it delivers them, since their writers
 // may have died. A watch from now starts at a floor.
-#include "dataplane/base/mutant.h"
 #include "txn/watch/watch_internal.h"
 
 enum { TICK_TIMEOUT_NS = 2000000000, PAUSE_NS = 100000000 };
@@ -34,9 +33,7 @@ static void start_tick(struct watch *self, struct hlc_ts timestamp) {
 
 void watch__strict_init(struct watch *self, struct slice start) {
     if (shard_key_is_strict(start)) { self->strict.keyspace = shard_keyspace_of(start); }
-    if (self->strict.keyspace == 0 || MUTANT(WATCH_SENDS_UNPUBLISHED)) {
-        self->strict.published = HLC_MAX;
-    }
+    if (self->strict.keyspace == 0) { self->strict.published = HLC_MAX; }
 }
 
 struct hlc_ts watch__take_floor(struct watch *self, struct hlc_ts at_least) {

@@ -8,7 +8,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_staging.h"
@@ -47,8 +46,7 @@ static enum status release_if_own(const struct session *session, struct backup_s
     struct backup_log log;
     (void)snprintf(replaced.cluster_id, sizeof(replaced.cluster_id), "%s", cluster_id);
     const enum status st = backup_log_open(&log, &replaced, err);
-    const bool is_own = command_backup_inherited_id(replaced.keyspace_id, log.pin) == id ||
-                        MUTANT(ANY_STORE_ENDS_ALERT);
+    const bool is_own = command_backup_inherited_id(replaced.keyspace_id, log.pin) == id;
     backup_log_deinit(&log);
     return st == STATUS_OK && is_own ? retain_release(session, id, err) : st;
 }

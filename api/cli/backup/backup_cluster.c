@@ -7,7 +7,6 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <string.h>
@@ -126,7 +125,7 @@ enum status backup_cluster_check(const struct backup_shelf *shelf, const json_t 
 static void spare_members(const struct backup_shelf *shelf, const json_t *cluster,
                           json_t *victims) {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces) && !MUTANT(PRUNE_TAKES_MEMBER); i++) {
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const struct backup_manifest *member =
             backup_cluster_member(shelf, cluster, json_array_get(keyspaces, i));
         if (member != NULL) { (void)json_object_del(victims, member->folder); }
@@ -136,7 +135,7 @@ static void spare_members(const struct backup_shelf *shelf, const json_t *cluste
 void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shelf, uint64_t until,
                                 const struct err *why, json_t *victims) {
     size_t spared = 0;
-    for (size_t i = 0; i < shelf->count && !MUTANT(PRUNE_PAST_UNREADABLE); i++) {
+    for (size_t i = 0; i < shelf->count; i++) {
         const struct backup_manifest *it = &shelf->items[i];
         spared += it->timestamp <= until && json_object_del(victims, it->folder) == 0;
     }

@@ -14,7 +14,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/shard/shard_staging.h"
 
@@ -71,7 +70,7 @@ static enum status write_file(struct saving *self) {
 // Fails with the keyspace's own error if it is the last one.
 static enum status leave_out(struct saving *self, size_t place, enum status st) {
     self->unavailable = json_array_size(self->keyspaces) == 1;
-    if (self->unavailable || MUTANT(BACKUP_NEEDS_EVERY_KEYSPACE)) { return st; }
+    if (self->unavailable) { return st; }
     cli_warn(self->cli, "warning: leaving out %s", self->err.message);
     backup_missing_add(self->cluster, place, &self->err);
     return STATUS_OK;

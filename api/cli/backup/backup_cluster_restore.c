@@ -17,7 +17,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -338,7 +337,7 @@ static json_t *newest_revocations(const struct restoring *self) {
 }
 
 static enum status restore_revocations(struct restoring *self) {
-    json_t *revocations = MUTANT(REVOKE_NOT_RESTORED) ? NULL : newest_revocations(self);
+    json_t *revocations = newest_revocations(self);
     json_t *skipped = json_array();
     json_t *added = json_array();
     const enum status st =

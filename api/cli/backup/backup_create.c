@@ -19,7 +19,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
@@ -186,7 +185,7 @@ static enum status confirm_parent(struct creating *self) {
     bool stays = false;
     const enum status st =
         parent != NULL ? backup_folder_stays(parent, &stays, self->err) : STATUS_OK;
-    if (st != STATUS_OK || stays || MUTANT(BUILDS_ON_PRUNED)) { return st; }
+    if (st != STATUS_OK || stays) { return st; }
     cli_warn(self->cli, "this is a full backup: %s is being removed", backup->parent);
     backup->parent[0] = '\0';
     return backup_manifest_write(backup, self->err);
@@ -246,7 +245,7 @@ static enum status write_gone(struct creating *self, struct slice key) {
     while (st == STATUS_OK && self->old.key.size > 0 &&
            (key.size == 0 || slice_compare(self->old.key, key) < 0)) {
         const struct backup_row gone = {.key = self->old.key, .gone = true};
-        if (!MUTANT(GONE_LEFT_OUT)) { st = backup_writer_add(self->writer, &gone, self->err); }
+        st = backup_writer_add(self->writer, &gone, self->err);
         if (st == STATUS_OK) { st = step_parent(self); }
     }
     return st;

@@ -9,7 +9,6 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lookup.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_mode.h"
 
 #include <string.h>
@@ -24,8 +23,7 @@ static bool is_removed(const Lightcone__V1__Keyspace *keyspace) {
 
 // A deletion has a stamp from the cluster version on in which all nodes serve such a keyspace.
 bool backup_definition_is_readable(const Lightcone__V1__Keyspace *keyspace) {
-    return keyspace->deletion == NULL ||
-           (keyspace->named_at != 0 && !is_removed(keyspace) && !MUTANT(DELETED_LOG_CUT));
+    return keyspace->deletion == NULL || (keyspace->named_at != 0 && !is_removed(keyspace));
 }
 
 static json_t *list_homes(const Lightcone__V1__KeyspaceListResponse *list, uint32_t home) {
@@ -159,7 +157,7 @@ static bool has_read_fields(const Lightcone__V1__Policy *policy) {
 // Returns false if the request says all that there is to say.
 static bool take_policy(const json_t *saved, Lightcone__V1__KeyspaceCreateRequest *request,
                         Lightcone__V1__Policy *out) {
-    if (saved == NULL || MUTANT(RESTORED_ANYWHERE)) { return false; }
+    if (saved == NULL) { return false; }
     out->voters =
         request->replicas != 0 ? request->replicas : (uint32_t)backup_json_number(saved, "voters");
     out->survive = unless_default(saved, "survive", "auto");

@@ -10,7 +10,6 @@
 #include "controlplane/catalog/catalog_rebuild.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
@@ -52,8 +51,7 @@ static bool is_missing(const struct evidence *self, const struct backup_verdict 
     // Snapshots leave out staging keyspaces.
     return deleted_by(self->latest.before, keyspace) != UINT64_MAX &&
            !shard_is_staging(keyspace->keyspace) &&
-           (entry_of(self->latest.before, keyspace->keyspace_id) == NULL ||
-            MUTANT(PRUNE_BEFORE_ERASURE));
+           entry_of(self->latest.before, keyspace->keyspace_id) == NULL;
 }
 
 static bool is_past_cutoff(const struct evidence *self, const struct backup_verdict *keyspace) {

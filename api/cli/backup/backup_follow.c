@@ -17,7 +17,6 @@
 #include "api/client/lightcone_stream.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -87,10 +86,9 @@ static void add_change(struct segment *self, const struct lc_row *row) {
     self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
     if (row->key.size > 0) {
         backup_segment_add(&self->writer, BACKUP_ENTRY_ROW,
-                           &(struct backup_row){row->key, row->value, row->version,
-                                                MUTANT(LOG_UNTYPED) ? 0 : row->type, !row->found,
-                                                lc_row_expires_at(row), lc_row_is_stock(row),
-                                                state});
+                           &(struct backup_row){row->key, row->value, row->version, row->type,
+                                                !row->found, lc_row_expires_at(row),
+                                                lc_row_is_stock(row), state});
     } else if (self->saves_state) {
         backup_segment_add(&self->writer, BACKUP_ENTRY_PROGRESS,
                            &(struct backup_row){BACKUP_ENTRY_KEY, state, .version = row->version});
@@ -153,7 +151,7 @@ static enum status add_settings(struct segment *self, struct err *err) {
     if (st == STATUS_OK) { memcpy(follow->keyspace, now.keyspace, sizeof(now.keyspace)); }
     self->deleted = st == STATUS_NOT_FOUND;
     if (self->deleted) { st = backup_definition_read_deleted(follow->session, &now, err); }
-    if (st == STATUS_OK && now.recovered_at > follow->base && !MUTANT(LOG_SPANS_RECOVERY)) {
+    if (st == STATUS_OK && now.recovered_at > follow->base) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RECOVERED);
     }
     if (st == STATUS_OK) {
@@ -200,10 +198,9 @@ void backup_follow_report(const struct backup_follow *self) {
 
 static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
-    const uint64_t kept = MUTANT(PIN_BEFORE_SEGMENT) ? self->resolved : follow->saved;
     enum status st = fan_out(follow->session, add_records, self, err);
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
-    if (st == STATUS_OK) { st = renew_pin(follow, kept, add_fences, self, err); }
+    if (st == STATUS_OK) { st = renew_pin(follow, follow->saved, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
     if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
     if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }

@@ -14,7 +14,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -114,8 +113,7 @@ static enum status probe_chain(const struct backup_shelf *shelf, const struct ba
                                struct err *err) {
     // An incremental backup supplies what an older CLI left out of its parents.
     enum status st = it != NULL ? backup_mode_check(it, err) : STATUS_OK;
-    for (; it != NULL && st == STATUS_OK && !MUTANT(BASE_NOT_CHECKED);
-         it = backup_shelf_find(shelf, it->parent)) {
+    for (; it != NULL && st == STATUS_OK; it = backup_shelf_find(shelf, it->parent)) {
         st = backup_folder_probe(it, err);
     }
     return st;

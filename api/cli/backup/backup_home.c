@@ -6,7 +6,6 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -124,7 +123,7 @@ static bool has_more(const struct backup_manifest *a, const struct backup_manife
 const struct backup_manifest *backup_home_best(const struct backup_shelf *shelf,
                                                const struct backup_manifest *backup,
                                                uint64_t until) {
-    if (!shard_is_home(backup->keyspace_id) || MUTANT(RESTORE_LOADS_ANY_HOME)) { return backup; }
+    if (!shard_is_home(backup->keyspace_id)) { return backup; }
     const struct backup_manifest *best = backup;
     uint64_t furthest = until != 0 ? backup_home_reach(backup, until) : backup->timestamp;
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {

@@ -9,7 +9,6 @@
 #include "api/cli/session/lookup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -69,7 +68,7 @@ static enum status raise_fence(struct backup_home_handover *self, size_t place, 
     self->homes[place].run = fence.run;
     self->homes[place].frozen = fence.frozen;
     self->frozen = max_u64(self->frozen, fence.frozen);
-    return MUTANT(HANDOVER_UNFENCED) ? call_fence(&home, FENCE(ABORT), &fence, err) : STATUS_OK;
+    return STATUS_OK;
 }
 
 void backup_home_handover_release(const struct backup_home_handover *self) {
@@ -176,8 +175,7 @@ static struct backup_home source_home(const struct backup_home_handover *self, s
 
 // A recovery may have rolled back the outbox of a detached home.
 static bool has_whole_outbox(const struct backup_home_handover *self, size_t place) {
-    return self->homes[place].is_serving && !self->old->items[place].detached &&
-           !MUTANT(REPLACE_RESENDS_MESSAGES);
+    return self->homes[place].is_serving && !self->old->items[place].detached;
 }
 
 // Returns the time up to which the old homes have, or have delivered, the messages of an outbox.
@@ -189,7 +187,7 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
         if (identity(self, self->cluster_id, self->old->items[i].id) == source) {
             return UINT64_MAX;
         }
-        for (size_t k = 0; k < lineage->count && !MUTANT(LINEAGE_IGNORED); k++) {
+        for (size_t k = 0; k < lineage->count; k++) {
             if (lineage->items[k].source == source) {
                 until = max_u64(until, lineage->items[k].until);
             }

@@ -10,7 +10,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/session/home.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_merge.h"
 #include "txn/crdt/crdt.h"
 
@@ -39,7 +38,6 @@ static bool knows_stocks(const struct backup_restore *order) {
 
 static void decide_stock(struct loading *self, struct backup_row *row) {
     const struct args *args = &self->load->cli->args;
-    if (MUTANT(STOCK_RESTORED_AS_COUNTER)) { row->stock = false; }
     if (self->knows_stocks || row->stock || row->type != LC_COUNTER ||
         slice_has_prefix(row->value, SLICE_LITERAL("-"))) {
         return;
@@ -164,7 +162,7 @@ static enum status write_row(struct loading *self, const struct backup_row *row,
 static enum status write_rows(struct loading *self, struct backup_source *staged) {
     struct backup_home_load *load = self->load;
     struct backup_source *rows = load->order->rows;
-    const bool compares = load->resumes && !MUTANT(RESUME_ADDS_AGAIN);
+    const bool compares = load->resumes;
     struct backup_row present = {0};
     struct backup_row row;
     struct progress progress;

@@ -13,7 +13,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -173,8 +172,8 @@ enum status backup_home_peers_open(struct cli *cli, const struct session *sessio
         peer->home = homes.items[i];
         st = order->shelf != NULL ? open_saved(cli, order, peer, err)
                                   : open_live(session, order->of->timestamp, peer, err);
-        peer->is_merged = st == STATUS_OK && !MUTANT(RESTORE_MERGES_NOTHING) &&
-                          backup_home_join_add(&self->join, peer->of, peer->rows);
+        peer->is_merged =
+            st == STATUS_OK && backup_home_join_add(&self->join, peer->of, peer->rows);
         st = tolerate(peer, st, err);
     }
     if (st == STATUS_OK && order->shelf != NULL) { warn_of_removed(cli, self, &homes); }
@@ -277,7 +276,7 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     const bool is_readable = peer->err.status == STATUS_OK;
     struct difference difference = {0};
     ASSERT_IF(peer->is_merged, position >= saved);
-    enum status st = is_readable && saved > position && !MUTANT(RESTORE_HIDES_LOSS)
+    enum status st = is_readable && saved > position
                          ? compare(order->rows, peer, position, &difference, err)
                          : STATUS_OK;
     const bool is_doubtful = saved > position && (!is_readable || difference.rows.count > 0 ||

@@ -4,7 +4,6 @@
 #include "api/cli/backup/backup_definition.h"
 #include "api/cli/backup/backup_records.h"
 #include "api/cli/base/text.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_records.h"
 
 #include <inttypes.h>
@@ -28,7 +27,7 @@ enum status backup_home_import(const struct backup_home_records *self,
     for (size_t i = 0; i < self->to->count && st == STATUS_OK; i++) {
         const struct session home = backup_home_session(self->session, &self->to->items[i]);
         if (local != NULL && local->id != home.keyspace) { continue; }
-        const bool takes_messages = local != NULL || i == 0 || MUTANT(MESSAGES_IN_EVERY_HOME);
+        const bool takes_messages = local != NULL || i == 0;
         records->rewind(records);
         st = backup_definition_add_topics(&home, of->definition, false, err);
         if (st == STATUS_OK) {
@@ -78,8 +77,7 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
     } while (fact.created.v <= self->after);
     // Success may be false, and without an outcome the commit may apply twice. So the transaction
     // id stays in use, but by no request.
-    if (fact.topic == 0 && fact.created.v > self->complete_until &&
-        !MUTANT(LOST_COMMIT_CONFIRMED)) {
+    if (fact.topic == 0 && fact.created.v > self->complete_until) {
         fact.request_hash = COMMAND_HASH_DOUBTFUL;
         out->value = command_fact_value(&fact, self->outcome);
     }
@@ -99,7 +97,7 @@ enum status backup_home_import_source(const struct backup_home_records *self,
                                       struct backup_source *records, uint64_t complete_until,
                                       struct err *err) {
     const uint32_t index = backup_home_index(of->keyspace_id);
-    const bool is_drained = (self->drained >> index & 1) != 0 && !MUTANT(DRAINED_HOME_RESENDS);
+    const bool is_drained = (self->drained >> index & 1) != 0;
     struct filter filter = {{next, rewind_filter, NULL},
                             records,
                             self->superseded[index],

@@ -7,7 +7,6 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/client/home_state.h"
-#include "dataplane/base/mutant.h"
 
 bool backup_home_saves_state(const struct session *session) {
     return shard_is_home(session->keyspace) &&
@@ -60,7 +59,7 @@ bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress
     const char *text = json_string_value(json_object_get(of->definition, BACKUP_HOME_PROGRESS));
     const bool is_detached =
         json_is_true(json_object_get(json_object_get(of->definition, "home"), "detached"));
-    if (text == NULL || (is_detached && !MUTANT(DETACHED_HOME_MERGED))) { return false; }
+    if (text == NULL || is_detached) { return false; }
     struct buf encoded;
     buf_init(&encoded, TEXT_BUF_MAX);
     const bool is_valid =

@@ -18,7 +18,6 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #define SECOND UINT64_C(1000000000)
 
@@ -102,7 +101,7 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     request.keyspace_id = session->keyspace;
     request.pin = &pin;
     request.ttl_ms = spec.ttl_ms;
-    request.until_min = MUTANT(LOG_SPANS_RECOVERY) ? 0 : spec.until_min;
+    request.until_min = spec.until_min;
     return retain_walk(session, request, visit, ctx, err);
 }
 
@@ -159,7 +158,7 @@ enum status backup_check_pin(const struct session *session, struct backup_pin_st
         search.is_lost = false;
         st = retain_walk_current(session, pin.id, look_for_pin, &search, err);
     }
-    if (st != STATUS_OK || !search.is_lost || MUTANT(LOG_SPANS_RECOVERY)) { return st; }
+    if (st != STATUS_OK || !search.is_lost) { return st; }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
                    "the backup's pin has expired, was released, or was lost in an unsafe recovery "
                    "or a reset of the nodes");
@@ -244,7 +243,6 @@ static enum status next(struct backup_source *source, struct backup_row *out, st
                                .stock = lc_row_is_stock(row),
                                .state = lc_row_home_state(row)};
     out->gone = backup_home_is_tombstone(out);
-    if (out->gone && MUTANT(BACKUP_DROPS_TOMBSTONES)) { out->state = SLICE_EMPTY; }
     buf_reset(&self->after);
     text_add(&self->after, row->key);
     if (lc_row_others(row, NULL, 0) > 0) {

@@ -6,7 +6,6 @@
 #include "api/cli/base/text.h"
 #include "api/client/admin.h"
 #include "api/client/lock_value.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "txn/command/command_meta.h"
@@ -18,7 +17,7 @@ enum { KEYS_LISTED_MAX = 100 };
 static bool may_be_lock(const struct backup_row *row, uint64_t written) {
     const uint64_t ttl_max = (LC_LOCK_TTL_MS_MAX * UINT64_C(1000)) << HLC_LOGICAL_BITS;
     return row->expires_at != 0 && row->expires_at <= written + ttl_max &&
-           lc_lock_value_has_form(row->value) && !MUTANT(LOCK_REVIVED);
+           lc_lock_value_has_form(row->value);
 }
 
 bool backup_locks_is_marked(const struct backup_row *row) {
@@ -61,7 +60,6 @@ static bool is_leased(const struct backup_row *row) {
 
 bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
                               const struct backup_row *present) {
-    if (MUTANT(RESTORE_REVIVES_LEASED)) { return false; }
     if (is_reserved(restored) || is_reserved(present)) { return true; }
     const bool leased = is_leased(restored) || is_leased(present);
     self->leased += leased;

@@ -4,7 +4,6 @@
 #include "api/cli/backup/backup_home.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -22,8 +21,7 @@ enum status backup_origin_ask(const struct session *session, char out[BACKUP_CLU
 }
 
 bool backup_is_foreign(const struct backup_manifest *backup, const char *cluster_id) {
-    return !MUTANT(ANY_CLUSTERS_BACKUP) && backup->cluster_id[0] != '\0' &&
-           strcmp(backup->cluster_id, cluster_id) != 0;
+    return backup->cluster_id[0] != '\0' && strcmp(backup->cluster_id, cluster_id) != 0;
 }
 
 static bool is_mixed(const struct backup_shelf *shelf, const char *keyspace) {

@@ -12,7 +12,6 @@
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_staging.h"
 
 #include <string.h>
@@ -61,7 +60,7 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     }
     *out = (struct moment){status->hlc, status->catalog_version,
                            status->cluster_version >= CLUSTER_VERSION_NAME_TIMES,
-                           status->catalog_leader != 0 || MUTANT(STALE_NAMES_TRUSTED)};
+                           status->catalog_leader != 0};
     const enum status st =
         status->initialized ? check_cluster(self, status->cluster_id, err)
                             : err_set(err, STATUS_UNAVAILABLE, "the node has not joined a cluster");
@@ -149,7 +148,7 @@ static enum status check_complete(const struct backup_recorder *self,
                                   const Lightcone__V1__MapGetResponse *map, const json_t *keyspaces,
                                   struct err *err) {
     const json_t *known = json_object_get(self->names, "keyspaces");
-    bool sees_all = MUTANT(PARTIAL_CATALOG_SAVED);
+    bool sees_all = false;
     for (size_t i = 0; i < map->n_shards; i++) {
         const uint32_t id = admin_json_range_of(map->shards[i]).keyspace;
         sees_all |= id == 0;

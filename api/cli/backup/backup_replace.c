@@ -13,7 +13,6 @@
 #include "api/client/lightcone_stream.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_mode.h"
 
@@ -110,7 +109,7 @@ static void watch_until(struct run *self, uint64_t until) {
             return;
         }
         self->resolved = changes.resolved;
-        for (uint32_t i = 0; i < changes.count && !MUTANT(REPLACE_MISSES_LATE); i++) {
+        for (uint32_t i = 0; i < changes.count; i++) {
             backup_keys_add(&self->keys, changes.items[i].row.key);
         }
     }
@@ -194,7 +193,7 @@ static enum status decide(struct run *self) {
         st = write_staged_rows(self);
         return st == STATUS_OK ? send_action(self, &self->target, ACTION(DECIDE)) : st;
     }
-    if (!MUTANT(ABORT_KEEPS_HALF)) { st = write_previous_rows(self, &self->target, 0); }
+    st = write_previous_rows(self, &self->target, 0);
     return st == STATUS_OK ? send_action(self, &self->target, ACTION(ABORT)) : st;
 }
 
@@ -233,7 +232,7 @@ static enum status apply_settings(struct run *self) {
 }
 
 static enum status adjust_outbox(struct run *self) {
-    const bool keeps = plans(self, BACKUP_PLAN_KEEP_EFFECTS) || MUTANT(UNDONE_SENT);
+    const bool keeps = plans(self, BACKUP_PLAN_KEEP_EFFECTS);
     struct backup_effects undone = {.keyspace = self->order->into,
                                     .after = self->restore.plan.timestamp,
                                     .until = keeps ? 0 : self->target.fence.frozen,
@@ -279,9 +278,7 @@ static enum status overwrite(struct run *self) {
     if (st == STATUS_OK && !begun && !fence->fenced) { st = list_keys(self); }
     const uint64_t begin_ns = progress_now_ns();
     if (st == STATUS_OK) { st = fence_target(self); }
-    if (st == STATUS_OK && (fence->decision == DECISION(NONE) || MUTANT(RESUME_DECIDES_AGAIN))) {
-        st = decide(self);
-    }
+    if (st == STATUS_OK && fence->decision == DECISION(NONE)) { st = decide(self); }
     if (st == STATUS_OK) { st = reopen(self); }
     self->report.previous = fence->frozen;
     self->report.fenced_us = begun ? (fence->reopened - fence->frozen) >> HLC_LOGICAL_BITS
@@ -322,9 +319,7 @@ static enum status clean_up(struct run *self) {
     release_pin(self, self->restore.plan.target, self->snapshot.pin);
     if (!has_staging(self)) { return STATUS_OK; }
     const bool is_copy = touches_target(self) && self->staging.fence.decision == DECISION(FINISH);
-    if (is_copy && !MUTANT(COPY_WITHOUT_FLOOR)) {
-        st = retain_floor(&self->staging.session, &self->err);
-    }
+    if (is_copy) { st = retain_floor(&self->staging.session, &self->err); }
     if (st != STATUS_OK) { return st; }
     return backup_staging_delete(&self->staging.session, &self->restore,
                                  is_copy ? self->order->into : "", &self->err);

@@ -10,7 +10,6 @@
 #include "api/cli/backup/format/backup_log_reader.h"
 #include "api/cli/backup/format/backup_sort.h"
 #include "api/cli/base/text.h"
-#include "dataplane/base/mutant.h"
 
 enum { SORT_MEMORY_SIZE = 32 << 20 };
 
@@ -26,7 +25,7 @@ static enum status note_fence(void *ctx, enum backup_entry kind, const struct ba
     struct fence_search *self = ctx;
     (void)err;
     if (kind == BACKUP_ENTRY_FENCE && row->version != 0 && row->version <= self->before &&
-        self->at < row->expires_at && !MUTANT(LOG_FENCE_IGNORED)) {
+        self->at < row->expires_at) {
         self->before = row->version - 1;
     }
     return STATUS_OK;
@@ -124,7 +123,7 @@ static enum status take(void *ctx, enum backup_entry kind, const struct backup_r
         return STATUS_OK;
     }
     if (kind == BACKUP_ENTRY_PROGRESS) {
-        if (self->progress == NULL || MUTANT(LOG_DROPS_PROGRESS)) { return STATUS_OK; }
+        if (self->progress == NULL) { return STATUS_OK; }
         json_decref(self->progress);
         self->progress = backup_json_from_bytes(row->value);
         return STATUS_OK;

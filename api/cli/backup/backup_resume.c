@@ -8,7 +8,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/base/mutant.h"
 
 // --- The last replace of a keyspace
 
@@ -84,7 +83,7 @@ enum status backup_resume_check_new(const struct session *session,
     struct backup_homes homes = {0};
     struct finished last = {0};
     char text[TEXT_SIZE];
-    enum status st = order->replace && !order->all && !MUTANT(RESUME_SWAPS_AGAIN)
+    enum status st = order->replace && !order->all
                          ? backup_home_list(session, order->into, &homes, err)
                          : STATUS_OK;
     if (st != STATUS_OK || !shard_is_home(homes.items[0].id)) { return st; }

@@ -5,7 +5,6 @@
 #include "api/cli/backup/backup_missing.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -36,7 +35,7 @@ bool backup_is_stale(const json_t *part) {
 bool backup_stale_is_behind(const json_t *part, const json_t *earlier) {
     const uint64_t version = backup_json_number(part, "version");  // 0 = unknown
     return backup_is_stale(part) && version != 0 &&
-           version <= backup_json_number(earlier, "version") && !MUTANT(LOG_SETTINGS_REGRESS);
+           version <= backup_json_number(earlier, "version");
 }
 
 bool backup_stale_supersedes(const json_t *a, const json_t *b) {
@@ -48,7 +47,7 @@ bool backup_stale_supersedes(const json_t *a, const json_t *b) {
 static bool inherit(json_t *part, const json_t *earlier) {
     static const char *const fields[] = {"version", "policy", "options",    "settings",
                                          "grants",  "tokens", "revocations"};
-    if (!backup_stale_is_behind(part, earlier) || MUTANT(STALE_BACKUP_FORGETS) ||
+    if (!backup_stale_is_behind(part, earlier) ||
         backup_json_number(part, "version") == backup_json_number(earlier, "version")) {
         return false;
     }

@@ -10,7 +10,6 @@
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 
 #include <string.h>
@@ -449,7 +448,7 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
         const struct backup_manifest *base = base_of(self, &view, it->id);
         if (it->ambiguous && base != NULL) {
             (void)json_array_append_new(out->missing, json_string(base->keyspace));
-        } else if (it->deleted && !(MUTANT(DELETED_RESTORED) && base != NULL)) {
+        } else if (it->deleted) {
             note_deleted(self, &view, it, base);
         } else if (base == NULL) {
             note_missing(self, &view, it, out->missing);

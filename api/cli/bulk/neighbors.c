@@ -6,7 +6,6 @@
 #include "api/cli/session/call.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 enum {
     TIMEOUT_MS = 1000,
@@ -70,12 +69,11 @@ struct neighbors_verdict neighbors_judge(struct neighbors *self, struct neighbor
     const struct neighbors_verdict yield = {.valid_ms = YIELD_MS};
     if (sample.node_count == 0) { return yield; }
     const int64_t high = (int64_t)sample.served - (int64_t)sample.own_ended;
-    const int64_t low =
-        MUTANT(BULK_COUNTS_ITSELF) ? high : (int64_t)sample.served - (int64_t)sample.own_sent;
+    const int64_t low = (int64_t)sample.served - (int64_t)sample.own_sent;
     const bool is_first = !self->has_bound;
     const bool are_active = !is_first && low > self->others_max;
     // Keeping the lowest bound lets the requests of a slow client add up.
-    if (is_first || are_active || high < self->others_max || MUTANT(BULK_MISSES_SLOW_CLIENT)) {
+    if (is_first || are_active || high < self->others_max) {
         *self = (struct neighbors){.has_bound = true, .others_max = high};
     }
     if (are_active) { return yield; }

@@ -14,7 +14,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <utlist.h>
 
@@ -216,8 +215,7 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     self->attempts_ended++;
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
-    const bool is_limited =
-        reason_is_rate_limit(result->status, result->message) && !MUTANT(RATE_STOPS_IMPORT);
+    const bool is_limited = reason_is_rate_limit(result->status, result->message);
     if (is_limited) { commit->limited_ns = commit->due_ns; }
     const uint64_t until_ns =
         max_u64(commit->begin_ns, commit->limited_ns) + self->options.retry_ms * UINT64_C(1000000);
@@ -260,8 +258,7 @@ static bool fits_window(const struct pipeline *self, const struct batch *batch) 
 static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
     struct commit *commit = NULL;
     struct commit *next = NULL;
-    const uint64_t allowed_ns =
-        self->stats.yields && !MUTANT(BULK_UNTHROTTLED) ? throttle_due_ns(&self->throttle) : 0;
+    const uint64_t allowed_ns = self->stats.yields ? throttle_due_ns(&self->throttle) : 0;
     bool full = allowed_ns > now;
     if (full) { *wake_ns = min_u64(*wake_ns, allowed_ns); }
     self->walks++;
@@ -355,7 +352,7 @@ static void *run_watcher(void *ctx) {
         (void)pthread_mutex_lock(&self->mu);
         sample.own_sent = self->attempts_sent;
         const struct neighbors_verdict verdict = neighbors_judge(&neighbors, sample);
-        self->stats.yields = !verdict.is_alone || MUTANT(BULK_YIELDS_ALONE);
+        self->stats.yields = !verdict.is_alone;
         due_ns = progress_now_ns() + verdict.valid_ms * UINT64_C(1000000);
     }
     (void)pthread_mutex_unlock(&self->mu);
@@ -456,7 +453,7 @@ void pipeline_destroy(struct pipeline *self) {
 // Commits that repeat keys take a round trip each, so they stay large.
 static bool is_complete(const struct pipeline *self, const struct commit *commit) {
     const struct batch *batch = &commit->batch;
-    const bool small = self->stats.yields && !batch->repeats && !MUTANT(BULK_COMMITS_LARGE);
+    const bool small = self->stats.yields && !batch->repeats;
     return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
            (small && load_of(commit).cost >= THROTTLE_COMMIT_COST);
 }

@@ -8,7 +8,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 enum {
     WINDOW_MIN = THROTTLE_COMMIT_COST,  // two would keep a node that is short of CPU saturated
@@ -34,7 +33,7 @@ static uint64_t tolerated_ns(const struct throttle_path *path) {
 // has moved away. A minimum over recent commits would creep up with the job's own queue.
 static void update_base(struct throttle_path *path, uint64_t latency_ns, uint64_t now_ns) {
     if (path->base_ns == 0 || latency_ns < path->base_ns) { path->base_ns = latency_ns; }
-    if (latency_ns <= tolerated_ns(path) + SLOW_MARGIN_NS && !MUTANT(BULK_BASE_CREEPS)) {
+    if (latency_ns <= tolerated_ns(path) + SLOW_MARGIN_NS) {
         path->slow_count = 0;
         return;
     }
@@ -43,8 +42,7 @@ static void update_base(struct throttle_path *path, uint64_t latency_ns, uint64_
         path->slow_min_ns = latency_ns;
     }
     path->slow_min_ns = min_u64(path->slow_min_ns, latency_ns);
-    if (path->slow_count >= SLOW_COUNT_MIN && now_ns - path->slow_since_ns >= SLOW_PERIOD_NS &&
-        !MUTANT(BULK_BASE_NEVER_RISES)) {
+    if (path->slow_count >= SLOW_COUNT_MIN && now_ns - path->slow_since_ns >= SLOW_PERIOD_NS) {
         *path = (struct throttle_path){.base_ns = path->slow_min_ns};
     }
 }
@@ -59,10 +57,7 @@ static void probe_base(struct throttle *self, struct throttle_commit commit, uin
         return;
     }
     path->recent_min_ns = min_u64(path->recent_min_ns, latency_ns);
-    if (now_ns - path->tolerable_ns < SLOW_PERIOD_NS || path->slow_count > 0 ||
-        MUTANT(BULK_SMALL_RISE_IGNORED)) {
-        return;
-    }
+    if (now_ns - path->tolerable_ns < SLOW_PERIOD_NS || path->slow_count > 0) { return; }
     if (commit.sent_ns == self->alone_ns) {
         *path = (struct throttle_path){.base_ns = path->recent_min_ns};
         self->next_drain_ns = 0;  // other shards have probably slowed down too
@@ -72,10 +67,10 @@ static void probe_base(struct throttle *self, struct throttle_commit commit, uin
 }
 
 uint64_t throttle_due_ns(const struct throttle *self) {
-    if (self->flying == 0 && !MUTANT(BULK_WAITS_WHILE_IDLE)) { return 0; }
-    const uint64_t next_cost = MUTANT(BULK_OVERFILLS_WINDOW) ? 1 : THROTTLE_COMMIT_COST;
-    return self->drain_ns == 0 && self->flying + next_cost <= window_of(self) ? self->next_ns
-                                                                              : UINT64_MAX;
+    if (self->flying == 0) { return 0; }
+    return self->drain_ns == 0 && self->flying + THROTTLE_COMMIT_COST <= window_of(self)
+               ? self->next_ns
+               : UINT64_MAX;
 }
 
 // Spreads the window over a round trip. A node would apply a burst in one long turn.
@@ -88,11 +83,9 @@ void throttle_begin(struct throttle *self, struct throttle_commit commit) {
         self->drain_ns = 0;
     }
     if (self->flying == 0) { self->alone_ns = commit.sent_ns; }
-    self->round_trip_ns = self->flying == 0 || MUTANT(BULK_PACES_BY_SHARD)
-                              ? base_ns
-                              : (self->round_trip_ns * (MEAN_OF - 1) + base_ns) / MEAN_OF;
+    self->round_trip_ns =
+        self->flying == 0 ? base_ns : (self->round_trip_ns * (MEAN_OF - 1) + base_ns) / MEAN_OF;
     self->flying += commit.cost;
-    if (MUTANT(BULK_SENDS_BURSTS)) { return; }
     self->next_ns = commit.sent_ns + self->round_trip_ns * commit.cost / window_of(self);
 }
 
@@ -105,24 +98,18 @@ void throttle_observe(struct throttle *self, struct throttle_commit commit, uint
     probe_base(self, commit, latency_ns);
     // A shard's first latency includes the job's own queue. Drain it, or every further shard would
     // tolerate a longer one.
-    if (is_first && (latency_ns < NEAR_NS || MUTANT(BULK_DRAINS_LONG_LINKS)) &&
-        !MUTANT(BULK_QUEUE_GROWS_PER_SHARD)) {
+    if (is_first && latency_ns < NEAR_NS) {
         self->extra = 0;
         return;
     }
     // Each commit updates its own share of the window.
     const uint64_t window = window_of(self);
     const uint64_t share = min_u64(commit.cost, window);
-    const uint64_t scaled =
-        MUTANT(BULK_IGNORES_DELAY) ? share : share * tolerated_ns(commit.path) / latency_ns;
-    const uint64_t step = commit.path->base_ns < NEAR_NS && !MUTANT(BULK_STEP_LARGE)
-                              ? NEAR_STEP
-                              : THROTTLE_COMMIT_COST;
+    const uint64_t scaled = share * tolerated_ns(commit.path) / latency_ns;
+    const uint64_t step = commit.path->base_ns < NEAR_NS ? NEAR_STEP : THROTTLE_COMMIT_COST;
     uint64_t next = window - share + scaled + share * step / window;
-    if (self->extra > 2 * self->flying && !MUTANT(BULK_UNUSED_WINDOW_GROWS)) {
-        next = min_u64(next, window);
-    }
-    self->extra = MUTANT(BULK_WINDOW_FIXED) ? 0 : max_u64(next, WINDOW_MIN) - WINDOW_MIN;
+    if (self->extra > 2 * self->flying) { next = min_u64(next, window); }
+    self->extra = max_u64(next, WINDOW_MIN) - WINDOW_MIN;
 }
 
 void throttle_end(struct throttle *self, struct throttle_commit commit) {

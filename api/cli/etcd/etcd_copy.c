@@ -5,7 +5,6 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
-#include "dataplane/base/mutant.h"
 #include "txn/command/command_meta.h"
 #include "txn/etcd/etcd_layout.h"
 #include "txn/etcd/etcd_lease_rows.h"
@@ -156,9 +155,7 @@ enum status etcd_copy_keys(struct etcd_copy *self, int64_t revision) {
     struct pass pass = {self, backup_live_open(self->session, NULL, SLICE_EMPTY),
                         .indexes = revision != 0};
     enum status st = etcd_copy_flush(self);
-    if (st == STATUS_OK && pass.indexes && !MUTANT(ETCD_IMPORT_OLD_LEASES)) {
-        st = delete_reserved(self);
-    }
+    if (st == STATUS_OK && pass.indexes) { st = delete_reserved(self); }
     self->key_count = self->difference_count = 0;
     progress_init(&pass.progress, self->source->cli, pass.indexes ? "keys compared" : "keys");
     if (st == STATUS_OK) { st = advance(&pass); }

@@ -9,7 +9,6 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/etcd/etcd_copy.h"
 #include "api/cli/etcd/etcd_target.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -132,7 +131,7 @@ static enum status compare(struct import *self) {
     }
     st = etcd_copy_leases(&self->copy);
     // This also deletes the keys of any lease that ended too early to be listed.
-    return st == STATUS_OK && !MUTANT(ETCD_IMPORT_ENDS_EARLY) ? catch_up(self) : st;
+    return st == STATUS_OK ? catch_up(self) : st;
 }
 
 static enum status finish(struct import *self) {

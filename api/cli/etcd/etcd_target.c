@@ -7,7 +7,6 @@
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/backup/backup_staging.h"
 #include "api/cli/base/wait.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/etcd/etcd_layout.h"
 
@@ -122,8 +121,7 @@ static enum status take(struct etcd_target *self, struct err *err) {
     lc_set_restore(self->session.client, fence->restore, self->run);
     if (self->is_staged) { return STATUS_OK; }
     // A client may have written just before the fence.
-    const enum status st =
-        MUTANT(ETCD_IMPORT_OVERWRITES) ? STATUS_OK : check_empty(self, fence->frozen, err);
+    const enum status st = check_empty(self, fence->frozen, err);
     if (st == STATUS_FAILED_PRECONDITION) {
         (void)send_action(self, ACTION(ABORT), &(struct err){0});
     }

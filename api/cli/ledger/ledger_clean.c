@@ -3,7 +3,6 @@
 
 #include "api/cli/ledger/ledger_reader.h"
 #include "api/cli/ledger/ledger_text.h"
-#include "dataplane/base/mutant.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -106,9 +105,7 @@ static enum status cut_records(const struct ledger_dir *dir, struct ledger_tree 
     enum status st = ledger_reader_open(&at, tree, err);
     if (st == STATUS_OK && tree->count > 0) { st = ledger_reader_seek(&at, tree->count - 1, err); }
     if (st == STATUS_OK) { st = check_unsigned(&at, err); }
-    if (st == STATUS_OK && at.rest.size > 0 && !MUTANT(LEDGER_KEEPS_TAIL)) {
-        st = cut_file(&at, err);
-    }
+    if (st == STATUS_OK && at.rest.size > 0) { st = cut_file(&at, err); }
     *out_last_file = at.next_file > 0 ? at.files[at.next_file - 1] : 0;
     for (size_t i = at.next_file; i < at.file_count && st == STATUS_OK; i++) {
         st = remove_file(tree->dir, ledger_records_path(at.files[i], path), err);

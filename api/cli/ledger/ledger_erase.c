@@ -3,7 +3,6 @@
 #include "api/cli/ledger/ledger_erase.h"
 
 #include "api/cli/ledger/ledger_verify.h"
-#include "dataplane/base/mutant.h"
 
 enum { INDEXES_MAX = 10000 };
 
@@ -33,7 +32,7 @@ static enum status visit(void *ctx, const struct ledger_reader *at, struct err *
 }
 
 static enum status finish(struct erasure *self, bool force, struct err *err) {
-    if (self->exists && !force && !MUTANT(LEDGER_ERASES_LIVE_KEY)) {
+    if (self->exists && !force) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "the key still exists at the last seal: delete it, and let `ledger follow` "
                        "seal the delete; if the ledger is stopped permanently, use --force");

@@ -10,7 +10,6 @@
 #include "api/cli/ledger/ledger_pin.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 
@@ -65,7 +64,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     self->is_renamed = now.source.keyspace_id != source.keyspace_id;
     st = ledger_pin_check(self->options->cli, writer, needs_snapshot(self), NULL, err);
     if (st != STATUS_OK) { return st; }
-    const bool moves = needs_snapshot(self) || MUTANT(LEDGER_PINS_EARLY);
+    const bool moves = needs_snapshot(self);
     st = ledger_pin_set(self->session, writer, moves ? self->resolved : writer->sealed_until, NULL,
                         err);
     // Changes that have arrived are sealed even if the cluster no longer has them.
@@ -228,8 +227,7 @@ static enum status attempt(struct follower *self, struct err *err) {
     if (now.source.keyspace_id == 0) {
         return err_set(err, STATUS_NOT_FOUND, "keyspace %s was deleted or renamed", name);
     }
-    if (now.gap == NULL && now.source.keyspace_id != writer->source.keyspace_id &&
-        !MUTANT(LEDGER_HIDES_GAP)) {
+    if (now.gap == NULL && now.source.keyspace_id != writer->source.keyspace_id) {
         now.gap = "the ledger has followed another keyspace";
     }
     self->session->keyspace = now.source.keyspace_id;

@@ -7,7 +7,6 @@
 #include "api/cli/backup/backup_live.h"
 #include "api/cli/ledger/ledger_text.h"
 #include "api/cli/session/call.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 
@@ -91,10 +90,10 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
     if (st == STATUS_OK && starts) {
         st = ask_all(cli->session, writer->source.keyspace_id, &newest, err);
     }
-    if (st == STATUS_OK && newest.checkpoint.count > 0 && !MUTANT(LEDGER_CONTINUES_COPY)) {
+    if (st == STATUS_OK && newest.checkpoint.count > 0) {
         st = ledger_tree_extends(writer->tree, &newest.checkpoint, err);
     }
-    if (st == STATUS_OK && !starts && newest.has_gap && !MUTANT(LEDGER_HIDES_GAP)) {
+    if (st == STATUS_OK && !starts && newest.has_gap) {
         return err_set(
             err, STATUS_SNAPSHOT_TOO_OLD,
             "the nodes were reset to older files, or the snapshot after a gap was interrupted");
@@ -103,7 +102,7 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
         if (out_is_gone == NULL) {
             return err_set(err, STATUS_UNAVAILABLE, "the ledger's pin is gone");
         }
-        *out_is_gone = !MUTANT(LEDGER_HIDES_GAP);
+        *out_is_gone = true;
     }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,

@@ -5,7 +5,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -173,9 +172,7 @@ enum status ledger_tree_extends(struct ledger_tree *self, const struct ledger_ch
                        older->count, self->count);
     }
     const enum status st = ledger_tree_hash(self, 0, older->count, &root, err);
-    if (st != STATUS_OK || ledger_hash_equal(root, older->root) || MUTANT(LEDGER_IGNORES_SINCE)) {
-        return st;
-    }
+    if (st != STATUS_OK || ledger_hash_equal(root, older->root)) { return st; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "the directory's first %" PRIu64 " records differ from those that were sealed",
                    older->count);
@@ -227,8 +224,7 @@ enum status ledger_tree_open(struct ledger_tree *self, const char *path,
         const struct ledger_tile tile = ledger_tile_edge(level, self->count);
         if (tile.width > 0) { st = read_hashes(self, tile, self->edge[level], err); }
     }
-    if (st != STATUS_OK || ledger_hash_equal(ledger_tree_head(self).root, checkpoint.root) ||
-        MUTANT(LEDGER_TRUSTS_EDGE)) {
+    if (st != STATUS_OK || ledger_hash_equal(ledger_tree_head(self).root, checkpoint.root)) {
         return st;
     }
     return blame_edge(self, path, err);

@@ -3,7 +3,6 @@
 
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -170,7 +169,6 @@ enum status ledger_verify(struct ledger_tree *tree, const struct ledger_key *key
     }
     report->has_tail = at.rest.size > 0 || at.next_file < at.file_count;
     ledger_reader_close(&at);
-    if (MUTANT(LEDGER_ACCEPTS_NULL)) { self.unlisted_count = 0; }
     if (st == STATUS_OK && self.unlisted_count > 0) {
         st = read_later_erasures(&self, tree, key, err);
     }

@@ -7,7 +7,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/ledger/ledger_clean.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mutant.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -216,7 +215,7 @@ enum status ledger_writer_commit(struct ledger_writer *self, struct err *err) {
     ASSERT(self->tree->count > before);
     enum status st = write_lines(self, err);
     if (st == STATUS_OK) { st = write_edge(self, err); }
-    if (st == STATUS_OK && !MUTANT(LEDGER_SIGNS_EARLY)) { st = ledger_dir_sync(self->dir, err); }
+    if (st == STATUS_OK) { st = ledger_dir_sync(self->dir, err); }
     if (st == STATUS_OK) { st = sign(self, err); }
     for (int level = LEDGER_ENTRIES; level < LEDGER_LEVELS && st == STATUS_OK; level++) {
         char path[LEDGER_PATH_SIZE];

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 
 enum {
@@ -74,7 +73,6 @@ void breaker_deinit(struct breaker *self) {
 // --- The circuit ---
 
 static bool other_keys_fail(const struct breaker *self, uint64_t key) {
-    if (MUTANT(SENDER_IGNORES_OUTAGE)) { return false; }
     return self->streak > 0 && (self->streak_spans_keys || self->streak_key != key);
 }
 
@@ -86,7 +84,7 @@ static bool take_turn(struct breaker *self, struct breaker_attempt *attempt, boo
     if (now_ns >= self->probe_ns) {
         attempt->is_probe = true;
         self->probe_ns = now_ns + self->pause_s * SECOND_NS;
-    } else if (!untried || now_ns < self->sample_ns || MUTANT(SENDER_PROBES_BLINDLY)) {
+    } else if (!untried || now_ns < self->sample_ns) {
         return false;
     }
     self->sample_ns = now_ns + HOLD_NS;
@@ -138,7 +136,7 @@ static void note_success(struct breaker *self, const struct breaker_attempt *att
 
 static void note_failure(struct breaker *self, const struct breaker_attempt *attempt) {
     struct breaker_history *history = find(self, attempt->message);
-    const bool untried = history == NULL || MUTANT(SENDER_TRIPS_ON_RETRY);
+    const bool untried = history == NULL;
     if (attempt->result == BREAKER_UNREACHABLE ||
         (untried && attempt->sent_ns >= self->success_ended_ns)) {
         self->streak_spans_keys = other_keys_fail(self, attempt->key);
@@ -183,7 +181,6 @@ static bool is_selective(const struct breaker *self, const struct breaker_attemp
 
 // Decides on a message that has just had the same result again.
 static bool keeps_failing(const struct breaker_history *history) {
-    if (history->result == BREAKER_REJECTED && MUTANT(SENDER_TRUSTS_STATUS)) { return true; }
     return history->recovered && history->recoveries >= RECOVERIES_MIN;
 }
 
@@ -199,7 +196,7 @@ static enum breaker_action attribute(const struct breaker *self, struct breaker_
         return BREAKER_RELEASE;
     }
     const bool first = history->first_sent_ns == attempt->sent_ns;
-    const bool isolated = is_isolated(self, attempt) || MUTANT(SENDER_TRUSTS_OVERLAP);
+    const bool isolated = is_isolated(self, attempt);
     if (first && isolated && now_ns - attempt->ended_ns < HOLD_NS) { return BREAKER_WAIT; }
     const bool is_bad = first ? isolated && is_selective(self, attempt) : keeps_failing(history);
     if (!is_bad || other_keys_fail(self, attempt->key)) { return BREAKER_RELEASE; }

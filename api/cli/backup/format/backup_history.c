@@ -6,7 +6,6 @@
 
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/base/text.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -112,7 +111,7 @@ enum status backup_history_read(const struct backup_history *self, uint64_t at,
     for (uint64_t next = times.after; st == STATUS_OK && next != 0;
          next = neighbors_of(self, files, next).after) {
         st = read_or_note(self, next, &out->after, &out->unreadable, err);
-        if (!backup_history_is_stale(out->after, at) || MUTANT(STALE_SNAPSHOT_USED)) { break; }
+        if (!backup_history_is_stale(out->after, at)) { break; }
     }
     json_decref(files);
     return st;
@@ -133,7 +132,6 @@ enum status backup_history_visit(const struct backup_history *self,
          it = json_object_iter_next(files, it)) {
         json_t *snapshot = NULL;
         st = read_snapshot(self, time_of(self, json_object_iter_key(it)), &snapshot, err);
-        if (MUTANT(PRUNE_SKIPS_SNAPSHOT)) { st = STATUS_OK; }
         if (snapshot != NULL) { visit(ctx, snapshot); }
         json_decref(snapshot);
     }

@@ -7,7 +7,6 @@
 
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -108,7 +107,7 @@ const struct backup_segment *backup_log_next(const struct backup_log *self,
     for (size_t i = previous != NULL ? (size_t)(previous - self->segments) : 0; i < self->count;
          i++) {
         const struct backup_segment *it = &self->segments[i];
-        if (it->from > after && !MUTANT(GAP_IGNORED)) { break; }
+        if (it->from > after) { break; }
         if (it->to > after) { return it; }
     }
     return NULL;

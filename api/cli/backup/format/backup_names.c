@@ -7,7 +7,6 @@
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
 
 #include <string.h>
@@ -111,7 +110,6 @@ static void add_manifests(struct backup_names *self, const struct backup_name_so
 
 struct interval {
     const struct backup_name_sources *sources;
-    const struct backup_snapshots *snapshots;
     struct backup_names before;
     struct backup_names after;
     uint64_t at;
@@ -121,7 +119,7 @@ struct interval {
 // Returns the first backup of a keyspace after the time, unless the next snapshot comes first.
 static const struct backup_manifest *next_backup(const struct interval *self, uint32_t id) {
     const struct backup_shelf *shelf = self->sources->shelf;
-    const uint64_t end = backup_json_number(self->snapshots->after, "timestamp");
+    const uint64_t end = backup_json_number(self->sources->snapshots->after, "timestamp");
     for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
         if (it->keyspace_id == id && it->timestamp > self->at &&
             strcmp(it->cluster_id, self->sources->cluster_id) == 0) {
@@ -136,7 +134,7 @@ static const struct backup_manifest *next_backup(const struct interval *self, ui
 static bool has_missed_change(const struct interval *self, const struct backup_name *known) {
     const struct backup_name *earlier = backup_names_find(&self->before, known->id);
     const struct backup_name *later = backup_names_find(&self->after, known->id);
-    if (later == NULL || MUTANT(MISSED_RENAME_IGNORED)) { return false; }
+    if (later == NULL) { return false; }
     const bool is_from_snapshot = earlier != NULL && earlier->seen == known->seen;
     return later->previous > (is_from_snapshot ? earlier->since : known->seen) &&
            (self->unobserved || later->previous <= self->at);
@@ -147,7 +145,7 @@ static bool may_have_undated_change(const struct interval *self, const struct ba
     const struct backup_name *earlier = backup_names_find(&self->before, known->id);
     const struct backup_name *later = backup_names_find(&self->after, known->id);
     if (earlier != NULL && later != NULL) {
-        if (json_is_true(json_object_get(self->snapshots->before, "unstamped"))) {
+        if (json_is_true(json_object_get(self->sources->snapshots->before, "unstamped"))) {
             return later->version != earlier->version || later->since != earlier->since;
         }
         return later->since == 0 && !agrees(known, later);
@@ -155,7 +153,7 @@ static bool may_have_undated_change(const struct interval *self, const struct ba
     if (later != NULL && later->previous != 0) { return agrees(known, later); }
     const struct backup_manifest *next = next_backup(self, known->id);
     if (next != NULL) { return known->deleted || strcmp(next->keyspace, known->name) != 0; }
-    if (later == NULL) { return self->snapshots->after != NULL && !known->deleted; }
+    if (later == NULL) { return self->sources->snapshots->after != NULL && !known->deleted; }
     return later->since != 0 || !agrees(known, later);
 }
 
@@ -174,7 +172,7 @@ static void add_later(struct backup_names *self, const struct interval *interval
         known->uncertain =
             known->ambiguous || (interval->unobserved && may_have_undated_change(interval, known));
         known->deleted_later =
-            interval->snapshots->after != NULL && (later == NULL || later->deleted);
+            interval->sources->snapshots->after != NULL && (later == NULL || later->deleted);
     }
     for (size_t i = 0; i < after->count; i++) {
         struct backup_name later = after->items[i];
@@ -242,16 +240,11 @@ static void settle_conflicts(struct backup_names *self, const struct backup_name
 
 void backup_names_at(const struct backup_name_sources *sources, uint64_t at,
                      struct backup_names *out) {
-    const struct backup_snapshots *snapshots =
-        MUTANT(NAME_OF_MANIFEST) ? &(struct backup_snapshots){0} : sources->snapshots;
+    const struct backup_snapshots *snapshots = sources->snapshots;
     // The log ends before the first change that the last snapshot lacks.
     const bool is_last = snapshots->before != NULL && snapshots->after == NULL;
     struct interval interval = {
-        sources,
-        snapshots,
-        parse(snapshots->before),
-        parse(snapshots->after),
-        at,
+        sources, parse(snapshots->before), parse(snapshots->after), at,
         .unobserved = !is_last && at > backup_json_number(snapshots->before, "confirmed_until") &&
                       at > backup_json_number(snapshots->after, "unchanged_until")};
     *out = (struct backup_names){0};

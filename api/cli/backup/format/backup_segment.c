@@ -6,7 +6,6 @@
 
 #include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/base/mutant.h"
 
 #include <inttypes.h>
 
@@ -143,7 +142,7 @@ enum status backup_segment_read(const struct backup_log *log, const struct backu
     }
     buf_deinit(&self.block);
     buf_deinit(&part);
-    if (st == STATUS_OK && !self.ended && !MUTANT(SEGMENT_END_UNCHECKED)) { st = STATUS_CORRUPT; }
+    if (st == STATUS_OK && !self.ended) { st = STATUS_CORRUPT; }
     if (st != STATUS_CORRUPT && st != STATUS_NOT_FOUND) { return st; }
     return err_set(err, STATUS_CORRUPT, "the log is unreadable after %s: %s/%s is %s",
                    text_format_timestamp(segment->from, time), log->folder, name,

@@ -6,7 +6,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 enum { UPLOADS_MAX = 16 };
 
@@ -128,7 +127,6 @@ static enum status await_objects(struct backup_writer *self, size_t pending, str
     enum status st = STATUS_OK;
     if (store->upload != NULL) {
         st = store->await_uploads(store, &pending, err);
-        if (MUTANT(PROGRESS_BEFORE_UPLOAD)) { pending = 0; }
     } else {
         pending = 0;
     }

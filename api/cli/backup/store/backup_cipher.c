@@ -7,7 +7,6 @@
 #include "api/cli/formats/secrets.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
-#include "dataplane/base/mutant.h"
 #include "dataplane/codec/codec.h"
 
 #include <openssl/evp.h>
@@ -45,9 +44,7 @@ enum status backup_key_read(const char *path, struct backup_key *out, struct err
 
 void backup_salt_make(char out[BACKUP_SALT_TEXT_SIZE]) {
     uint8_t salt[BACKUP_SALT_TEXT_SIZE / 2] = {0};
-    if (!MUTANT(NONCE_REUSED) && RAND_bytes(salt, sizeof(salt)) != 1) {
-        FATAL("OpenSSL cannot generate random bytes");
-    }
+    if (RAND_bytes(salt, sizeof(salt)) != 1) { FATAL("OpenSSL cannot generate random bytes"); }
     (void)hex_format(salt, sizeof(salt), out);
 }
 
@@ -106,7 +103,7 @@ enum status backup_cipher_decrypt(struct backup_cipher *self, struct slice in, s
     const bool authentic = EVP_CIPHER_CTX_ctrl(gcm, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1 &&
                            EVP_CipherFinal(gcm, tag, &size) == 1;
     EVP_CIPHER_CTX_free(gcm);
-    if (!authentic && !MUTANT(TAG_UNCHECKED)) { return STATUS_CORRUPT; }
+    if (!authentic) { return STATUS_CORRUPT; }
     buf_filled(out, in.size);
     return STATUS_OK;
 }

@@ -4,7 +4,6 @@
 #include "api/cli/backup/store/backup_store.h"
 #include "api/cli/formats/output.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -72,16 +71,14 @@ static int write_back(struct directory *self) {
     // The final fsync would not report a write error again.
     const bool unsupported =
         errno == ENOSYS || errno == ENOTSUP || errno == EINVAL || errno == ESPIPE;
-    return unsupported || MUTANT(WRITEBACK_ERROR_LOST) ? 0 : errno;
+    return unsupported ? 0 : errno;
 }
 
 static enum status append(struct backup_store *store, struct slice bytes, struct err *err) {
     struct directory *self = (struct directory *)store;
     int error = fwrite(bytes.data, 1, bytes.size, self->output.file) == bytes.size ? 0 : errno;
     self->dirty_size += bytes.size;
-    if (error == 0 && self->dirty_size >= WRITEBACK_SIZE && !MUTANT(BACKUP_SYNCS_AT_ONCE)) {
-        error = write_back(self);
-    }
+    if (error == 0 && self->dirty_size >= WRITEBACK_SIZE) { error = write_back(self); }
     return io_status(self->writing, error, err);
 }
 

@@ -94,8 +94,7 @@ static void test_delete_and_restore(void **state) {
     assert_int_equal(catalog_keyspace_by_name(catalog, SLICE_LITERAL("some"))->id, 2);
 }
 
-// Goal: a step that comes again changes nothing, and one that comes late is refused
-// (ERASE_UNGUARDED).
+// Goal: a step that comes again changes nothing, and one that comes late is refused.
 static void test_late_steps_are_refused(void **state) {
     (void)state;
     const struct catalog_retire first = command_for(CATALOG_RETIRE_DELETE, 1, "");
@@ -251,7 +250,7 @@ static void change_something(struct prng *prng, uint64_t turn) {
 }
 
 // Goal: names change hands, and deltas are lost, late and repeated: a follower always holds what
-// the catalogue held at its version (DELETION_MISSED).
+// the catalogue held at its version.
 static void test_followers_agree(void **state) {
     (void)state;
     enum { TURNS = 3000, KEPT = 8 };

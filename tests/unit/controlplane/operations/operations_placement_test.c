@@ -83,7 +83,7 @@ static void test_operations_balance_counts_moves_under_way(void **state) {
     world_destroy(world);
 }
 
-// A move would only turn the gap round (BY_MEAN).
+// A move would only turn the gap round.
 static void test_operations_shard_heavier_than_the_gap_stays(void **state) {
     (void)state;
     struct world *world = world_create("aa");
@@ -93,7 +93,7 @@ static void test_operations_shard_heavier_than_the_gap_stays(void **state) {
     world_destroy(world);
 }
 
-// The widest gap is that to node 2, and the policy wants it (STARVED).
+// The widest gap is that to node 2, and the policy wants it.
 static void test_operations_gap_of_a_policy_hides_no_other(void **state) {
     (void)state;
     struct world *world = world_create("a");

@@ -2,7 +2,6 @@
 // What one entry does: conditions, mutations, dedupe, epochs, the applied index.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/mutant.h"
 #include "tests/unit/dataplane/base/death.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 
@@ -112,18 +111,12 @@ static void test_apply_version_of_a_deleted_key_is_that_of_its_delete(void **sta
 // may pass over because it does not know it.
 static void test_apply_passes_over_nothing(void **state) {
     (void)state;
-#ifdef LIGHTCONE_MUTANTS
-    mutant_old_release = true;
-#endif
     assert_int_equal(run(OPS(PUT("a", "1"), PUT("b", "1"))), STATUS_OK);
     assert_int_equal(run(OPS(DELETE("a"), PUT("c", "1"))), STATUS_OK);
     end();
     assert_string_equal(fixture_get(&f, "a"), "-");
     assert_string_equal(fixture_get(&f, "b"), "1");
     assert_string_equal(fixture_get(&f, "c"), "1");
-#ifdef LIGHTCONE_MUTANTS
-    mutant_old_release = false;
-#endif
 }
 
 static void test_apply_first_failed_condition_is_named_and_nothing_written(void **state) {
