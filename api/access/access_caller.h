@@ -4,7 +4,7 @@
 //             from a token of the catalogue, never from a request.
 // Ownership:  a caller lives as long as its call.
 // Thread:     any that holds a reference of the call.
-// See:        api/access/README.md; tests/e2e/users_test.py
+// See:        api/access/README.md; tests/cluster/security/users_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

@@ -3,7 +3,7 @@
 // Invariants: the user is the one in the audit log, and never comes from the request.
 // Ownership:  inputs are copied.
 // Thread:     any that holds a reference of the call.
-// See:        docs/internals/protocols/transactions.md; tests/etcd/writers_test.py
+// See:        docs/internals/protocols/transactions.md; tests/cluster/etcd/writers_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

@@ -4,7 +4,7 @@
 //             stream holds on to each span that it was allowed, and ends when one is withdrawn.
 // Ownership:  an open view holds one snapshot of the grants, and borrows its call.
 // Thread:     a view: one at a time. Views of one call may be open on several threads.
-// See:        api/access/README.md; tests/e2e/users_test.py
+// See:        api/access/README.md; tests/cluster/security/users_test.py
 #pragma once
 
 #include "api/access/access_table.h"

@@ -3,7 +3,7 @@
 // Invariants: a call is not answered while its job runs.
 // Ownership:  state lives in the call's arena.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/restore.md; tests/e2e/fence_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/fence_test.py
 #pragma once
 
 #include "api/admin/admin_internal.h"

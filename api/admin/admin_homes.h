@@ -3,7 +3,7 @@
 // Invariants: what homes must agree on is changed only through their base name.
 // Ownership:  results live in the call's arena.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/active-active.md; tests/e2e/homes_admin_test.py
+// See:        docs/internals/protocols/active-active.md; tests/cluster/regions/homes_admin_test.py
 #pragma once
 
 #include "api/admin/admin_internal.h"

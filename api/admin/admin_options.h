@@ -3,7 +3,7 @@
 // Invariants: only methods that need the cluster's admin role change them, so no tenant can.
 // Ownership:  messages live as long as the call.
 // Thread:     the shard loop.
-// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 #pragma once
 
 #include "api/admin/admin_internal.h"

@@ -3,7 +3,7 @@
 // Invariants: a keyspace is judged by the id that the handler goes on with, in the same turn.
 // Ownership:  as in admin_internal.h.
 // Thread:     the loop.
-// See:        api/admin/README.md; tests/e2e/users_test.py
+// See:        api/admin/README.md; tests/cluster/security/users_test.py
 #pragma once
 
 #include "api/access/access_caller.h"

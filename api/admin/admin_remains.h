@@ -3,7 +3,7 @@
 // Invariants: the ranges of a keyspace are those of the plan, in key order.
 // Ownership:  messages live in the call's arena, and borrow nothing from the plan.
 // Thread:     the shard loop.
-// See:        docs/how-to/disaster-recovery.md; tests/e2e/rebuild_test.py
+// See:        docs/how-to/disaster-recovery.md; tests/cluster/recovery/rebuild_test.py
 #pragma once
 
 #include "api/admin/admin_internal.h"

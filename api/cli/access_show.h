@@ -3,7 +3,7 @@
 // Invariants: members of JSON objects are only ever added.
 // Ownership:  messages are borrowed; the caller owns the JSON that it gets.
 // Thread:     one.
-// See:        api/cli/README.md; tests/e2e/grant_test.py
+// See:        api/cli/README.md; tests/cluster/security/grant_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

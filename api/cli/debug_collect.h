@@ -4,7 +4,7 @@
 //             unresponsive one gets no further requests.
 // Ownership:  everything is borrowed.
 // Thread:     the main thread.
-// See:        api/cli/bundle/README.md; tests/e2e/debug_bundle_test.py
+// See:        api/cli/bundle/README.md; tests/cluster/monitoring/debug_bundle_test.py
 #pragma once
 
 #include "api/cli/bundle/bundle.h"

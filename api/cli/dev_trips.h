@@ -4,7 +4,7 @@
 // Invariants: a measurement is shown only for two nodes that answer and reach each other now.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/how-to/use-the-cli.md; tests/e2e/dev_distance_test.py
+// See:        docs/how-to/use-the-cli.md; tests/cluster/regions/dev_distance_test.py
 #pragma once
 
 #include "api/cli/dev/dev_cluster.h"

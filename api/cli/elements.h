@@ -3,7 +3,7 @@
 // Invariants: the form is that of MERGE_TYPE_SET: ascending, each behind its size.
 // Ownership:  views into the value.
 // Thread:     one.
-// See:        api/proto/lightcone.proto; tests/e2e/everyday_test.py
+// See:        api/proto/lightcone.proto; tests/cluster/cli/basic_commands_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -3,7 +3,7 @@
 // Invariants: in JSON, such a keyspace is an object with its base `name` and an array of `homes`.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/active-active-operations.md; tests/e2e/homes_admin_test.py
+// See:        docs/how-to/active-active-operations.md; tests/cluster/regions/homes_admin_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

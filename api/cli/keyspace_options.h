@@ -3,7 +3,7 @@
 // Invariants: an option that was not given is 0 or false in the message.
 // Ownership:  values.
 // Thread:     one.
-// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

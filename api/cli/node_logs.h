@@ -4,7 +4,7 @@
 //             queried concurrently, so their timeouts do not add up.
 // Ownership:  the files stay open until node_logs_deinit.
 // Thread:     one; node_log_fetch may run on several.
-// See:        docs/how-to/debug-bundle.md; tests/e2e/debug_bundle_test.py
+// See:        docs/how-to/debug-bundle.md; tests/cluster/monitoring/debug_bundle_test.py
 #pragma once
 
 #include "api/cli/node_targets.h"

@@ -3,7 +3,7 @@
 // Invariants: each node appears once, and decommissioned nodes are omitted.
 // Ownership:  the targets belong to the arena.
 // Thread:     one; node_target_call may run on several.
-// See:        api/cli/README.md; tests/e2e/debug_bundle_test.py
+// See:        api/cli/README.md; tests/cluster/monitoring/debug_bundle_test.py
 #pragma once
 
 #include "api/cli/session/call.h"

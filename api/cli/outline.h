@@ -3,7 +3,7 @@
 // Invariants: a word comes before the words that may follow it, in the order of the help.
 // Ownership:  a word is valid during the visit only.
 // Thread:     any.
-// See:        api/cli/commands.h; tests/package/shells_test.py
+// See:        api/cli/commands.h; tests/release/package/shells_test.py
 #pragma once
 
 #include "api/cli/commands.h"

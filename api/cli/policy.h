@@ -3,7 +3,7 @@
 // Invariants: an option that was not given is 0 or empty in the message.
 // Ownership:  a policy borrows its strings from the command line.
 // Thread:     one.
-// See:        docs/how-to/placement.md "Placement"; tests/e2e/keyspace_test.py
+// See:        docs/how-to/placement.md "Placement"; tests/cluster/admin/keyspace_test.py
 #pragma once
 
 #include "api/cli/base/wait.h"

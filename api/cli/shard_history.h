@@ -3,7 +3,7 @@
 // Invariants: one node answers for the whole cluster.
 // Ownership:  the request is borrowed for the call.
 // Thread:     one.
-// See:        docs/how-to/scaling.md; tests/e2e/hot_shards_test.py
+// See:        docs/how-to/scaling.md; tests/cluster/shards/hot_shards_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

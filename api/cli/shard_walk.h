@@ -3,7 +3,7 @@
 // Invariants: it asks no shard, so it also works for shards without a leader.
 // Ownership:  a visit borrows its shard. The walk releases what visits add to the arena.
 // Thread:     one.
-// See:        api/cli/README.md; tests/e2e/keyspace_test.py
+// See:        api/cli/README.md; tests/cluster/admin/keyspace_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

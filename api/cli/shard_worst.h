@@ -3,7 +3,8 @@
 // Invariants: a shard counts as led only when its leader says so itself.
 // Ownership:  none.
 // Thread:     one.
-// See:        docs/how-to/troubleshooting.md "Hot keys and slow shards"; tests/e2e/heat_test.py
+// See:        docs/how-to/troubleshooting.md "Hot keys and slow shards";
+//             tests/cluster/shards/heat_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

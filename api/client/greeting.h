@@ -3,7 +3,7 @@
 // Invariants: the verdict is for one connection, so the owner resets it when that ends.
 // Ownership:  owns its call and completion queue. All zero is the initial state.
 // Thread:     guarded by the link's mutex.
-// See:        api/client/README.md "One cluster"; tests/conformance/connection_test.py
+// See:        api/client/README.md "One cluster"; tests/clients/conformance/connection_test.py
 #pragma once
 
 #include "api/client/call.h"

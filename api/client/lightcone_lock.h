@@ -7,7 +7,7 @@
 // Ownership:  options are copied. Release locks and close observers before their client.
 // Thread:     these functions block; never call them from a callback. Locks are thread-safe until
 //             released; observers are not. Each lock has a renewal thread.
-// See:        docs/how-to/locks.md; tests/e2e/lock_test.py
+// See:        docs/how-to/locks.md; tests/cluster/data/lock_test.py
 #pragma once
 
 #include "api/client/lightcone.h"

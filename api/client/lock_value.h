@@ -3,7 +3,7 @@
 // Invariants: a marked value also has the form that older clients accept.
 // Ownership:  values are borrowed.
 // Thread:     pure, any thread.
-// See:        docs/how-to/locks.md "How it works"; tests/e2e/lock_test.py
+// See:        docs/how-to/locks.md "How it works"; tests/cluster/data/lock_test.py
 #pragma once
 
 #include "api/client/lightcone_lock.h"

@@ -4,7 +4,7 @@
 //             an address that the caller has named can stand in for another such address.
 // Ownership:  the state lives in the client's nodes.
 // Thread:     the client's mutex is held.
-// See:        api/client/README.md "Choosing a node"; tests/conformance/connection_test.py
+// See:        api/client/README.md "Choosing a node"; tests/clients/conformance/connection_test.py
 #pragma once
 
 #include "api/client/client_internal.h"

@@ -4,7 +4,7 @@
 //             OPEN and CLOSE around each nested tuple, so no input can exhaust the stack.
 // Ownership:  buffers are the caller's. An item that was read is valid until the next read.
 // Thread:     pure.
-// See:        docs/reference/tuples.md; tests/libraries/tuples.json
+// See:        docs/reference/tuples.md; tests/clients/libraries/tuples.json
 #pragma once
 
 #include "dataplane/base/bytes.h"

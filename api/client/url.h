@@ -4,7 +4,7 @@
 //             value of an option, which may be a secret.
 // Ownership:  the result holds copies.
 // Thread:     pure.
-// See:        docs/reference/clients.md; tests/libraries/urls.json
+// See:        docs/reference/clients.md; tests/clients/libraries/urls.json
 #pragma once
 
 #include "dataplane/base/err.h"

@@ -3,7 +3,7 @@
 // Invariants: has no effect with another allocator.
 // Ownership:  nothing.
 // Thread:     the main thread, at startup.
-// See:        tests/e2e/request_memory_test.py
+// See:        tests/cluster/node/request_memory_test.py
 #pragma once
 
 void allocator_init(void);

@@ -3,7 +3,7 @@
 // Invariants: files that are wrong change nothing.
 // Ownership:  holds the keepers, which the node borrows.
 // Thread:     the main thread.
-// See:        docs/how-to/tls.md; tests/e2e/tls_test.py
+// See:        docs/how-to/tls.md; tests/cluster/security/tls_test.py
 #pragma once
 
 #include "api/node/config.h"

@@ -4,7 +4,7 @@
 //             Sanitizer builds keep the sanitizer's handlers.
 // Ownership:  the retained log is borrowed until it is replaced.
 // Thread:     the main thread. Signals are handled on any thread.
-// See:        docs/how-to/troubleshooting.md "Crashes"; tests/e2e/crash_report_test.py
+// See:        docs/how-to/troubleshooting.md "Crashes"; tests/cluster/node/crash_report_test.py
 #pragma once
 
 struct retained_log;

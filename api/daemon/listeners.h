@@ -3,7 +3,7 @@
 // Invariants: each socket is recorded once; without /proc, none is.
 // Ownership:  the caller owns the struct, zeroed at first.
 // Thread:     the main thread, during startup.
-// See:        api/daemon/README.md; tests/e2e/config_test.py
+// See:        api/daemon/README.md; tests/cluster/node/config_test.py
 #pragma once
 
 #include "dataplane/transport/transport_address.h"

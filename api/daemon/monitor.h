@@ -3,7 +3,8 @@
 // Invariants: no page waits for the shard loop.
 // Ownership:  the monitor owns the HTTP server; what it is attached to outlives it.
 // Thread:     monitor_turn: the shard loop. The rest: the owner.
-// See:        docs/how-to/monitoring.md; tests/e2e/metrics_test.py; tests/e2e/probes_test.py
+// See:        docs/how-to/monitoring.md; tests/cluster/monitoring/metrics_test.py;
+//             tests/cluster/monitoring/probes_test.py
 #pragma once
 
 #include "api/data/data.h"

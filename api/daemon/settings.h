@@ -3,7 +3,7 @@
 // Invariants: a reload applies each changed setting or logs why not; a bad file changes nothing.
 // Ownership:  the source and the configuration are borrowed.
 // Thread:     the main thread.
-// See:        docs/reference/configuration.md; tests/e2e/config_test.py
+// See:        docs/reference/configuration.md; tests/cluster/node/config_test.py
 #pragma once
 
 #include "api/daemon/certificates.h"

@@ -4,7 +4,7 @@
 //             encoded metadata, followed by its value.
 // Ownership:  views into the request.
 // Thread:     any.
-// See:        docs/internals/protocols/strict-keyspaces.md; tests/e2e/records_test.py
+// See:        docs/internals/protocols/strict-keyspaces.md; tests/cluster/data/records_test.py
 #pragma once
 
 #include "api/proto/wire.h"

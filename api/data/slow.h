@@ -3,7 +3,7 @@
 // Invariants: a request gives one line at most; one that is fast costs a reading of the clock.
 // Ownership:  a timer is a part of its request's state.
 // Thread:     a timer begins where its request arrives, and ends on the loop.
-// See:        docs/reference/logs.md "Slow calls"; tests/e2e/slow_test.py
+// See:        docs/reference/logs.md "Slow calls"; tests/cluster/monitoring/slow_requests_test.py
 #pragma once
 
 #include "api/data/data.h"

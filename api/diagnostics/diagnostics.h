@@ -3,7 +3,7 @@
 // Invariants: neither uses the shard loop, the catalog or the hybrid clock, or blocks a poller.
 // Ownership:  the node's configuration is copied; the log and the server are borrowed.
 // Thread:     each call runs on its own short-lived thread. Setters: any. The rest: the owner.
-// See:        api/diagnostics/README.md; tests/e2e/node_log_test.py
+// See:        api/diagnostics/README.md; tests/cluster/monitoring/node_log_test.py
 #pragma once
 
 #include "api/diagnostics/retained_log.h"

@@ -3,7 +3,7 @@
 // Invariants: each API request runs as a bridged call of the gRPC listener.
 // Ownership:  it borrows everything in its configuration.
 // Thread:     its owner's. It serves on a thread of its own.
-// See:        api/etcd/README.md "The JSON port"; tests/etcd/json_test.py
+// See:        api/etcd/README.md "The JSON port"; tests/cluster/etcd/json_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

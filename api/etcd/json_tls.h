@@ -3,7 +3,7 @@
 // Invariants: a client certificate names a user only if the gRPC port would accept it too.
 // Ownership:  credentials are counted, so a reload does not disturb open connections.
 // Thread:     the JSON thread.
-// See:        tests/etcd/access_test.py
+// See:        tests/cluster/etcd/access_test.py
 #pragma once
 
 #include "api/rpc/bridge.h"

@@ -4,7 +4,7 @@
 //             after 5 s of silence or 10 s in all.
 // Ownership:  the server owns its socket and thread; pages and ctx are borrowed until http_stop.
 // Thread:     start and stop: the owner. Pages are written on the server's thread, one at a time.
-// See:        api/http/README.md; tests/e2e/metrics_test.py
+// See:        api/http/README.md; tests/cluster/monitoring/metrics_test.py
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -5,7 +5,7 @@
 //             durable identity before another node hears of them.
 // Ownership:  values; decoded text is copied.
 // Thread:     pure.
-// See:        api/node/node_bootstrap.c; tests/e2e/found_test.py
+// See:        api/node/node_bootstrap.c; tests/cluster/admin/bootstrap_test.py
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -4,7 +4,7 @@
 // Invariants: each line says how long its condition has lasted, so it is useful without the others.
 // Ownership:  part of the node; starts zeroed.
 // Thread:     the shard loop.
-// See:        docs/reference/logs.md "Conditions"; tests/e2e/report_test.py
+// See:        docs/reference/logs.md "Conditions"; tests/cluster/monitoring/report_test.py
 #pragma once
 
 #include "api/node/node.h"

@@ -3,7 +3,7 @@
 // Invariants: a scrape never waits for the shard loop; what the loop sets is about a second old.
 // Ownership:  the caller owns the struct, which begins zeroed.
 // Thread:     see each function.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 #pragma once
 
 #include "api/node/node.h"

@@ -3,7 +3,7 @@
 // Invariants: progress is only in memory, so a restart repeats all steps. Work stops when polls do.
 // Ownership:  the node keeps the progress of the latest few requests.
 // Thread:     the shard loop; file work runs on the sweeper.
-// See:        docs/internals/protocols/retention.md; tests/e2e/erasure_test.py
+// See:        docs/internals/protocols/retention.md; tests/cluster/admin/erasure_test.py
 #pragma once
 
 #include "api/node/node.h"

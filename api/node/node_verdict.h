@@ -4,7 +4,8 @@
 // Invariants: the verdict follows from the worst finding alone; no protocol depends on it.
 // Ownership:  reads the node; a finding is borrowed for the callback.
 // Thread:     the shard loop, unless a function says otherwise.
-// See:        docs/how-to/monitoring.md "The health verdict"; tests/e2e/verdict_test.py
+// See:        docs/how-to/monitoring.md "The health verdict";
+//             tests/cluster/monitoring/cluster_status_test.py
 #pragma once
 
 #include "api/node/node.h"

@@ -4,7 +4,7 @@
 //             still holds is released with it.
 // Ownership:  the server owns the pools.
 // Thread:     any that holds a reference to the call.
-// See:        api/rpc/README.md "Admission"; tests/e2e/request_memory_test.py
+// See:        api/rpc/README.md "Admission"; tests/cluster/node/request_memory_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

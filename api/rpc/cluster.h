@@ -4,7 +4,7 @@
 //             handler, unless it names this server's cluster. Once set, the cluster never changes.
 // Ownership:  the ID and the region are copied.
 // Thread:     as marked.
-// See:        api/rpc/README.md; tests/e2e/hello_test.py
+// See:        api/rpc/README.md; tests/cluster/data/hello_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

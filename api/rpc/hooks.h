@@ -3,7 +3,7 @@
 // Invariants: the test opens no network port and no file, and counts in no metric.
 // Ownership:  the server is borrowed, for its settings.
 // Thread:     once per process, before any server starts.
-// See:        api/rpc/README.md; tests/e2e/hooks_test.py
+// See:        api/rpc/README.md; tests/cluster/node/hooks_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

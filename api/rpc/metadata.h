@@ -3,7 +3,7 @@
 // Invariants: the metadata of a call does not change.
 // Ownership:  views live as long as the call.
 // Thread:     any that holds a reference of the call.
-// See:        api/rpc/README.md; tests/e2e/trace_test.py
+// See:        api/rpc/README.md; tests/cluster/streams/trace_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

@@ -5,7 +5,7 @@
 //             `half_closed`, and must gather each message in one piece.
 // Ownership:  the creator holds one reference. The call holds one to its parent.
 // Thread:     one thread drives a call, and runs its handler's callbacks instead of a poller.
-// See:        api/rpc/README.md "Nested calls"; tests/e2e/batch_nested_test.py
+// See:        api/rpc/README.md "Nested calls"; tests/cluster/data/batch_nested_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

@@ -3,7 +3,7 @@
 // Invariants: the name comes from a certificate that a CA of the node's set has signed.
 // Ownership:  values.
 // Thread:     any that holds a reference of the call.
-// See:        api/rpc/README.md; tests/e2e/tls_test.py
+// See:        api/rpc/README.md; tests/cluster/security/tls_test.py
 #pragma once
 
 #include "api/rpc/rpc.h"

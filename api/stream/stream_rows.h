@@ -4,7 +4,7 @@
 //             has been taken. Pages shrink when the pool is short of memory.
 // Ownership:  borrows its stream; copies the bounds.
 // Thread:     the loop.
-// See:        docs/internals/protocols/watch.md; tests/e2e/thin_streams_test.py
+// See:        docs/internals/protocols/watch.md; tests/cluster/data/thin_streams_test.py
 #pragma once
 
 #include "api/stream/stream_internal.h"

@@ -3,7 +3,7 @@
 // Invariants: no topic ever has a placeholder id, and even a stale catalog considers it deleted.
 // Ownership:  the keyspace is borrowed.
 // Thread:     pure.
-// See:        docs/internals/protocols/outbox.md; tests/e2e/queue_test.py
+// See:        docs/internals/protocols/outbox.md; tests/cluster/streams/queue_test.py
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

@@ -3,7 +3,7 @@
 // Invariants: it takes about a hundredth of the loop's time, so a large backlog is counted late.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -3,7 +3,7 @@
 // Invariants: a line never moves the clock by the wall, which may be wrong and not judged yet.
 // Ownership:  the core, see node_core.h.
 // Thread:     the shard loop.
-// See:        docs/reference/logs.md; tests/e2e/logs_test.py
+// See:        docs/reference/logs.md; tests/cluster/monitoring/logs_test.py
 #pragma once
 
 #include <stdbool.h>

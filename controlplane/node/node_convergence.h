@@ -3,7 +3,7 @@
 // Invariants: a step examines at most 1000 shards; no protocol depends on the result.
 // Ownership:  reads the core; the caller owns the struct, which starts zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/logs.md "Conditions"; tests/e2e/report_test.py
+// See:        docs/reference/logs.md "Conditions"; tests/cluster/monitoring/report_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -4,7 +4,7 @@
 //             replicas are respected.
 // Ownership:  the caller owns the struct, and leaves its private fields zero at first.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/retention.md; tests/e2e/erasure_test.py
+// See:        docs/internals/protocols/retention.md; tests/cluster/admin/erasure_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

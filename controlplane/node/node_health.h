@@ -3,7 +3,8 @@
 // Invariants: these verdicts inform operators and load balancers; no safety rule depends on them.
 // Ownership:  reads the core and keeps nothing.
 // Thread:     the shard loop.
-// See:        docs/how-to/monitoring.md "gRPC health checks"; tests/e2e/health_test.py
+// See:        docs/how-to/monitoring.md "gRPC health checks";
+//             tests/cluster/monitoring/health_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -3,7 +3,7 @@
 // Invariants: only the leader of a home's first shard reports it. No catalog quorum is needed.
 // Ownership:  reports are copied.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/active-active.md; tests/e2e/homes_admin_test.py
+// See:        docs/internals/protocols/active-active.md; tests/cluster/regions/homes_admin_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -5,7 +5,7 @@
 //             proposal of the driver is under way at a time.
 // Ownership:  the core owns the operations.
 // Thread:     confined to the shard loop.
-// See:        controlplane/operations/README.md; tests/e2e/operations_test.py
+// See:        controlplane/operations/README.md; tests/cluster/admin/operations_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

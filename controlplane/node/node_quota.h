@@ -3,7 +3,7 @@
 // Invariants: usage is an estimate from heartbeats. It affects only what a leader proposes.
 // Ownership:  the core owns one entry per keyspace with a quota.
 // Thread:     the shard loop.
-// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

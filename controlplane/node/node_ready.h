@@ -4,7 +4,7 @@
 //             can serve a home.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop.
-// See:        docs/how-to/monitoring.md "Probes"; tests/e2e/probes_test.py
+// See:        docs/how-to/monitoring.md "Probes"; tests/cluster/monitoring/probes_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -5,7 +5,7 @@
 // Ownership:  the caller owns the struct and the keys until done; views of the result live during
 //             done.
 // Thread:     confined to the shard loop.
-// See:        docs/internals/protocols/splits.md; tests/e2e/split_test.py
+// See:        docs/internals/protocols/splits.md; tests/cluster/shards/split_test.py
 #pragma once
 
 #include "controlplane/node/node_core.h"

@@ -4,7 +4,7 @@
 // Invariants: a step looks at 1000 shards at most; no protocol depends on what it finds.
 // Ownership:  reads the core; the caller owns the structs, which begin zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 #pragma once
 
 #include "controlplane/node/node_health.h"

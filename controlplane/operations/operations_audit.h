@@ -3,7 +3,7 @@
 // Invariants: a violation counts whether or not it can be repaired; deleted keyspaces have none.
 // Ownership:  the caller owns the struct, which begins zeroed.
 // Thread:     confined to the shard loop.
-// See:        api/node/node_verdict.h; tests/e2e/verdict_test.py
+// See:        api/node/node_verdict.h; tests/cluster/monitoring/cluster_status_test.py
 #pragma once
 
 #include "controlplane/operations/operations.h"

@@ -4,7 +4,7 @@
 //             changes.
 // Ownership:  texts are borrowed for the call of the listener.
 // Thread:     confined to the shard loop.
-// See:        docs/how-to/scaling.md "Add and remove nodes"; tests/e2e/operations_test.py
+// See:        docs/how-to/scaling.md "Add and remove nodes"; tests/cluster/admin/operations_test.py
 #pragma once
 
 #include "controlplane/operations/operations.h"

@@ -3,7 +3,7 @@
 // Invariants: the generation rises with each new list; the cache of certificates is under 1 MiB.
 // Ownership:  the node's keeper owns it.
 // Thread:     any; a mutex inside, which is not held while a certificate is parsed.
-// See:        dataplane/tls/README.md; tests/etcd/revocation_test.py
+// See:        dataplane/tls/README.md; tests/cluster/etcd/revocation_test.py
 #pragma once
 
 #include "dataplane/tls/tls_revocation.h"

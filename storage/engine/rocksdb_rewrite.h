@@ -4,7 +4,8 @@
 //             it began. It only compacts, so it may be abandoned at any step.
 // Ownership:  the caller owns the struct, which starts as all zero.
 // Thread:     any but the shard loop, one at a time.
-// See:        docs/internals/protocols/retention.md; tests/unit/storage/engine/rocksdb_ranges_test.c
+// See:        docs/internals/protocols/retention.md;
+//             tests/unit/storage/engine/rocksdb_ranges_test.c
 #pragma once
 
 #include "storage/engine/engine.h"

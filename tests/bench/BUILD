@@ -181,7 +181,7 @@ cluster_test(
         "tombstones.py",
         "tpcc.py",
         ":programs",
-        "//tests/conformance:go",
+        "//tests/clients/conformance:go",
     ] + glob([
         "clients/*",
         "goals/*.py",

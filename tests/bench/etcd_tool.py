@@ -10,7 +10,7 @@ from typing import Any
 
 from peers import ROOT
 
-sys.path.insert(0, str(ROOT / "tests/etcd"))
+sys.path.insert(0, str(ROOT / "tests/cluster/etcd"))
 from etcd_servers import ENVIRONMENT, EtcdCluster  # noqa: E402
 
 

@@ -19,7 +19,7 @@ import lightcone
 from apart import wires
 from cluster import Cluster, cli, free_ports
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "libraries"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "clients/libraries"))
 from job_case import Job, program_of  # noqa: E402
 
 STEPS = ("get", "add", "transact", "scan", "acquire", "admin")

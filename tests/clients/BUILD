@@ -15,7 +15,7 @@ lightcone_cc_binary(
     ],
 )
 
-# The C counterpart of tests/libraries/library_jobs.py.
+# The C counterpart of tests/clients/libraries/library_jobs.py.
 lightcone_cc_binary(
     name = "jobs",
     srcs = ["jobs.c"],

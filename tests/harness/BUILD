@@ -56,9 +56,9 @@ test_suite(
     tests = [
         "//tests/clients:data_test",
         "//tests/clients:txn_test",
-        "//tests/e2e:batch_nested_test",
-        "//tests/e2e:busy_test",
-        "//tests/etcd:etcdctl_test",
-        "//tests/etcd:json_test",
+        "//tests/cluster/data:batch_nested_test",
+        "//tests/cluster/data:mixed_load_test",
+        "//tests/cluster/etcd:etcdctl_test",
+        "//tests/cluster/etcd:json_test",
     ],
 )

@@ -54,5 +54,5 @@ filegroup(
         "manual.py",
         "signposts.py",
     ],
-    visibility = ["//tests/reference:__pkg__"],
+    visibility = ["//tests/release/reference:__pkg__"],
 )

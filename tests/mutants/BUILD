@@ -23,7 +23,7 @@ TABLE = [
     "table.txt",
     "//dataplane/base:mutant_list.inc",
     "//tests/data/raft:scripts",
-    "//tests/e2e:fence_test.py",
+    "//tests/cluster/backup:fence_test.py",
     "//tests/sim:confirmed_time_test",
     "//tests/sim:isolation_test",
     "//tests/sim:corruption_test",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The KV service under races, faults and large ranges. tests/etcd/differential_test.py covers what
+// The KV service under races, faults and large ranges. tests/cluster/etcd/differential_test.py covers what
 // each field means.
 #include "dataplane/obs/log.h"
 #include "tests/sim/etcd_fixture.h"

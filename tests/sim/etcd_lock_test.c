@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks and elections on a fleet. tests/etcd/lease_test.py compares the ordinary paths with etcd.
+// Locks and elections on a fleet. tests/cluster/etcd/lease_test.py compares the ordinary paths with etcd.
 #include "txn/etcd/etcd_lock.h"
 
 #include "dataplane/obs/log.h"

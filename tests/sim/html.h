@@ -3,7 +3,7 @@
 // Invariants: the page's notes say what the recording omits.
 // Ownership:  arguments are borrowed; the caller owns returned JSON.
 // Thread:     any.
-// See:        api/timeline/README.md; tests/timeline/page_data_test.py
+// See:        api/timeline/README.md; tests/cluster/timeline/page_data_test.py
 #pragma once
 
 #include "api/timeline/timeline.h"

@@ -4,7 +4,7 @@
 //             process can read it however the run ends.
 // Ownership:  the parent creates it before the fork; names are string literals.
 // Thread:     the child writes; the parent reads after the child has exited.
-// See:        tests/sim/README.md "Viewing a run"; tests/timeline/page_data_test.py
+// See:        tests/sim/README.md "Viewing a run"; tests/cluster/timeline/page_data_test.py
 #pragma once
 
 #include "dataplane/port/env.h"

@@ -23,8 +23,7 @@ cc_binary(
     copts = COPTS,
     linkshared = True,
     visibility = [
-        "//tests/e2e:__pkg__",
-        "//tests/etcd:__pkg__",
+        "//tests/cluster:__subpackages__",
         "//tests/mutants:__pkg__",
     ],
 )
@@ -39,7 +38,7 @@ cluster_test(
     data = VERSIONS + glob(["data/*.tar.xz"]) + [
         "stored.py",
         ":clock_shim.so",
-        "//tests/etcd:support",
+        "//tests/cluster/etcd:support",
     ],
     slow = ["StoredTest.test_the_cluster_of_a_release_opens_upgrades_and_restarts_with_all_its_data"],
 )
@@ -54,8 +53,8 @@ cluster_test(
         "//:docs/how-to/upgrade.md",
         "//dataplane/base:release_header",
         "//tests/chaos:fixtures",
-        "//tests/etcd:support",
-        "//tests/package:fixtures",
+        "//tests/cluster/etcd:support",
+        "//tests/release/package:fixtures",
     ],
     tags = [
         "cpu:3",

@@ -10,7 +10,7 @@ import pathlib
 import random
 import sys
 
-sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("chaos", "package")]
+sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("chaos", "release/package")]
 
 import all_features as features  # noqa: E402
 import all_run  # noqa: E402

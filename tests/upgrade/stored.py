@@ -15,7 +15,7 @@ from cluster import Cluster, Node, get, wait
 from stubs import pb, rpc
 from versions import HERE, Former
 
-sys.path.append(str(HERE.parent / "etcd"))
+sys.path.append(str(HERE.parent / "cluster/etcd"))
 from etcd_client import EVERYTHING  # noqa: E402
 from etcd_servers import EtcdCluster  # noqa: E402
 

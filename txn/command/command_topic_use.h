@@ -3,7 +3,7 @@
 // Invariants: the mutation has been verified.
 // Ownership:  it is borrowed.
 // Thread:     pure.
-// See:        docs/internals/protocols/outbox.md; tests/e2e/queue_test.py
+// See:        docs/internals/protocols/outbox.md; tests/cluster/streams/queue_test.py
 #pragma once
 
 #include "txn/command/command_topic.h"

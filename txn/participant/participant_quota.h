@@ -3,7 +3,7 @@
 // Invariants: they free space, or belong to work that must finish.
 // Ownership:  borrows the commit, which has been verified.
 // Thread:     the shard loop.
-// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 #pragma once
 
 #include "txn/participant/participant.h"

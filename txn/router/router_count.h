@@ -3,7 +3,7 @@
 // Invariants: a commit is counted once: as committed, aborted or unknown.
 // Ownership:  none.
 // Thread:     the shard loop.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 #pragma once
 
 #include "dataplane/base/status.h"

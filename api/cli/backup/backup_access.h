@@ -3,7 +3,7 @@
 // Invariants: restoring only adds, and may be repeated. Tokens are saved as hashes.
 // Ownership:  arrays are borrowed; reading appends to them.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_contents_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_contents_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -3,7 +3,7 @@
 // Invariants: only prints; a store that cannot be listed gives no warning.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/restore.md; tests/e2e/backup_follow_test.py
+// See:        docs/how-to/restore.md; tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

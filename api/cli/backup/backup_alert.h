@@ -3,7 +3,7 @@
 // Invariants: only a finished backup or a durable segment moves the time that is reported.
 // Ownership:  arguments are borrowed.
 // Thread:     any.
-// See:        docs/how-to/backup.md "Monitor backups"; tests/e2e/backup_catalog_test.py
+// See:        docs/how-to/backup.md "Monitor backups"; tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

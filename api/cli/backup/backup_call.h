@@ -3,7 +3,7 @@
 // Invariants: a call with BACKUP_RETRY is idempotent, or its caller copes with a repetition.
 // Ownership:  as in api/cli/session/call.h. A function that calls starts with ARENA_SCOPE.
 // Thread:     any.
-// See:        docs/how-to/backup.md; tests/e2e/backup_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/session/call.h"

@@ -4,7 +4,8 @@
 // Invariants: the file is written before its first member, and says `finished` after the last.
 // Ownership:  a cluster backup is the JSON object of its file, and is borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md "The whole cluster"; tests/e2e/backup_contents_test.py
+// See:        docs/how-to/backup.md "The whole cluster";
+//             tests/cluster/backup/backup_contents_test.py
 #pragma once
 
 #include "api/cli/backup/backup_create.h"

@@ -3,7 +3,7 @@
 // Invariants: creating prints only warnings and progress, and reads no option.
 // Ownership:  the order is borrowed. The shelf is not reloaded, so it lacks the new backup.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/backup_live.h"

@@ -4,7 +4,7 @@
 //             A NULL definition, as in older backups, applies nothing.
 // Ownership:  definitions are borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_contents_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_contents_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home.h"

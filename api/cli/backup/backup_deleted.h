@@ -4,7 +4,8 @@
 //             it, and is later than all its backups. Until that erasure, it can be undeleted.
 // Ownership:  arguments are borrowed. The result outlives a reload of the shelf.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Remove old backups"; tests/e2e/backup_catalog_test.py
+// See:        docs/how-to/backup.md "Remove old backups";
+//             tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

@@ -4,7 +4,7 @@
 //             have been answered.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/replace_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/backup/backup_keys.h"

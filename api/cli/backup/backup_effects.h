@@ -3,7 +3,7 @@
 // Invariants: both functions may be repeated. They expect fenced keyspaces.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/replace_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

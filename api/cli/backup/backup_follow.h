@@ -6,7 +6,7 @@
 // Ownership:  borrows what it points to.
 // Thread:     one. Others may use the atomic fields.
 // See:        docs/how-to/backup.md "Point-in-time recovery";
-//             tests/e2e/backup_follow_test.py
+//             tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/backup_recorder.h"

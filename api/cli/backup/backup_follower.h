@@ -4,7 +4,7 @@
 //             A follower that has returned holds no lock.
 // Ownership:  a follower borrows what the followers of a process share.
 // Thread:     each follower has its own. Others may use the atomic fields.
-// See:        docs/how-to/backup.md; tests/e2e/backup_follow_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/backup_follow.h"

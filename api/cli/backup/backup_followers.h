@@ -3,7 +3,7 @@
 // Invariants: each follower has its own thread, so an unavailable keyspace stops no other.
 // Ownership:  arguments are borrowed. The session has no keyspace; the store is the one of --to.
 // Thread:     the main thread.
-// See:        docs/how-to/backup.md; tests/e2e/backup_catalog_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/store/backup_store.h"

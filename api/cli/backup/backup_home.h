@@ -3,7 +3,7 @@
 // Invariants: each home has backups of its own. One of them sets the time of a restore.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_backup_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_backup_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

@@ -4,7 +4,7 @@
 //             copy then. Every step may be repeated.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_restore_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_restore_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home_peers.h"

@@ -4,7 +4,7 @@
 //             does not grow with the rows.
 // Ownership:  borrows the sources that are added. Closing `source` ends the join.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_restore_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_restore_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home_state.h"

@@ -4,7 +4,7 @@
 // Invariants: each other home is merged, or compared, or reported as unreadable.
 // Ownership:  the caller closes the peers, whatever the status. They borrow the order.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_restore_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_restore_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home_join.h"

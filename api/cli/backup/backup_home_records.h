@@ -3,7 +3,7 @@
 // Invariants: a message goes to one home. An outcome goes wherever its retry may arrive.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_restore_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_restore_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home.h"

@@ -4,7 +4,7 @@
 //             source nor the replaced keyspace had.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/restore.md; tests/e2e/homes_backup_test.py
+// See:        docs/how-to/restore.md; tests/cluster/regions/homes_backup_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home.h"

@@ -4,7 +4,7 @@
 //             name only when every home has all its rows.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_backup_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_backup_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home_peers.h"

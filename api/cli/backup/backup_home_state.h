@@ -3,7 +3,7 @@
 // Invariants: a manifest has a progress only if all of its rows have their state.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_restore_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_restore_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

@@ -3,7 +3,7 @@
 // Invariants: a position that was reported is in every later snapshot of that home.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/homes_backup_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/regions/homes_backup_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home.h"

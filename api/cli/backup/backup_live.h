@@ -4,7 +4,7 @@
 // Invariants: a source that has a pin renews it while it reads.
 // Ownership:  the caller closes a source; it borrows the session and the pin.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

@@ -4,7 +4,7 @@
 // Invariants: the CLUSTER file lists each under "missing" instead of "keyspaces".
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md "The whole cluster"; tests/e2e/homes_backup_test.py
+// See:        docs/how-to/backup.md "The whole cluster"; tests/cluster/regions/homes_backup_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

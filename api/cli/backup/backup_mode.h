@@ -4,7 +4,7 @@
 //             keyspace of an in-place restore has the mode of its target.
 // Ownership:  values.
 // Thread:     any.
-// See:        docs/how-to/restore.md; tests/e2e/keyspace_modes_test.py
+// See:        docs/how-to/restore.md; tests/cluster/admin/keyspace_modes_test.py
 #pragma once
 
 #include "api/cli/backup/backup_restore.h"

@@ -3,7 +3,7 @@
 // Invariants: a backup without a cluster id, as older releases write it, is never called foreign.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Several clusters"; tests/e2e/backup_store_test.py
+// See:        docs/how-to/backup.md "Several clusters"; tests/cluster/backup/backup_store_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

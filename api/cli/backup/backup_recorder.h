@@ -6,7 +6,7 @@
 // Ownership:  a recorder borrows its session and its store, which nobody else may use.
 // Thread:     any.
 // See:        docs/internals/protocols/backup.md;
-//             tests/e2e/backup_catalog_test.py
+//             tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_history.h"

@@ -6,7 +6,7 @@
 //             newest change of each key up to T, is the state at T.
 // Ownership:  the caller closes a source; it borrows the session, the shelf and the manifest.
 // Thread:     one.
-// See:        docs/internals/protocols/backup.md; tests/e2e/backup_contents_test.py
+// See:        docs/internals/protocols/backup.md; tests/cluster/backup/backup_contents_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

@@ -4,7 +4,7 @@
 //             that an abort could not undo happens before the decision to finish.
 // Ownership:  arguments are borrowed. The client belongs to the restore afterwards.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/replace_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/backup/backup_staging.h"

@@ -3,7 +3,7 @@
 // Invariants: with --format json, exactly one value is printed.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/how-to/restore.md; tests/e2e/replace_test.py
+// See:        docs/how-to/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/backup/backup_home.h"

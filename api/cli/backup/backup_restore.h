@@ -3,7 +3,7 @@
 // Invariants: it gets its name, or overwrites the target, only after its rows have been verified.
 // Ownership:  the order is borrowed.
 // Thread:     one.
-// See:        docs/how-to/restore.md; tests/e2e/backup_test.py
+// See:        docs/how-to/restore.md; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/backup_live.h"

@@ -3,7 +3,7 @@
 // Invariants: from cluster version 11, a keyspace's fence holds the plan of its last --replace.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/replace_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/backup/backup_staging.h"

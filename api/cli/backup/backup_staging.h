@@ -4,7 +4,7 @@
 // Invariants: the name follows from the order. A fence with a plan for another keyspace seals it.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/e2e/replace_test.py
+// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
 #pragma once
 
 #include "api/cli/backup/backup_plan.h"

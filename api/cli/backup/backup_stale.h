@@ -4,7 +4,7 @@
 //             parts always do, because a reset of all nodes lowers the catalog's version.
 // Ownership:  JSON objects are borrowed.
 // Thread:     any.
-// See:        tests/e2e/stale_catalog_test.py
+// See:        tests/cluster/admin/stale_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_manifest.h"

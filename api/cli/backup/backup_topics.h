@@ -3,7 +3,7 @@
 // Invariants: a name belongs to the topic that had the newest message by that time.
 // Ownership:  the history holds references until backup_topics_finish.
 // Thread:     one.
-// See:        docs/internals/protocols/outbox.md; tests/e2e/backup_follow_test.py
+// See:        docs/internals/protocols/outbox.md; tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/backup_definition.h"

@@ -5,7 +5,7 @@
 // Ownership:  arguments are borrowed. The shelf's manifests get the names of that time, in memory.
 // Thread:     one.
 // See:        docs/how-to/restore.md;
-//             tests/e2e/backup_catalog_test.py
+//             tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_names.h"

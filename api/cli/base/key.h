@@ -4,7 +4,7 @@
 //             reads back to the same bytes.
 // Ownership:  results are appended to the caller's buffer, table or object.
 // Thread:     one.
-// See:        docs/reference/tuples.md "In the CLI"; tests/e2e/tuples_test.py
+// See:        docs/reference/tuples.md "In the CLI"; tests/cluster/cli/tuples_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

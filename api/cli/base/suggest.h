@@ -3,7 +3,7 @@
 // Invariants: of equally near candidates the first one wins; a far one is never suggested.
 // Ownership:  borrows the typed word; copies the best candidate.
 // Thread:     confined to its owner.
-// See:        tests/e2e/everyday_test.py
+// See:        tests/cluster/cli/basic_commands_test.py
 #pragma once
 
 #include <stddef.h>

@@ -3,7 +3,7 @@
 // Invariants: never NULL. Without any such file it returns Debian's path, for the error message.
 // Ownership:  the result is a constant.
 // Thread:     any.
-// See:        tests/package/tarball_test.py
+// See:        tests/release/package/tarball_test.py
 #pragma once
 
 const char *system_ca_file(void);

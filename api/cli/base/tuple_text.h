@@ -4,7 +4,7 @@
 //             survives a JSON parser that has only doubles.
 // Ownership:  results are appended to the caller's buffer, which is unchanged after a failure.
 // Thread:     pure.
-// See:        docs/reference/tuples.md "In the CLI"; tests/e2e/tuples_test.py
+// See:        docs/reference/tuples.md "In the CLI"; tests/cluster/cli/tuples_test.py
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -3,7 +3,7 @@
 // Invariants: an exit code other than CLI_OK has been reported, with how many rows were changed.
 // Ownership:  the caller owns the pipeline.
 // Thread:     one.
-// See:        api/cli/bulk/README.md; tests/e2e/everyday_test.py
+// See:        api/cli/bulk/README.md; tests/cluster/cli/basic_commands_test.py
 #pragma once
 
 #include "api/cli/bulk/pipeline.h"

@@ -3,7 +3,7 @@
 // Invariants: only a timestamp from the cluster proves expiry; this machine's clock may be wrong.
 // Ownership:  borrows the session.
 // Thread:     confined to its owner.
-// See:        api/cli/command_kv_import.c; tests/e2e/files_test.py
+// See:        api/cli/command_kv_import.c; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

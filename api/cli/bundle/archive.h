@@ -4,7 +4,7 @@
 //             replaces another. After a write error, further members are ignored.
 // Ownership:  the caller owns the struct; the path is borrowed until archive_close.
 // Thread:     the main thread, as in output.h.
-// See:        api/cli/bundle/README.md; tests/e2e/debug_bundle_test.py
+// See:        api/cli/bundle/README.md; tests/cluster/monitoring/debug_bundle_test.py
 #pragma once
 
 #include "api/cli/formats/output.h"

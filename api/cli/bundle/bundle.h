@@ -4,7 +4,7 @@
 //             that is missing, but never quotes an error text or a path.
 // Ownership:  the caller owns the struct. bundle_finish or bundle_discard frees its contents.
 // Thread:     the main thread.
-// See:        api/cli/bundle/README.md; tests/e2e/debug_bundle_test.py
+// See:        api/cli/bundle/README.md; tests/cluster/monitoring/debug_bundle_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

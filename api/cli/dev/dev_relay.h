@@ -5,7 +5,7 @@
 //             before nodes are added; a cluster without distance has none.
 // Ownership:  the files relay.pid and relay.log of the cluster's directory.
 // Thread:     one; starting and stopping need the lock of the directory.
-// See:        api/cli/dev/README.md; tests/e2e/dev_distance_test.py
+// See:        api/cli/dev/README.md; tests/cluster/regions/dev_distance_test.py
 #pragma once
 
 #include "api/cli/dev/dev_cluster.h"

@@ -4,7 +4,7 @@
 //             later one wins.
 // Ownership:  the caller owns the struct, which borrows the source, the session and `err`.
 // Thread:     one.
-// See:        api/cli/etcd/README.md; tests/etcd/import_test.py
+// See:        api/cli/etcd/README.md; tests/cluster/etcd/import_test.py
 #pragma once
 
 #include "api/cli/bulk/pipeline.h"

@@ -4,7 +4,7 @@
 //             only if etcd has since changed by nothing but the end of leases.
 // Ownership:  arguments are borrowed.
 // Thread:     the main thread, because it handles SIGINT.
-// See:        api/cli/etcd/README.md; tests/etcd/import_test.py
+// See:        api/cli/etcd/README.md; tests/cluster/etcd/import_test.py
 #pragma once
 
 #include "api/cli/etcd/etcd_source.h"

@@ -4,7 +4,7 @@
 //             last revision that was read. Memory use does not depend on the number of keys.
 // Ownership:  the caller owns the struct. Responses belong to the arena; a visit borrows them.
 // Thread:     one; calls block, and are retried during an outage.
-// See:        api/cli/etcd/README.md; tests/etcd/import_test.py
+// See:        api/cli/etcd/README.md; tests/cluster/etcd/import_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

@@ -4,7 +4,7 @@
 //             Only the latest run can write to it.
 // Ownership:  the caller owns the struct.
 // Thread:     one.
-// See:        api/cli/etcd/README.md; tests/etcd/import_test.py
+// See:        api/cli/etcd/README.md; tests/cluster/etcd/import_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

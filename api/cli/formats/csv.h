@@ -3,7 +3,7 @@
 // Invariants: a field keeps its bytes; only quotes, padding and the escape of a bar are removed.
 // Ownership:  a record owns its fields. The input is looked at, and the caller takes from it.
 // Thread:     confined to its owner.
-// See:        tests/e2e/files_test.py
+// See:        tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "api/cli/formats/rows.h"

@@ -4,7 +4,7 @@
 //             file whose header has the column CSV_EXPORT_BASE64 is in this dialect.
 // Ownership:  results are appended to the caller's buffers.
 // Thread:     pure.
-// See:        docs/how-to/import-export.md "CSV and TSV"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "CSV and TSV"; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "api/cli/formats/rows.h"

@@ -4,7 +4,7 @@
 //             has not come yet. A failure stays, and reads as the end from there on.
 // Ownership:  borrows the stream and reads its descriptor; views last until more is read.
 // Thread:     confined to its owner.
-// See:        docs/how-to/import-export.md "Import"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "Import"; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "dataplane/base/bytes.h"

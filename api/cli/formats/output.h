@@ -4,7 +4,7 @@
 //             A new file has mode 0600; a replaced file keeps its mode.
 // Ownership:  owns the stream. An open output must not be moved.
 // Thread:     one per output. SIGINT, SIGTERM and SIGHUP remove the unfinished file of one of them.
-// See:        docs/how-to/import-export.md "Export"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "Export"; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include <limits.h>

@@ -3,7 +3,7 @@
 // Invariants: a warning changes no row. Each kind is reported once, with its first line.
 // Ownership:  examples are copied. A zeroed struct is empty.
 // Thread:     confined to its owner.
-// See:        docs/how-to/import-export.md "Keys"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "Keys"; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -4,7 +4,7 @@
 //             writer_finish, a JSON array or gzip stream stays visibly truncated.
 // Ownership:  borrows the stream.
 // Thread:     confined to its owner.
-// See:        docs/how-to/import-export.md "Export"; tests/e2e/files_test.py
+// See:        docs/how-to/import-export.md "Export"; tests/cluster/cli/import_export_test.py
 #pragma once
 
 #include "api/cli/formats/rows.h"

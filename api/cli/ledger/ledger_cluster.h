@@ -3,7 +3,7 @@
 // Invariants: a record's members do not depend on the command's options.
 // Ownership:  the caller releases returned JSON.
 // Thread:     one.
-// See:        api/cli/ledger/README.md; tests/e2e/ledger_test.py
+// See:        api/cli/ledger/README.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "api/cli/ledger/ledger_record.h"

@@ -4,7 +4,7 @@
 //             `checkpoint` nor `checkpoint.next` is written only if it holds no ledger files.
 // Ownership:  borrows the path. Close it even if it failed to open.
 // Thread:     one.
-// See:        api/cli/ledger/README.md; tests/e2e/ledger_test.py
+// See:        api/cli/ledger/README.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "dataplane/base/err.h"

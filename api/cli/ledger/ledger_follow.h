@@ -4,7 +4,7 @@
 //             durable seal. Where changes may be missing, a new start follows.
 // Ownership:  borrows what it points to.
 // Thread:     the main one, since it handles SIGINT and SIGTERM.
-// See:        docs/how-to/ledger.md; tests/e2e/ledger_test.py
+// See:        docs/how-to/ledger.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "api/cli/ledger/ledger_writer.h"

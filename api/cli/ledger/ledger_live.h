@@ -3,7 +3,7 @@
 // Invariants: memory is bounded. The temporary file holds keys, but only hashes of values.
 // Ownership:  as for ledger_verify.
 // Thread:     one.
-// See:        docs/how-to/ledger.md; tests/e2e/ledger_test.py
+// See:        docs/how-to/ledger.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "api/cli/ledger/ledger_verify.h"

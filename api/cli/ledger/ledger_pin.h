@@ -3,7 +3,7 @@
 // Invariants: the pin names only a durable checkpoint, so the ledger always extends it.
 // Ownership:  arguments are borrowed.
 // Thread:     one.
-// See:        api/cli/ledger/README.md; tests/e2e/ledger_test.py
+// See:        api/cli/ledger/README.md; tests/cluster/ledger/ledger_test.py
 #pragma once
 
 #include "api/cli/ledger/ledger_cluster.h"

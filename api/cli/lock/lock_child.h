@@ -4,7 +4,7 @@
 //             while this process is frozen. It shares this process's group and terminal.
 // Ownership:  one child at a time has the signals, from its start to its end.
 // Thread:     the main thread.
-// See:        docs/how-to/locks.md "The command under the lock"; tests/e2e/lock_test.py
+// See:        docs/how-to/locks.md "The command under the lock"; tests/cluster/data/lock_test.py
 #pragma once
 
 #include <stdbool.h>

@@ -3,7 +3,7 @@
 // Invariants: the command starts only under the lock. A loss while it ran is never exit code 0.
 // Ownership:  none.
 // Thread:     the main thread.
-// See:        docs/how-to/locks.md; tests/e2e/lock_test.py
+// See:        docs/how-to/locks.md; tests/cluster/data/lock_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

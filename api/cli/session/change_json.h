@@ -3,7 +3,7 @@
 // Invariants: text from here has no control characters, whatever a user or note contains.
 // Ownership:  the caller owns returned objects.
 // Thread:     the command's.
-// See:        docs/how-to/ledger.md; tests/conformance/history_test.py
+// See:        docs/how-to/ledger.md; tests/clients/conformance/history_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -3,7 +3,7 @@
 // Invariants: the ranges cover the keyspace without overlap, and each begins where a shard does.
 // Ownership:  a worker borrows its range. The workers' responses are released at the end.
 // Thread:     each worker has its own. It holds `lock` while it changes what the workers share.
-// See:        api/cli/session/README.md; tests/e2e/backup_follow_test.py
+// See:        api/cli/session/README.md; tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

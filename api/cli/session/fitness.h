@@ -3,7 +3,7 @@
 // Invariants: advice only; a node that is not listed, or whose disk is unknown, counts as fit.
 // Ownership:  results point into the list, or are constants.
 // Thread:     one.
-// See:        docs/how-to/placement.md "Placement"; tests/e2e/keyspace_test.py
+// See:        docs/how-to/placement.md "Placement"; tests/cluster/admin/keyspace_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

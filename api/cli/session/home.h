@@ -3,7 +3,7 @@
 // Invariants: a command that continues an earlier one does not choose a home by itself.
 // Ownership:  everything is borrowed.
 // Thread:     one.
-// See:        docs/how-to/active-active.md; tests/e2e/homes_data_test.py
+// See:        docs/how-to/active-active.md; tests/cluster/regions/homes_data_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

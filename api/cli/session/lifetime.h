@@ -4,7 +4,7 @@
 //             unless --verbose asks, since scripts take the rest of a line for the value.
 // Ownership:  values; a mutation points to its key and value.
 // Thread:     one.
-// See:        docs/how-to/ttl.md; tests/e2e/expiry_command_test.py
+// See:        docs/how-to/ttl.md; tests/cluster/cli/expiry_command_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

@@ -4,7 +4,7 @@
 //             than 0.4 do not check that. lookup_map also accepts that an ID is listed as deleted.
 // Ownership:  as in call.h.
 // Thread:     any.
-// See:        tests/e2e/stale_catalog_test.py
+// See:        tests/cluster/admin/stale_catalog_test.py
 #pragma once
 
 #include "api/cli/session/call.h"

@@ -3,7 +3,7 @@
 // Invariants: a walk meets every key of the keyspace, also while shards split.
 // Ownership:  responses belong to the arena; a visit only borrows its own.
 // Thread:     one.
-// See:        docs/how-to/keyspaces.md; tests/e2e/backup_test.py
+// See:        docs/how-to/keyspaces.md; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/session/session.h"

@@ -4,7 +4,7 @@
 //             cluster then still reaches the same one. Only the KEYSPACE operand "." changes that.
 // Ownership:  results point into the caller's struct, the command line or the environment.
 // Thread:     any.
-// See:        docs/how-to/use-the-cli.md "Connect"; tests/e2e/url_test.py
+// See:        docs/how-to/use-the-cli.md "Connect"; tests/cluster/cli/url_test.py
 #pragma once
 
 #include "api/cli/base/cli.h"

@@ -2,7 +2,7 @@
 load("//deploy/bazel:defs.bzl", "COPTS")
 
 # Only tests may depend on this package, so none of it can end up in a node.
-package(default_visibility = ["//tests/examples:__subpackages__"])
+package(default_visibility = ["//tests/cluster/examples:__subpackages__"])
 
 cc_binary(
     name = "raft_bridge.so",

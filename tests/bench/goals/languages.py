@@ -31,7 +31,7 @@ def install(language: str) -> list[object]:
     shutil.copytree(SOURCES, folder, dirs_exist_ok=True)
     if language == "Go":
         shutil.copytree(CLIENTS / "go", folder / "src/lightcone")
-        output_of(ROOT / "tests/conformance/with_go", folder, "go", "build", "client_load.go")
+        output_of(ROOT / "tests/clients/conformance/with_go", folder, "go", "build", "client_load.go")
         return [folder / "client_load"]
     output_of("npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline", cwd=folder)
     shutil.copytree(CLIENTS / "javascript", folder / "node_modules/lightcone-db")

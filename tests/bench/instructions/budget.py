@@ -12,7 +12,7 @@ import callgrind
 
 BASELINE = pathlib.Path(__file__).resolve().with_name(f"baseline-{platform.machine()}.json")
 TOLERANCE_PERCENT = 3
-ADVICE = "Find the cause with `tests/instructions/budget.py --top 30`, or accept it with `tests/instructions/budget.py --update --reason TEXT`."
+ADVICE = "Find the cause with `tests/bench/instructions/budget.py --top 30`, or accept it with `tests/bench/instructions/budget.py --update --reason TEXT`."
 
 
 def load(path: pathlib.Path) -> dict[str, int]:
@@ -45,7 +45,7 @@ def main() -> None:
     parser.add_argument("--update", action="store_true", help="save the counts as the new baseline")
     parser.add_argument("--reason", default="", metavar="TEXT", help="why the counts rose; saved by --update")
     options = parser.parse_args()
-    subprocess.run(["bazel", "build", "--config=mutants", "//tests/instructions:workload"], cwd=callgrind.ROOT, check=True)
+    subprocess.run(["bazel", "build", "--config=mutants", "//tests/bench/instructions:workload"], cwd=callgrind.ROOT, check=True)
     profiles = callgrind.measure()
     for name, profile in profiles.items():
         for function, count in list(profile.items())[:options.top]:

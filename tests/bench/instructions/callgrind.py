@@ -8,8 +8,8 @@ import shutil
 import subprocess
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-WORKLOAD = ROOT / "bazel-bin/tests/instructions/workload"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+WORKLOAD = ROOT / "bazel-bin/tests/bench/instructions/workload"
 # Bazel compiles in /proc/self/cwd, wherever the checkout is.
 SOURCE = re.compile(r"/proc/self/cwd/(?:\./)?(.*)")
 # The harness uses these too, so they count only when the product calls them.

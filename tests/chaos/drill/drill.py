@@ -55,7 +55,7 @@ def run_seed(plan: Plan, verbose: bool, keep: Optional[pathlib.Path]) -> bool:
             print(*(line[:400] for line in transcript), sep="\n")
             if not isinstance(error, DrillError):
                 traceback.print_exc(file=sys.stdout)
-            print(f"FAILED seed {plan.seed}: {error}\nreplay: tests/drill/run --seeds {plan.seed} --verbose --keep /tmp/drill", flush=True)
+            print(f"FAILED seed {plan.seed}: {error}\nreplay: tests/chaos/drill/run --seeds {plan.seed} --verbose --keep /tmp/drill", flush=True)
             site.close()
             if keep is not None:
                 shutil.copytree(path, keep / str(plan.seed), dirs_exist_ok=True, ignore=shutil.ignore_patterns("data[0-9]*"))
@@ -75,7 +75,7 @@ def seed_range(text: str) -> range:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="tests/drill/run", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tests/chaos/drill/run", description=__doc__)
     parser.add_argument("--seeds", type=seed_range, required=True, metavar="A..B", help="a seed, or an inclusive range")
     parser.add_argument("--list", action="store_true", help="only print what each seed draws")
     parser.add_argument("--verbose", action="store_true", help="print every command and its output")

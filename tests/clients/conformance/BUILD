@@ -26,7 +26,7 @@ FIXTURES = glob(["*.py"]) + [
     "driver.mjs",
     ":driver_c",
     ":go",
-    "//tests/libraries:fixtures",
+    "//tests/clients/libraries:fixtures",
 ]
 
 CLIENTS = [

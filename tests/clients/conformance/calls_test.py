@@ -160,7 +160,7 @@ class Calls(Released):
 
     def test_a_bad_url_is_rejected(self):
         db = self.start()
-        for url, _, _ in json.loads((ROOT / "tests/libraries/urls.json").read_text()):
+        for url, _, _ in json.loads((ROOT / "tests/clients/libraries/urls.json").read_text()):
             self.assertNotIn("secret", self.fails("INVALID_ARGUMENT NOT_SUPPORTED", db, "connect", url=url, timeout_ms=LONG).message)
 
     def test_tuples_have_one_encoding(self):

@@ -44,12 +44,12 @@ def install_python(folder):
 def build_javascript(folder: pathlib.Path) -> None:
     options = ["--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline", "--omit=dev"]
     for name in ("package.json", "package-lock.json"):
-        shutil.copy(ROOT / "tests/libraries" / name, folder)
+        shutil.copy(ROOT / "tests/clients/libraries" / name, folder)
     run("npm", "install", *options, run("npm", "pack", "--silent", CLIENTS / "javascript", cwd=folder), cwd=folder)
 
 
 def install_javascript(folder):
-    fixture_cache.fill(folder, build_javascript, [CLIENTS / "javascript", *ROOT.glob("tests/libraries/package*.json")])
+    fixture_cache.fill(folder, build_javascript, [CLIENTS / "javascript", *ROOT.glob("tests/clients/libraries/package*.json")])
     return [os.environ.get("LIGHTCONE_NODE", "node"), shutil.copy(HERE / "driver.mjs", folder)]
 
 
@@ -63,7 +63,7 @@ def install_go(folder):
 
 
 def install_c(folder):
-    return [os.environ.get("LIGHTCONE_DRIVER_C", ROOT / "bazel-bin/tests/conformance/driver_c")]
+    return [os.environ.get("LIGHTCONE_DRIVER_C", ROOT / "bazel-bin/tests/clients/conformance/driver_c")]
 
 
 _installing = threading.Lock()

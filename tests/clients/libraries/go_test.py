@@ -11,7 +11,7 @@ import unittest
 from cluster import LIGHTCONE, ROOT, Cluster, cli
 from secure import SecureCluster
 
-HERE = ROOT / "tests/libraries"
+HERE = ROOT / "tests/clients/libraries"
 
 
 class GoTest(unittest.TestCase):
@@ -21,14 +21,14 @@ class GoTest(unittest.TestCase):
         shutil.copytree(ROOT / "api/clients/go", cls.folder / "src/lightcone")
         shutil.copytree(HERE / "go", cls.folder / "src/idioms")
         example, = re.findall(r"(?s)```go\n(.*?)```", (ROOT / "docs/how-to/go-client.md").read_text())
-        for name, source in (("example", example), ("driver", (ROOT / "tests/conformance/driver.go").read_text())):
+        for name, source in (("example", example), ("driver", (ROOT / "tests/clients/conformance/driver.go").read_text())):
             (cls.folder / "src" / name).mkdir()
             (cls.folder / "src" / name / "main.go").write_text(source)
         cls.cluster = cls.enterClassContext(Cluster(1)).found()
 
     def run_go(self, *words, **variables):
-        done = subprocess.run([ROOT / "tests/conformance/with_go", self.folder, *words], capture_output=True, text=True, timeout=800, check=False,
-                              env={**os.environ, **{name: str(value) for name, value in variables.items()}})
+        done = subprocess.run([ROOT / "tests/clients/conformance/with_go", self.folder, *words], capture_output=True, text=True, timeout=800,
+                              check=False, env={**os.environ, **{name: str(value) for name, value in variables.items()}})
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:suite.bzl", "cluster_suite")
 
 filegroup(
     name = "fixtures",
@@ -14,14 +14,15 @@ filegroup(
     visibility = ["//tests:__subpackages__"],
 )
 
-cluster_test(
-    name = "alerts_test",
+cluster_suite(
     data = [
         ":fixtures",
         "//:docs/reference/metrics.md",
         "//:docs/OPERATIONS.md",
         "//deploy:monitoring_files",
     ],
-    shard_count = 3,
-    tags = ["full"],
+    full = ["alerts_test"],
+    shards = {
+        "alerts_test": 3,
+    },
 )

@@ -14,7 +14,7 @@ from typing import Any
 from cluster import ROOT, Node, free_ports, wait
 
 MONITORING = ROOT / "deploy/monitoring"
-PROGRAMS = pathlib.Path(subprocess.check_output([ROOT / "tests/alerts/unpack"], text=True).strip())
+PROGRAMS = pathlib.Path(subprocess.check_output([ROOT / "tests/cluster/alerts/unpack"], text=True).strip())
 
 
 class Prometheus:

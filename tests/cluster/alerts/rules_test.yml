@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # For `promtool test rules`: each alert is silent shortly before its time, then fires for the sick instances alone.
-rule_files: [../../deploy/monitoring/alerts.yml]
+rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 30s
 tests:
   - name: ClusterUnhealthy

@@ -11,7 +11,7 @@ from cluster import ROOT
 from command_case import CommandCase
 from lightcone import pack
 
-VECTORS = json.loads((ROOT / "tests/libraries/tuples.json").read_text())
+VECTORS = json.loads((ROOT / "tests/clients/libraries/tuples.json").read_text())
 ASCENDING = VECTORS["ascending"][1:]  # the empty tuple is not a key
 
 

@@ -19,7 +19,7 @@ class UrlTest(CommandCase):
         self.environment["URL"] = f"lightcone://{self.node.rpc}/{self.keyspace}"
 
     def test_the_invalid_urls_of_the_clients_are_refused(self) -> None:
-        for url, _, message in json.loads((ROOT / "tests/libraries/urls.json").read_text()):
+        for url, _, message in json.loads((ROOT / "tests/clients/libraries/urls.json").read_text()):
             url = re.sub(r"127\.0\.0\.1(:7401|(?=[/,]))", self.node.rpc, url)
             # These two errors concern the directory, which the library opens and reports in its own words.
             if "ca.crt" in message or "expected a directory" in message:

@@ -1,25 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
-
-cluster_test(
-    name = "server_test",
-    data = [
-        "console.py",
-        "//api/console:page_files",
-    ],
-)
-
-cluster_test(
-    name = "page_test",
-    data = [
-        "browser.py",
-        "console.py",
-    ],
-    shard_count = 2,
-    tags = ["full"],
-)
+load("//tests/harness:suite.bzl", "cluster_suite")
 
 exports_files(
     ["browser.py"],
     visibility = ["//tests:__subpackages__"],
+)
+
+cluster_suite(
+    data = ["console.py"],
+    extra_data = {
+        "page_test": ["browser.py"],
+        "server_test": ["//api/console:page_files"],
+    },
+    full = ["page_test"],
+    shards = {
+        "page_test": 2,
+    },
 )

@@ -21,7 +21,7 @@ import grpc
 from cluster import LIGHTCONE, ROOT, Cluster, put, wait
 from stubs import pb
 
-sys.path += [str(ROOT / "tests/libraries"), str(ROOT / "api/clients/python")]
+sys.path += [str(ROOT / "tests/clients/libraries"), str(ROOT / "api/clients/python")]
 import lightcone  # noqa: E402
 from library_case import NODE, node_project  # noqa: E402
 

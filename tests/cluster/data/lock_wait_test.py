@@ -14,7 +14,7 @@ class LockWaitTest(CommandCase):
         super().setUp()
         self.commits, self.acquires = 0, []
         self.proxy = self.enterContext(Breakpoint(self.node.rpc, self.interfere))
-        words = [ROOT / "bazel-bin/tests/e2e/lock_waiter", f"lightcone://{self.proxy.address}/{self.keyspace}"]
+        words = [ROOT / "bazel-bin/tests/cluster/data/lock_waiter", f"lightcone://{self.proxy.address}/{self.keyspace}"]
         self.waiter = self.enterContext(subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.addCleanup(self.waiter.kill)
         self.assertTrue(self.proxy.reached.wait(60))

@@ -88,7 +88,8 @@ class FaultTest(PartialCase):
             self.assertEqual(done.returncode, 4, done.stdout + done.stderr)
             shown = json.loads(done.stdout)
             self.assertEqual(("".join(row["key"] for row in shown["rows"]), [(it["start"], it["end"]) for it in shown["missing"]]), (keys, [bounds]))
-        lines = subprocess.check_output([ROOT / "bazel-bin/tests/e2e/partial_get", self.gateway.rpc, self.name, "i", "a", "d"], text=True, timeout=60)
+        lines = subprocess.check_output([ROOT / "bazel-bin/tests/cluster/data/partial_get", self.gateway.rpc, self.name, "i", "a", "d"],
+                                        text=True, timeout=60)
         self.assertEqual(lines.splitlines(), ["missing", "a", "not found", "i DEADLINE_EXCEEDED"])
         self.assertEqual(cli("kv", "scan", self.name, "--shard-timeout", "1s", address=self.gateway.rpc, check=False).returncode, 2)
 

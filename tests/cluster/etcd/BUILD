@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
-
-package(default_visibility = ["//tests:__subpackages__"])
-
-exports_files(glob(["*_test.py"]))
+load("//tests/harness:suite.bzl", "cluster_suite")
 
 filegroup(
     name = "support",
@@ -16,55 +12,47 @@ filegroup(
         "//tests/bench:private_apt.bash",
         "//txn/etcd:etcd.proto",
     ],
+    visibility = ["//tests:__subpackages__"],
 )
 
-# What a test reads besides the harness and the support files.
-DATA = {
-    "migration_test": ["//:docs/how-to/migrate-from-etcd.md"],
-    "old_streams_test": ["//tests/upgrade:clock_shim.so"],
-}
-
-# The files that only --full runs.
-FULL = [
-    "differential_test",
-    "import_test",
-    "kubernetes_test",
-    "migration_test",
-    "no_space_test",
-    "patroni_test",
-    "rate_test",
-    "restored_test",
-]
-
-# The cases of the other files that only --full runs.
-SLOW = {
-    "json_test": [
-        "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",
-        "RealEtcdTest",
+cluster_suite(
+    data = [":support"],
+    extra_data = {
+        "migration_test": ["//:docs/how-to/migrate-from-etcd.md"],
+        "old_streams_test": ["//tests/upgrade:clock_shim.so"],
+    },
+    full = [
+        "differential_test",
+        "import_test",
+        "kubernetes_test",
+        "migration_test",
+        "no_space_test",
+        "patroni_test",
+        "rate_test",
+        "restored_test",
     ],
-    "revocation_test": [
-        "BackupTest",
-        "FaultTest",
-    ],
-    "server_test": [
-        "NodeTest.test_a_node_with_a_wrong_clock_is_unhealthy",
-        "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
-        "NodeTest.test_members_quorum_loss_and_shutdown",
-    ],
-    "lease_test": [
-        "KeeperTest",
-        "ReferenceTest",
-    ],
-    "watch_test": [
-        "WatchTest.test_a_watch_ends_as_compacted_when_its_data_is_replaced",
-        "WatchTest.test_etcd_meets_the_same_expectations",
-        "WatchTest.test_no_event_is_lost_through_kills_splits_and_merges",
-    ],
-}
-
-[cluster_test(
-    name = name,
-    data = [":support"] + DATA.get(name, []),
-    slow = SLOW.get(name, []),
-    tags = ["full"] if name in FULL else [],
-) for name in [file[:-len(".py")] for file in glob(["*_test.py"])]]
+    slow = {
+        "json_test": [
+            "JsonTest.test_a_silent_connection_is_closed_but_a_quiet_watch_is_not",
+            "RealEtcdTest",
+        ],
+        "lease_test": [
+            "KeeperTest",
+            "ReferenceTest",
+        ],
+        "revocation_test": [
+            "BackupTest",
+            "FaultTest",
+        ],
+        "server_test": [
+            "NodeTest.test_a_node_with_a_wrong_clock_is_unhealthy",
+            "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
+            "NodeTest.test_members_quorum_loss_and_shutdown",
+        ],
+        "watch_test": [
+            "WatchTest.test_a_watch_ends_as_compacted_when_its_data_is_replaced",
+            "WatchTest.test_etcd_meets_the_same_expectations",
+            "WatchTest.test_no_event_is_lost_through_kills_splits_and_merges",
+        ],
+    },
+)

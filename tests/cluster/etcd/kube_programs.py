@@ -19,7 +19,7 @@ BROKEN = (OSError, http.client.HTTPException)
 
 @functools.cache
 def programs() -> str:
-    return subprocess.check_output([ROOT / "tests/etcd/fetch_kubernetes"], text=True).strip()
+    return subprocess.check_output([ROOT / "tests/cluster/etcd/fetch_kubernetes"], text=True).strip()
 
 
 class ApiServer(Program):

@@ -1,18 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:suite.bzl", "cluster_suite")
 
-cluster_test(
-    name = "ticket_audit_test",
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "services_test",
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "browser_test",
-    data = ["//tests/console:browser.py"],
-    tags = ["full"],
+cluster_suite(
+    extra_data = {
+        "browser_test": ["//tests/cluster/console:browser.py"],
+    },
+    full = [
+        "browser_test",
+        "faults_test",
+        "services_test",
+        "ticket_audit_test",
+    ],
 )

@@ -15,7 +15,7 @@ from selenium.webdriver import Keys
 from active_case import ActiveCase
 from cluster import ROOT, free_ports, wait
 
-sys.path.append(str(ROOT / "tests/console"))
+sys.path.append(str(ROOT / "tests/cluster/console"))
 
 from browser import Browser, isolate_network  # noqa: E402
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:suite.bzl", "cluster_suite")
 
 filegroup(
     name = "fixtures",
@@ -14,26 +14,17 @@ filegroup(
     visibility = ["//tests:__subpackages__"],
 )
 
-DATA = [
-    ":fixtures",
-    "//:docs/reference/partitions.md",
-    "//:docs/how-to/troubleshooting.md",
-]
-
-cluster_test(
-    name = "page_test",
-    data = DATA,
-)
-
-cluster_test(
-    name = "partition_test",
-    data = DATA,
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "runbooks_test",
-    data = DATA,
-    shard_count = 3,
-    tags = ["full"],
+cluster_suite(
+    data = [
+        ":fixtures",
+        "//:docs/reference/partitions.md",
+        "//:docs/how-to/troubleshooting.md",
+    ],
+    full = [
+        "partition_test",
+        "runbooks_test",
+    ],
+    shards = {
+        "runbooks_test": 3,
+    },
 )

@@ -1,29 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//tests/harness:defs.bzl", "cluster_test")
+load("//tests/harness:suite.bzl", "cluster_suite")
 
-cluster_test(
-    name = "crash_test",
-    data = [
-        "crash_states.py",
-        "ledger_case.py",
-        "step_shim.c",
-        "//tests/chaos:fixtures",
-    ],
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "damage_test",
+cluster_suite(
     data = ["ledger_case.py"],
-    tags = ["full"],
-)
-
-cluster_test(
-    name = "go_test",
-    data = [
-        "ledger_case.py",
-        "verifier.go",
-        "//tests/conformance:go",
+    extra_data = {
+        "crash_test": [
+            "crash_states.py",
+            "step_shim.c",
+            "//tests/chaos:fixtures",
+        ],
+        "go_test": [
+            "verifier.go",
+            "//tests/clients/conformance:go",
+        ],
+    },
+    full = [
+        "crash_test",
+        "damage_test",
+        "go_test",
     ],
-    tags = ["full"],
+    slow = {
+        "ledger_test": [
+            "EventTest",
+            "HomeTest",
+            "RecoveryTest",
+        ],
+    },
 )

@@ -25,7 +25,7 @@ class CrashCase(LedgerCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.shim = build_shim(cls.cluster.directory.name, ROOT / "tests/ledger/step_shim.c")
+        cls.shim = build_shim(cls.cluster.directory.name, ROOT / "tests/cluster/ledger/step_shim.c")
 
     def setUp(self):
         super().setUp()

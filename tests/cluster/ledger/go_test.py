@@ -14,7 +14,7 @@ class GoTest(LedgerCase):
         super().setUpClass()
         folder = cls.cluster.directory.name
         cls.verifier = f"{folder}/verifier"
-        subprocess.run([ROOT / "tests/conformance/with_go", folder, "go", "build", ROOT / "tests/ledger/verifier.go"], check=True)
+        subprocess.run([ROOT / "tests/clients/conformance/with_go", folder, "go", "build", ROOT / "tests/cluster/ledger/verifier.go"], check=True)
 
     def setUp(self):
         super().setUp()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""/metrics: each figure moves with what it counts, and none multiplies with shards. tests/alerts has the incidents."""
+"""/metrics: each figure moves with what it counts, and none multiplies with shards. tests/cluster/alerts has the incidents."""
 import contextlib
 import ctypes
 import os

@@ -13,7 +13,7 @@ from bad_page import BadPages
 from cluster import Cluster, cli, get, put, run_daemon, transfer, wait
 from slow_sync import slow_sync_library
 
-RUNBOOK = (pathlib.Path(__file__).parents[2] / "docs/how-to/corruption.md").read_text()
+RUNBOOK = (pathlib.Path(__file__).parents[3] / "docs/how-to/corruption.md").read_text()
 
 
 def commands(heading, node):

@@ -350,7 +350,7 @@ class FollowerTest(ActiveCase):
 class CLibraryTest(ActiveCase):
     def test_the_home_stays_when_its_node_fails(self) -> None:
         self.conflict()
-        words = [str(ROOT / "bazel-bin/tests/e2e/homes_client"), self.name, self.nodes["us"].rpc, self.nodes["eu"].rpc]
+        words = [str(ROOT / "bazel-bin/tests/cluster/regions/homes_client"), self.name, self.nodes["us"].rpc, self.nodes["eu"].rpc]
         with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
             assert client.stdout is not None
             home = client.stdout.readline()

@@ -18,7 +18,7 @@ from cluster import LIGHTCONE, LIGHTCONED, ROOT, wait
 from ports import dev_port
 from secure import DAY, Pki, SecureCluster, install, tls_dir
 
-VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/e2e/visit"))
+VISIT = os.environ.get("VISIT", str(ROOT / "bazel-bin/tests/cluster/security/visit"))
 # Requests get far more time than the test waits for them: an error that comes only at the deadline fails.
 PATIENCE_S, TIMEOUT_MS = 60, "600000"
 VERBS = ("put", "get", "run", "once", "scan", "watch")

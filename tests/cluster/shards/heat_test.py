@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`shard hot` and `shard list --worst` on three nodes. tests/alerts has locks, lags and slow requests."""
+"""`shard hot` and `shard list --worst` on three nodes. tests/cluster/alerts has locks, lags and slow requests."""
 import json
 import unittest
 

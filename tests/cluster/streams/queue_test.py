@@ -63,7 +63,7 @@ class QueueTest(TopicCase):
     # Regression: liblightcone resent a rejected answer on every new stream, and never recovered.
     def test_a_c_consumer_recovers_from_an_invalid_answer(self):
         self.commit(emit(b"a"))
-        output = subprocess.check_output([ROOT / "bazel-bin/tests/e2e/visit", self.node().rpc, self.name, "unary"],
+        output = subprocess.check_output([ROOT / "bazel-bin/tests/cluster/security/visit", self.node().rpc, self.name, "unary"],
                                          input="misanswer mail\n", text=True, timeout=90)
         self.assertEqual([line.split()[0] for line in output.splitlines()], ["OK", "OK", "INVALID_ARGUMENT", "OK"])
         self.assertEqual(self.show(), [])

@@ -26,7 +26,7 @@ script_test(
     src = "viewer_test.py",
     data = DATA + [
         "//api/cli:lightcone",
-        "//tests/console:browser.py",
+        "//tests/cluster/console:browser.py",
     ],
     tags = ["full"],
 )

@@ -6,8 +6,8 @@ import random
 import subprocess
 from typing import Any
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-RENDER = ROOT / "bazel-bin/tests/timeline/render"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+RENDER = ROOT / "bazel-bin/tests/cluster/timeline/render"
 SIM = ROOT / "bazel-bin/tests/sim/sim"
 SECOND = 1_000_000
 START = 1_767_297_600 * SECOND  # 2026-01-01 20:00 UTC

@@ -10,7 +10,7 @@ from selenium.webdriver import ActionChains, Keys
 
 from timelines import HOSTILE, ROOT, Json, data_of, failing_run, hostile, largest, render, report, short_incident, simulate
 
-sys.path.append(str(ROOT / "tests/console"))
+sys.path.append(str(ROOT / "tests/cluster/console"))
 
 from browser import Browser  # noqa: E402
 

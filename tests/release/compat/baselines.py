@@ -14,8 +14,8 @@ import commands
 import schema
 import tables
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-FOLDER = ROOT / "tests/compat/baseline"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+FOLDER = ROOT / "tests/release/compat/baseline"
 ABIS = sorted(FOLDER.glob("*/liblightcone.abi"))
 CLI = ROOT / "bazel-bin/api/cli/lightcone"
 DAEMON = ROOT / "bazel-bin/api/daemon/lightconed"

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The output of the admin commands for canned responses.
 
-usage: tests/harness/run tests/compat/output.py OTHER_CLI [SEEDS]
+usage: tests/harness/run tests/release/compat/output.py OTHER_CLI [SEEDS]
 
 As a program, it compares this checkout's CLI with another, byte for byte: output, errors, exit codes and requests.
 """

@@ -34,7 +34,7 @@ KUBERNETES = [
     "//:docs/how-to/kubernetes.md",
     "//dataplane/base:release_header",
     "//deploy:kubernetes_files",
-    "//tests/etcd:support",
+    "//tests/cluster/etcd:support",
 ]
 
 cluster_test(
@@ -134,7 +134,7 @@ cluster_test(
 cluster_test(
     name = "root_test",
     args = [
-        "tests/package/secure_test.py",
+        "tests/release/package/secure_test.py",
         "-Upgrade",
     ],
     data = [
@@ -144,7 +144,7 @@ cluster_test(
         "//:docs/how-to/install.md",
         "//:docs/how-to/tls.md",
         "//dataplane/base:release_header",
-        "//tests/alerts:fixtures",
+        "//tests/cluster/alerts:fixtures",
     ],
     tags = [
         "external",

@@ -12,7 +12,7 @@ from packages import VERSION
 from programs import run
 
 FOLDER = Path(os.environ["LIGHTCONE_PACKAGES"])
-SOURCE = Path(os.environ.get("LIGHTCONE_CHECKOUT", Path(__file__).parents[2]))
+SOURCE = Path(os.environ.get("LIGHTCONE_CHECKOUT", Path(__file__).parents[3]))
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "lightcone"
 ARCHES = ("amd64", "arm64")
 CLONE_NEWNET = 0x40000000

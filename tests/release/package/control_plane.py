@@ -12,7 +12,7 @@ from network import Namespace
 from pod import Manifest
 from programs import CHECKOUT, PATIENCE_S, run, until
 
-sys.path.append(str(CHECKOUT / "tests/etcd"))
+sys.path.append(str(CHECKOUT / "tests/cluster/etcd"))
 
 from etcd_servers import RealEtcd  # noqa: E402
 from kube_programs import ApiServer, ControllerManager, programs  # noqa: E402

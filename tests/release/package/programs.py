@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
+CHECKOUT = pathlib.Path(__file__).resolve().parents[3]
 LIGHTCONE = pathlib.Path(os.environ.get("LIGHTCONE", CHECKOUT / "bazel-bin/api/cli/lightcone"))
 LIGHTCONED = pathlib.Path(os.environ.get("LIGHTCONED", CHECKOUT / "bazel-bin/api/daemon/lightconed"))
 PATIENCE_S = 180  # after so long a wait counts as a hang, even on a busy machine

@@ -15,7 +15,7 @@ class Scraper:
     def __init__(self, root: Root, targets: Sequence[str]):
         self.root = root
         shipped, folder = root.path / "usr/share/lightcone", root.path / "srv/prometheus"
-        shutil.copytree(run(CHECKOUT / "tests/alerts/unpack").splitlines()[-1], folder)
+        shutil.copytree(run(CHECKOUT / "tests/cluster/alerts/unpack").splitlines()[-1], folder)
         (folder / "alerts.yml").write_text(re.sub(r"for: \w+\n", "for: 2s\n", (shipped / "alerts.yml").read_text()))
         config = re.sub(r"_interval: .*", "_interval: 1s", (shipped / "prometheus.yml").read_text())
         (folder / "prometheus.yml").write_text(re.sub(r"targets: .*", f"targets: {json.dumps(targets)}", config))

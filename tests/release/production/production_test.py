@@ -5,8 +5,8 @@ import pathlib
 import sys
 import unittest
 
-sys.path += [str(pathlib.Path(__file__).resolve().parents[2] / name)
-             for name in ("tests/package", "tests/console", "tests/incidents", "docs/examples")]
+sys.path += [str(pathlib.Path(__file__).resolve().parents[3] / name)
+             for name in ("tests/release/package", "tests/cluster/console", "tests/cluster/incidents", "docs/examples")]
 
 import command_steps as command  # noqa: E402
 import failure_steps as failure  # noqa: E402

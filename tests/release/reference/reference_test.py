@@ -6,7 +6,7 @@ import sys
 import tempfile
 import unittest
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / folder) for folder in ("deploy/reference", "tests/lint")]
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[3] / folder) for folder in ("deploy/reference", "tests/lint")]
 
 import all_pages  # noqa: E402
 import manual  # noqa: E402

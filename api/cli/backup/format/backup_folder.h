@@ -4,7 +4,7 @@
 //             manifest before its rows. No new backup builds on a marked one.
 // Ownership:  the store holds the lock.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_store_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_store_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_manifest.h"

@@ -4,7 +4,7 @@
 // Ownership:  the caller drops the snapshots that it gets, whatever the status.
 // Thread:     one.
 // See:        docs/internals/protocols/backup.md;
-//             tests/e2e/backup_catalog_test.py
+//             tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_manifest.h"

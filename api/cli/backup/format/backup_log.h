@@ -5,7 +5,7 @@
 // Ownership:  a log borrows its store. The caller ends it, whatever the status.
 // Thread:     one.
 // See:        docs/how-to/backup.md "Point-in-time recovery";
-//             tests/e2e/backup_follow_test.py
+//             tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

@@ -3,7 +3,7 @@
 // Invariants: the store bounds the memory. Prefetching changes no result.
 // Ownership:  the log is borrowed.
 // Thread:     one.
-// See:        docs/how-to/backup.md "Transfers"; tests/e2e/s3_protocol_test.py
+// See:        docs/how-to/backup.md "Transfers"; tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_segment.h"

@@ -4,7 +4,7 @@
 //             and names only objects that are durable.
 // Ownership:  a manifest owns all that it points to, except its store.
 // Thread:     one.
-// See:        docs/internals/protocols/backup.md "Files"; tests/e2e/backup_test.py
+// See:        docs/internals/protocols/backup.md "Files"; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/store/backup_store.h"

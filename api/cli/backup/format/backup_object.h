@@ -3,7 +3,7 @@
 // Invariants: an object is a run of blocks, and a block a run of whole rows.
 // Ownership:  see backup_rows.h.
 // Thread:     one.
-// See:        docs/internals/protocols/backup.md "Files"; tests/e2e/backup_test.py
+// See:        docs/internals/protocols/backup.md "Files"; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_rows.h"

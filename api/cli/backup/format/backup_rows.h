@@ -4,7 +4,7 @@
 //             source ends only when all that it read has matched its manifests.
 // Ownership:  a row is a view until the next call. Writers and sources borrow their manifests.
 // Thread:     one.
-// See:        docs/internals/protocols/backup.md "Files"; tests/e2e/backup_test.py
+// See:        docs/internals/protocols/backup.md "Files"; tests/cluster/backup/backup_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_shelf.h"

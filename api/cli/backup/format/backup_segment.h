@@ -3,7 +3,8 @@
 // Invariants: a read succeeds only if the segment is complete and has its original name.
 // Ownership:  the log is borrowed. A visitor borrows the row.
 // Thread:     one.
-// See:        docs/internals/protocols/backup.md "Files"; tests/e2e/backup_follow_test.py
+// See:        docs/internals/protocols/backup.md "Files";
+//             tests/cluster/backup/backup_follow_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_log.h"

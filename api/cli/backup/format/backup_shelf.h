@@ -3,7 +3,7 @@
 // Invariants: a backup that exists throughout a read is listed, or counted as unreadable.
 // Ownership:  a shelf owns its store and its manifests. The caller ends it, whatever the status.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_store_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_store_test.py
 #pragma once
 
 #include "api/cli/backup/format/backup_manifest.h"

@@ -4,7 +4,8 @@
 //             change that finished before it began.
 // Ownership:  the caller closes a store. It writes one file and locks one folder at a time.
 // Thread:     one.
-// See:        docs/how-to/backup.md; tests/e2e/backup_store_test.py, tests/e2e/backup_s3_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/backup_store_test.py,
+//             tests/cluster/backup/backup_s3_test.py
 #pragma once
 
 #include "api/cli/backup/store/backup_cipher.h"

@@ -3,7 +3,7 @@
 // Invariants: requests go only to the configured address; redirects are errors.
 // Ownership:  a client borrows its config, which it may share with others.
 // Thread:     one at a time; a request blocks.
-// See:        docs/how-to/backup.md; tests/e2e/s3_protocol_test.py
+// See:        docs/how-to/backup.md; tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_config.h"

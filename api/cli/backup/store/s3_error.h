@@ -3,7 +3,7 @@
 // Invariants: a message shows the code of a response but not its text, which may quote credentials.
 // Ownership:  plain values.
 // Thread:     any.
-// See:        docs/how-to/backup.md "Errors"; tests/e2e/s3_protocol_test.py
+// See:        docs/how-to/backup.md "Errors"; tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_xml.h"

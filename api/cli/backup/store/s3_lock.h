@@ -4,7 +4,7 @@
 //             releases before 0.4 take none, so no data may depend on it.
 // Ownership:  a lock borrows its config.
 // Thread:     one caller; a thread of the lock renews the lease.
-// See:        docs/how-to/backup.md "Locks"; tests/e2e/s3_protocol_test.py
+// See:        docs/how-to/backup.md "Locks"; tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_config.h"

@@ -3,7 +3,7 @@
 // Invariants: transfers start in order, at most S3_POOL_THREADS at a time.
 // Ownership:  the caller owns a transfer, but must not change or free it until it is done.
 // Thread:     one caller.
-// See:        api/cli/backup/store/README.md; tests/e2e/s3_protocol_test.py
+// See:        api/cli/backup/store/README.md; tests/cluster/backup/s3_protocol_test.py
 #pragma once
 
 #include "api/cli/backup/store/s3_client.h"

@@ -4,6 +4,6 @@ import os
 import pathlib
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
+ROOT = pathlib.Path(__file__).resolve().parents[4]
 EXAMPLE = pathlib.Path(os.environ.get("LIGHTCONE_CONSENSUS", ROOT / "docs/examples/consensus"))
 sys.path.insert(0, str(EXAMPLE))

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Locks where a real node cannot be made to misbehave on cue: answers that are lost or late. The
-// fake's keys never expire; tests/e2e/lock_test.py has those that do.
+// fake's keys never expire; tests/cluster/data/lock_test.py has those that do.
 #include "api/client/lightcone_lock.h"
 #include "tests/unit/api/client/world.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The forms of $NOTIFY_SOCKET. tests/package runs the node under a real systemd.
+// The forms of $NOTIFY_SOCKET. tests/release/package runs the node under a real systemd.
 #include "api/daemon/notify.h"
 
 #include <setjmp.h>

@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:suite.bzl", "cluster_suite")
+
+exports_files(
+    ["fence_test.py"],
+    visibility = ["//tests/mutants:__pkg__"],
+)
+
+cluster_suite(
+    extra_data = {
+        "backup_catalog_test": ["//tests/upgrade:clock_shim.so"],
+        "backup_s3_test": ["backup_store_test.py"],
+        "recovery_guide_test": ["//:docs/how-to/disaster-recovery.md"],
+    },
+    full = [
+        "backup_minio_test",
+        "backup_s3_test",
+        "recovery_guide_test",
+    ],
+    slow = {
+        "backup_catalog_test": [
+            "AlertTest.test_the_lag_outlasts_the_pin",
+            "ExpiryTest",
+            "FollowerTest",
+            "GrantsTest",
+            "RegionTest",
+            "SharedDirectoryTest",
+            "UnobservedTest",
+            "Version11Test",
+        ],
+        "backup_follow_test": [
+            "ChainTest",
+            "ClockTest",
+            "RecoveryTest",
+            "ResetTest",
+        ],
+        "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
+        "replace_test": [
+            "CatalogLossTest",
+            "InterruptionTest.test_a_run_that_wakes_late_changes_nothing",
+            "InterruptionTest.test_abort_in_every_phase",
+            "InterruptionTest.test_resume_in_every_phase",
+            "NodeFaultTest",
+            "QuorumLossTest",
+            "ResumeAllTest",
+            "SurvivalTest.test_a_restore_warns_if_it_brings_back_delivered_messages",
+            "SurvivalTest.test_rows_larger_than_one_read",
+        ],
+        "s3_protocol_test": [
+            "CredentialsTest.test_follow_outlasts_a_refusal_that_new_credentials_would_not_end",
+            "CredentialsTest.test_follow_uses_a_renewed_file",
+            "CredentialsTest.test_refused_credentials_do_not_replace_the_base_backup",
+            "LockTest.test_a_follower_that_was_paused_takes_over_again",
+            "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",
+            "TransferTest.test_the_log_is_read_in_parallel",
+            "TransferTest.test_transfers_stay_within_the_buffer",
+        ],
+    },
+)

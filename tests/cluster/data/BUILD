@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
+load("//tests/harness:suite.bzl", "cluster_suite")
+
+lightcone_cc_binary(
+    name = "partial_get",
+    srcs = ["partial_get.c"],
+    deps = ["//api/client"],
+)
+
+lightcone_cc_binary(
+    name = "lock_waiter",
+    srcs = ["lock_waiter.c"],
+    deps = ["//api/client"],
+)
+
+cluster_suite(
+    extra_data = {
+        "counter_test": ["//:docs/how-to/counters.md"],
+        "lock_faults_test": ["//tests/clients/libraries:fixtures"],
+        "lock_test": ["//:docs/how-to/locks.md"],
+        "lock_wait_test": [":lock_waiter"],
+        "partial_test": [":partial_get"],
+    },
+    full = [
+        "lock_faults_test",
+        "thin_streams_test",
+    ],
+    slow = {
+        "error_reasons_test": ["SlowTest"],
+        "hello_test": ["StartTest.test_an_admin_change_in_doubt_must_not_be_resent"],
+        "partial_test": ["FaultTest"],
+    },
+)

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_binary")
+load("//tests/harness:suite.bzl", "cluster_suite")
+
+lightcone_cc_binary(
+    name = "visit",
+    srcs = ["visit.c"],
+    visibility = ["//tests/cluster:__subpackages__"],
+    deps = [
+        "//api/client",
+        "//dataplane/base",
+    ],
+)
+
+cluster_suite(
+    extra_data = {
+        "tls_client_test": [":visit"],
+        "users_test": ["//:docs/how-to/access-control.md"],
+    },
+    slow = {
+        "tls_client_test": ["ChangeTest"],
+        "tls_test": ["ChangeTest.test_the_ca_is_exchanged_under_load"],
+    },
+)

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:suite.bzl", "cluster_suite")
+
+cluster_suite(
+    extra_data = {
+        "outbox_test": ["//tests/bench:load"],
+        "queue_test": ["//tests/cluster/security:visit"],
+    },
+    slow = {
+        "outbox_test": [
+            "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
+            "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
+        ],
+        "send_test": [
+            "SendTest.test_a_kafka_partition_without_a_leader_stalls_no_other",
+            "SendTest.test_a_lone_rejection_counts_only_if_it_is_trusted",
+            "SendTest.test_a_request_that_spans_a_failover_is_not_repeated",
+            "SendTest.test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others",
+            "SendTest.test_an_outage_dead_letters_nothing",
+            "SendTest.test_an_outage_with_one_key_pending_dead_letters_nothing",
+            "SendTest.test_bad_messages_do_not_stall_other_keys",
+            "SendTest.test_kafka_has_every_effect_after_kills",
+            "SendTest.test_senders_share_a_file_while_they_die",
+        ],
+        "subscribe_test": [
+            "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",
+            "SubscribeTest.test_a_full_shard_refuses_emits_but_lets_a_pipeline_drain",
+        ],
+        "watch_test": ["WatchTest.test_a_history_beyond_one_walk_comes_in_order"],
+    },
+)
