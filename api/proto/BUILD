@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_descriptor_set", "lightcone_proto_c")
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_descriptor_set", "lightcone_proto_c", "lightcone_proto_fields")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -23,11 +23,20 @@ lightcone_descriptor_set(
     visibility = ["//visibility:public"],
 )
 
+lightcone_proto_fields(
+    name = "fields",
+    src = "lightcone.proto",
+    prefix = "PB",
+)
+
 # Protobuf's wire format by hand, for the hot path.
 lightcone_cc_library(
     name = "wire",
     srcs = ["wire.c"],
-    hdrs = ["wire.h"],
+    hdrs = [
+        "wire.h",
+        ":fields",
+    ],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )

@@ -2,6 +2,8 @@
 # Conditions for select(); the macros are in defs.bzl.
 package(default_visibility = ["//visibility:public"])
 
+exports_files(["proto_fields.py"])
+
 config_setting(
     name = "asan",
     define_values = {"sanitizer": "address"},

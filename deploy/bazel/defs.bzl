@@ -285,3 +285,25 @@ mv $$header.tmp $$header
         symbol = stem,
         visibility = visibility,
     )
+
+def lightcone_proto_fields(name, src, prefix):
+    """Generates "<package>/<stem>.fields.h", which names the field numbers of a .proto file.
+
+    Args:
+      name: the header's target, for the `hdrs` of a library in this package.
+      src: the .proto file, in this package.
+      prefix: the constants are named <prefix>_<MESSAGE>_<FIELD>.
+    """
+    native.genrule(
+        name = name,
+        srcs = [src, "//deploy/bazel:proto_fields.py"],
+        outs = [_stem(src) + ".fields.h"],
+        cmd = """
+set -e
+protoc --proto_path={root} --descriptor_set_out=$@.bin {root}/{pkg}/{src}
+python3 $(location //deploy/bazel:proto_fields.py) {prefix} < $@.bin > $@
+rm $@.bin
+""".format(root = _root(), pkg = native.package_name(), src = src, prefix = prefix),
+        message = "Generating the field numbers of " + src,
+        visibility = ["//visibility:private"],
+    )

@@ -106,7 +106,7 @@ VERSIONS_HOME = "dataplane/base/cluster_version.h"
 OLDER = "tests/lint/older.txt"
 
 # Headers that the build makes: suffix -> suffix of the source beside it (None: any).
-GENERATED = {".pb-c.h": ".proto", ".descriptor.h": None, ".embed.h": None}
+GENERATED = {".pb-c.h": ".proto", ".fields.h": ".proto", ".descriptor.h": None, ".embed.h": None}
 
 PARAGRAPHS = ["Invariants:", "Ownership:", "Thread:", "See:"]
 
