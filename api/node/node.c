@@ -302,11 +302,6 @@ enum status node__start_core(struct node *self, struct err *err) {
     config.rebuild = self->cluster.rebuild;
     config.env = &self->machine;
     config.trace_events = NODE_TRACE_EVENTS;
-    config.tells_waits = true;
-    config.samples_heat = true;
-    config.operates = true;
-    config.recovery_hold_us = UINT64_C(3600) * 1000 * 1000;
-    config.renewal_retention_us_min = UINT64_C(60) * 1000 * 1000;
     node_memory_configure(&config, self->options.memory_mb);
     config.clock_floor = self->mark.mark;
     if (hlc_before(hlc_from_wall(env_wall_us(&self->machine)), self->mark.mark)) {

@@ -60,6 +60,9 @@ void node_core_config_defaults(struct node_core_config *config) {
         .recoveries_max = 4096,
         .queue_max = 2048,
         .trace_events = 1 << 12,
+        .tells_waits = true,
+        .operates = true,
+        .samples_heat = true,
         .shard_pending_max = 4096,
         .shard_pending_size_max = 64 << 20,
         .trim_lag_max = REPLICA_TRIM_LAG_MAX,
@@ -67,6 +70,8 @@ void node_core_config_defaults(struct node_core_config *config) {
         .digest_bytes_per_s = REPLICA_DIGEST_BYTES_PER_S,
         .dispatch = DISPATCH_LIMITS,
         .changes = CHANGES_LIMITS,
+        .recovery_hold_us = UINT64_C(3600) * 1000 * 1000,
+        .renewal_retention_us_min = UINT64_C(60) * 1000 * 1000,
     };
     node_memory_configure(config, 0);
 }

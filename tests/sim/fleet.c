@@ -124,8 +124,6 @@ void fleet_start(struct fleet *self, uint32_t node) {
     if (self->trim_lag_max != 0) { config.trim_lag_max = self->trim_lag_max; }
     if (self->digests_off) { config.digest_interval_ns = 0; }
     config.homes = self->home_limits;
-    config.operates = true;
-    config.samples_heat = true;
     config.calls_max = config.served_max = config.txns_max = config.recoveries_max = CALLS_MAX;
     if (self->configure != NULL) { self->configure(&config); }
     st = node_core_create(&config, &at->core, NULL);
