@@ -80,7 +80,7 @@ class OldStreamsTest(unittest.TestCase):
             next(call)
 
         def has_ended() -> bool:
-            self.skip_ahead(1)
+            self.skip_ahead(5)
             return series(cluster.nodes[0])["rpc_in_flight_requests"] == 0
 
         wait(has_ended, DEADLINE, "the end of the stream")
