@@ -65,6 +65,18 @@ cluster_test(
     ],
 )
 
+# These nemeses need no root.
+cluster_test(
+    name = "smoke_test",
+    src = "run",
+    args = [
+        "--all",
+        "--nemesis=partition-halves,clock",
+        "--seed=1",
+    ],
+    data = [":fixtures"],
+)
+
 cluster_test(
     name = "all_features_test",
     src = "run",

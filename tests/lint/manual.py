@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from signposts import LINK, Finding
 
-GENERATED = "docs/reference/cli/"  # the page of a large command group is its index
 TERMS = {
     "anew": "again",
     "burdened": "under write pressure",
@@ -61,7 +60,7 @@ def links(root: str, page: str) -> set[str]:
 def structure(root: str, files: list[str]) -> Iterator[tuple[str, str]]:
     """Yields a page and its problem."""
     pages = {path: links(root, path) for path in files if path.startswith("docs/") and path.endswith(".md")}
-    indexed = {"docs/README.md"}.union(*(targets for page, targets in pages.items() if page.endswith("/README.md") or GENERATED in page))
+    indexed = {"docs/README.md"}.union(*(targets for page, targets in pages.items() if page.endswith("/README.md")))
     for page, targets in pages.items():
         if page not in indexed:
             yield page, "no README.md of the manual links to it"
