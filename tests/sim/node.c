@@ -237,6 +237,7 @@ void sim_node_turn(struct sim_node *self) {
     world->touched--;
     if (!self->up) { return; }
     world->acting = self;
+    ASSERT_IF(world->plan.mutant == SIM_MUTANT_ASSERTION, world->now_ns < UINT64_C(3000000000));
     sim_full_disk_turn(self);
     sim_workers_check_steps(self, node_core_turn);
     struct node_disk_status disk;

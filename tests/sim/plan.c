@@ -27,7 +27,7 @@ static const char *const fault_names[SIM_FAULT_COUNT] = {
 
 static const char *const mutant_names[SIM_MUTANT_COUNT] = {
     "none",       "lying_disk", "unknown_failed", "new_id",     "old_boot",
-    "wild_clock", "same_boot",  "stale_read",     "eager_node",
+    "wild_clock", "same_boot",  "stale_read",     "eager_node", "assertion",
 };
 
 static const char *const storm_names[SIM_STORM_COUNT] = {

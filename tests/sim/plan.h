@@ -85,6 +85,7 @@ enum sim_mutant {
     SIM_MUTANT_SAME_BOOT,       // a restarted node claims its old boot number
     SIM_MUTANT_STALE_READ,      // a gateway answers a read from what it saw last
     SIM_MUTANT_EAGER_NODE,      // clients use a node before its catalogue is current
+    SIM_MUTANT_ASSERTION,       // an assertion fails mid-run, to test how that is reported
     SIM_MUTANT_COUNT
 };
 

@@ -45,7 +45,7 @@ def main() -> None:
     parser.add_argument("--update", action="store_true", help="save the counts as the new baseline")
     parser.add_argument("--reason", default="", metavar="TEXT", help="why the counts rose; saved by --update")
     options = parser.parse_args()
-    subprocess.run(["bazel", "build", "--config=mutants", "//tests/bench/instructions:workload"], cwd=callgrind.ROOT, check=True)
+    subprocess.run(["bazel", "build", "//tests/bench/instructions:workload"], cwd=callgrind.ROOT, check=True)
     profiles = callgrind.measure()
     for name, profile in profiles.items():
         for function, count in list(profile.items())[:options.top]:

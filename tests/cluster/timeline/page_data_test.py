@@ -102,7 +102,7 @@ class SimulatorTest(unittest.TestCase):
         self.assertFalse({"await: home writes", "await: home shows"} & phases)
 
     def test_a_failure_or_an_assertion_ends_the_page(self) -> None:
-        for mutant, pattern in (("APPLY_LOCAL", "holds other data"), ("CEILING_FORGOTTEN", "^ASSERT failed")):
+        for mutant, pattern in (("lying_disk", "lost its log"), ("assertion", "^ASSERT failed")):
             data = self.record(*failing_run(mutant, pattern.lstrip("^")), code=1)
             [failure] = items(data, "failure")
             self.assertRegex(failure["text"], pattern)

@@ -27,7 +27,7 @@ def simulate(*options: object) -> subprocess.CompletedProcess[str]:
 
 def failing_run(mutant: str, text: str) -> tuple[object, ...]:
     """Returns the options of a run that fails with this text. Changes to the product shift the seeds that do."""
-    runs = (("--plan", "v5", "--seed", seed, "--mutant", mutant) for seed in range(1, 200))
+    runs = (("--seed", seed, "--mutant", mutant) for seed in range(1, 200))
     return next(run for run in runs if text in simulate("--once", *run).stdout)
 
 

@@ -224,7 +224,7 @@ class ViewerTest(unittest.TestCase):
         browser.photograph("election")
 
     def test_a_failed_simulation_opens_at_its_failure(self) -> None:
-        simulate(*failing_run("CEILING_FORGOTTEN", "ASSERT failed"), "--html", self.page)
+        simulate(*failing_run("assertion", "ASSERT failed"), "--html", self.page)
         self.open()
         browser.shows("#failure", f"Failed at {texts('#now')[0]}: ASSERT failed")
         browser.photograph("failure")
