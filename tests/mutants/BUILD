@@ -18,16 +18,17 @@ RUNNER = [
     ":one_case.so",
 ]
 
-# The table, and the programs that it names.
 TABLE = [
     "table.txt",
     "//dataplane/base:mutant_list.inc",
+]
+
+# What the table names.
+PROGRAMS = [
     "//tests/data/raft:scripts",
-    "//tests/cluster/backup:fence_test.py",
     "//tests/sim:confirmed_time_test",
     "//tests/sim:isolation_test",
     "//tests/sim:corruption_test",
-    "//tests/sim:partial_fence_test",
     "//tests/sim:records_test",
     "//tests/sim:outage_reads_test",
     "//tests/sim:missed_range_test",
@@ -35,7 +36,6 @@ TABLE = [
     "//tests/sim:survivors_test",
     "//tests/sim:shard_merge_test",
     "//tests/sim:strict_test",
-    "//tests/sim:swap_test",
     "//tests/sim:tombstones_test",
     "//tests/sim:topic_deletion_test",
     "//tests/unit/controlplane/node:node_load_test",
@@ -89,39 +89,55 @@ TABLE = [
     "//tests/unit/txn/participant:participant_pass_test",
     "//tests/unit/txn/participant:participant_room_test",
     "//tests/unit/txn/participant:participant_split_test",
-    "//tests/unit/txn/participant:participant_versions_test",
+]
+
+# Bugs that many seeds expose, so that a survivor points to a weaker simulator rather than bad luck.
+CLASSIC = [
+    "APPLY_LOCAL",
+    "CLOSED_ABOVE_IN_FLIGHT",
+    "CLOSED_ABOVE_PREPARED",
+    "COMMIT_TS_LOCAL",
+    "COMMIT_UNPUBLISHED",
+    "CONSUME_BLIND",
+    "DECIDED_EARLY",
+    "DIGEST_MOVING",
+    "GET_WITHOUT_FLOOR",
+    "GONE_WHEN_SENT",
+    "LOCK_IGNORED",
+    "NOT_HEAD",
+    "NO_DEDUPE",
+    "READ_IGNORES_LOCKS",
+    "READ_NOT_VALIDATED",
+    "SEND_PREPARED",
+    "SERVE_BEFORE_OWN_TERM",
+    "SPLIT_PREPARED",
 ]
 
 script_test(
-    name = "seeds_test",
+    name = "simulator_test",
     src = "check.py",
-    args = ["--part=seeded"],
+    args = ["--simulate=300"] + CLASSIC,
     data = RUNNER + TABLE + ["//tests/sim"],
-    shard_count = 3,
-    tags = ["full"],
+    shard_count = 2,
+    tags = [
+        "full",
+        "qualify",
+    ],
 )
 
 script_test(
     name = "directed_test",
     src = "check.py",
-    args = [
-        "--directed",
-        "--part=quick",
-        "--only=mutated",
-    ],
-    data = RUNNER + TABLE,
-    shard_count = 6,
+    args = ["--only=mutated"],
+    data = RUNNER + TABLE + PROGRAMS,
+    shard_count = 2,
 )
 
 script_test(
     name = "baselines_test",
     src = "check.py",
-    args = [
-        "--directed",
-        "--part=quick",
-        "--only=baseline",
-    ],
-    data = RUNNER + TABLE,
+    args = ["--only=baseline"],
+    data = RUNNER + TABLE + PROGRAMS,
     shard_count = 2,
     tags = ["full"],
 )
@@ -129,8 +145,5 @@ script_test(
 script_test(
     name = "runner_test",
     src = "runner_test.py",
-    data = RUNNER + [
-        "search.py",
-        "//tests/unit/dataplane/hlc:hlc_test",
-    ],
+    data = RUNNER + ["//tests/unit/dataplane/hlc:hlc_test"],
 )

@@ -10,7 +10,6 @@ from unittest import mock
 
 import check
 import runs
-import search
 import table
 
 MUTANT = "LEAD_UNCHECKED"
@@ -18,6 +17,7 @@ SIM = "tests/sim/sim"
 UNIT = "tests/unit/dataplane/hlc/hlc_test"
 KILLER = "test_hlc_observe_refuses_beyond_the_lead"
 UNRELATED = "test_hlc_parse_survives_noise"
+SIMULATE = ("--first-seed=5", "--simulate=4")
 PASS = "echo '1 passed, 0 failed'"
 FAIL = "echo 'FAILED: a lost write'; echo '0 passed, 1 failed'; exit 1"
 
@@ -35,7 +35,7 @@ def program(name, script):
 
 
 def simulator(mutated):
-    program(SIM, f'case "$*" in "--plan v5 --seed 7 --once --mutant {MUTANT}") {mutated};; *) {PASS};; esac')
+    program(SIM, f'case "$*" in "--seed 7 --once --mutant {MUTANT}") {mutated};; *) {PASS};; esac')
 
 
 def row(text, unit=UNIT):
@@ -50,100 +50,73 @@ class RunnerTest(unittest.TestCase):
             link = pathlib.Path("bazel-bin", name)
             link.parent.mkdir(parents=True)
             link.symlink_to(built / name)
-        write(table.HEADER, f'    X({MUTANT}, 29, "a bug")\n')
-        row(f"v5:7 {KILLER}")
+        write(table.HEADER, f'    X({MUTANT}, "a bug")\n')
+        row(KILLER)
         simulator(FAIL)
 
-    def expect(self, code, text, *arguments, main=check.main):
+    def expect(self, code, text, *arguments):
         runs.baseline.cache_clear()
         with contextlib.redirect_stdout(io.StringIO()) as output:
-            self.assertEqual(main(list(arguments)), code, output.getvalue())
+            self.assertEqual(check.main(list(arguments)), code, output.getvalue())
         self.assertIn(text, output.getvalue())
 
     def test_a_seed_kills(self):
-        self.expect(0, "killed by v5:7: a lost write")
+        self.expect(0, "killed by seed 7: a lost write", *SIMULATE)
 
-    def test_a_case_kills_without_a_seed(self):
-        row(f"- {KILLER}")
+    def test_a_case_kills(self):
         self.expect(0, f"killed by {KILLER}")
 
     def test_a_simulator_without_a_verdict_fails(self):
         for script in ("exit 0", "exit 1", "exit 2", "kill -KILL $$", FAIL.replace("a lost write", "the process of the run ended by signal 9")):
             program(SIM, script)
-            self.expect(1, "without a verdict")
+            self.expect(1, "without a verdict", *SIMULATE)
             simulator(script)
-            self.expect(1, "without a verdict")
+            self.expect(1, "without a verdict", *SIMULATE)
 
     def test_a_simulator_that_detects_nothing_fails(self):
         simulator(PASS)
-        self.expect(1, "more than half are stale")
+        self.expect(1, "survives seeds 5..8", *SIMULATE)
 
     def test_a_run_that_fails_anyway_is_no_kill(self):
         program(SIM, FAIL)
-        self.expect(1, "also fails without the mutant")
+        self.expect(1, "also fails without the mutant", *SIMULATE)
         program(UNIT, "echo '[ RUN      ] a'; echo '[  FAILED  ] a'; exit 1")
-        self.expect(1, "also fails without the mutant", "--directed")
-        self.expect(1, "also fails without the mutant", "--directed", "--only=baseline")
+        self.expect(1, "also fails without the mutant")
+        self.expect(1, "also fails without the mutant", "--only=baseline")
 
     def test_a_timeout_is_no_kill(self):
         simulator("exec sleep 1000")
         with mock.patch.object(runs, "TIMEOUT_S", 0.1):
-            self.expect(1, "timed out")
+            self.expect(1, "timed out", *SIMULATE)
 
     def test_a_case_that_is_killed_or_skipped_is_no_kill(self):
         for script in ("kill -KILL $$", "echo '[  SKIPPED ] a'"):
             program(UNIT, f"echo '[ RUN      ] a'; if [ $LIGHTCONE_MUTANT ]; then {script}; else echo '[       OK ] a'; fi")
-            self.expect(1, "without a verdict", "--directed")
+            self.expect(1, "without a verdict")
 
     def test_a_missing_program_is_no_kill(self):
-        row(f"- {KILLER}", "tests/unit/missing_test")
+        row(KILLER, "tests/unit/missing_test")
         self.expect(1, "No such file")
 
     def test_a_misspelled_case_is_no_kill(self):
-        row(f"- {KILLER}s")
+        row(f"{KILLER}s")
         self.expect(1, "selects 0 cases")
 
-    def test_a_stale_seed_falls_back_on_the_case(self):
-        row(f"v5:8 {KILLER}")
-        self.expect(0, f"stale seed: {MUTANT}", MUTANT)
-        row(f"v5:8 {UNRELATED}")
-        self.expect(1, f"survives {UNRELATED}", MUTANT)
-
     def test_every_directed_case_must_kill(self):
-        row(f"v5:7 {KILLER} {UNRELATED}")
-        self.expect(1, f"survives {UNRELATED}", "--directed")
-        self.expect(1, f"survives {UNRELATED}", "--directed", "--only=mutated")
+        row(f"{KILLER} {UNRELATED}")
+        self.expect(1, f"survives {UNRELATED}")
+        self.expect(1, f"survives {UNRELATED}", "--only=mutated")
 
     def test_the_table_must_equal_the_header(self):
-        for rows, message in (("", "exactly one row"), (f"{MUTANT} - a\n" * 2, "exactly one row"), (f"{MUTANT} - a\nOTHER - a", "not in .*OTHER"),
-                              (f"{MUTANT} v5:7", "expected MUTANT"), (f"{MUTANT} 7 a", "expected MUTANT")):
+        for rows, message in (("", "exactly one row"), (f"{MUTANT} a\n" * 2, "exactly one row"), (f"{MUTANT} a\nOTHER a", "not in .*OTHER"),
+                              (MUTANT, "expected MUTANT")):
             write(table.TABLE, f"[{UNIT}]\n{rows}")
             self.assertRaisesRegex(SystemExit, message, check.main, [])
 
     def test_shards_cover_each_mutant_once(self):
-        mutants = table.parse("[p]\nA v5:1 a\nB - a\nC v5:1 c\nD v5:2 a\nE - e")
+        mutants = table.parse("[p]\nA a\nB a\nC c\nD a\nE e")
         covered = []
         for index in "012":
             with mock.patch.dict(os.environ, TEST_SHARD_INDEX=index, TEST_TOTAL_SHARDS="3"):
                 covered += check.shard(mutants)
         self.assertCountEqual(covered, mutants)
-
-    def test_each_part_checks_only_its_mutants(self) -> None:
-        mutants = table.parse("[p]\nA v5:1 a\nB - b\n[q.py]\nC v5:1 Q.c\nD - Q.d")
-        for part, names in (("quick", "ABC"), ("cluster", "D"), ("seeded", "AC")):
-            with mock.patch.object(table, "load", return_value=mutants), mock.patch.object(runs, "kill", return_value="a run") as kill:
-                self.expect(0, "0 failed", "--part", part)
-            self.assertCountEqual([call.args[1] for call in kill.call_args_list], names)
-
-    def test_a_search_that_runs_out_of_time_has_tried_every_mutant(self) -> None:
-        runs.baseline.cache_clear()
-        with contextlib.redirect_stdout(io.StringIO()) as output:
-            self.assertFalse(search.search({"RARE": "v5", MUTANT: "v5"}, range(7, 99), 0))
-        self.assertIn("killed by v5:7", output.getvalue())
-        self.assertIn("RARE: none of 1 seeds", output.getvalue())
-
-    def test_search_replaces_a_stale_seed(self):
-        row(f"v5:8 {KILLER}")
-        self.expect(1, "none of 6 seeds", "--count", "6", main=search.main)
-        self.expect(0, "killed by v5:7", main=search.main)
-        self.assertEqual(table.load([]), [(MUTANT, [("v5", 7)], [(UNIT, KILLER)])])

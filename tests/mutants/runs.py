@@ -5,12 +5,12 @@ import os
 import re
 import signal
 import subprocess
-import sys
 from typing import NamedTuple
 
 TIMEOUT_S = 300.0
 STOP_CODES = (-signal.SIGABRT, 70)  # of ASSERT and FATAL
 STOP = r"^(?:ASSERT failed|FATAL) at .*"
+FAILED = r"^\[  (?:ERROR |FAILED)  \].*"
 
 
 class NoVerdict(Exception):
@@ -34,15 +34,14 @@ def find(pattern: str, output: str) -> str:
 
 
 class Seed(NamedTuple):
-    plan: str
     number: int
 
     def __str__(self) -> str:
-        return f"{self.plan}:{self.number}"
+        return f"seed {self.number}"
 
     def failure(self, mutant: str) -> str:
         """Returns why the run fails, or "" if it passes."""
-        command = ["bazel-bin/tests/sim/sim", "--plan", self.plan, "--seed", str(self.number), "--once"]
+        command = ["bazel-bin/tests/sim/sim", "--seed", str(self.number), "--once"]
         code, output = execute(command + (["--mutant", mutant] if mutant else []), {})
         if code == 0 and find(r"^1 passed, 0 failed$", output):
             return ""
@@ -55,7 +54,7 @@ class Seed(NamedTuple):
 
 class Case(NamedTuple):
     program: str
-    name: str  # of a cmocka or unittest case, or the path of a Raft script
+    name: str  # of a cmocka case, or the path of a Raft script
 
     def __str__(self) -> str:
         return self.name
@@ -64,11 +63,7 @@ class Case(NamedTuple):
         """Returns why the case fails, or "" if it passes."""
         command = [f"bazel-bin/{self.program}"]
         variables = {"LIGHTCONE_MUTANT": mutant} if mutant else {}
-        failed = r"^\[  (?:ERROR |FAILED)  \].*"
-        if self.program.endswith(".py"):
-            command = [sys.executable, "tests/harness/cases.py", self.program, self.name]
-            failed = r'^AssertionError: .* != .*|"status": "CORRUPT"'  # on real nodes, any other failure may be a timeout
-        elif self.name.endswith(".txt"):
+        if self.name.endswith(".txt"):
             command.append(self.name)
         else:
             variables |= {"LD_PRELOAD": "bazel-bin/tests/mutants/one_case.so", "LIGHTCONE_CASE": self.name}
@@ -77,7 +72,7 @@ class Case(NamedTuple):
             raise NoVerdict(f"{self} selects {count} cases of {self.program}")
         if code == 0 and "[       OK ]" in output:
             return ""
-        if code in (1, *STOP_CODES) and (reason := find(failed if code == 1 else STOP, output)):
+        if code in (1, *STOP_CODES) and (reason := find(FAILED if code == 1 else STOP, output)):
             return reason.rpartition("] --- ")[2]
         raise NoVerdict(f"{self}: exit code {code} without a verdict\n{output[-2000:]}")
 

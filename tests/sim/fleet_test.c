@@ -309,7 +309,8 @@ static void test_deleted_keyspace_is_kept_for_its_time(void **state) {
     assert_false(holds_data(4));
 }
 
-// Goal: a node that was away, and one whose crash undoes the erasure, hold nothing in the end; another keyspace loses nothing.
+// Goal: a node that was away, and one whose crash undoes the erasure, hold nothing in the end;
+// another keyspace loses nothing.
 static void test_erasure_reaches_every_node(void **state) {
     (void)state;
     fleet_stop(fleet, 4);

@@ -22,10 +22,7 @@ cc_binary(
     srcs = ["clock_shim.c"],
     copts = COPTS,
     linkshared = True,
-    visibility = [
-        "//tests/cluster:__subpackages__",
-        "//tests/mutants:__pkg__",
-    ],
+    visibility = ["//tests/cluster:__subpackages__"],
 )
 
 VERSIONS = [

@@ -1,11 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//tests/harness:suite.bzl", "cluster_suite")
 
-exports_files(
-    ["fence_test.py"],
-    visibility = ["//tests/mutants:__pkg__"],
-)
-
 cluster_suite(
     extra_data = {
         "backup_catalog_test": ["//tests/upgrade:clock_shim.so"],

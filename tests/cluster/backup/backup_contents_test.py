@@ -235,7 +235,6 @@ class AllTest(CommandCase):
         self.assertNotIn(b"grant of boss", said)
 
     def test_a_cluster_backup_resumes_and_is_pruned_as_a_whole(self):
-        self.environment.update({name: value for name, value in os.environ.items() if name == "LIGHTCONE_MUTANT"})
         self.sh("lightcone keyspace create last --replicas 1; lightcone kv put last a $(seq -s, 9000)", says=".*")
         self.sh("lightcone backup create --all --to saved --rate 500 & until ls saved/last-*/progress; do sleep 0.05; done; kill -9 $!; wait",
                 says=".*")

@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import json
-import os
 import random
 import socket
 import ssl
@@ -20,7 +19,6 @@ class StoreCase(CommandCase):
     def setUp(self):
         super().setUp()
         self.environment["TO"], self.saved = "saved", self.folder / "saved"
-        self.environment.update({name: value for name, value in os.environ.items() if name == "LIGHTCONE_MUTANT"})
         for name in "key", "wrong":
             (self.folder / name).write_bytes(base64.encodebytes(random.randbytes(32)))
 

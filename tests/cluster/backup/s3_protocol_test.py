@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """How backups talk to S3: credentials, addresses, errors, locks and parallel transfers, against a mock that the cases control."""
 import json
-import os
 import random
 import signal
 import subprocess
@@ -36,7 +35,6 @@ class MockCase(CommandCase):
         super().setUp()
         self.bucket = self.enterContext(s3_mock.serve())
         self.environment.update(self.bucket.settings(), TO="s3://bucket/a+b &é")
-        self.environment.update({name: value for name, value in os.environ.items() if name == "LIGHTCONE_MUTANT"})
         put(self.node, self.keyspace, b"first", b"1")
 
     def ask(self, line):

@@ -14,7 +14,6 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "errors_test",
     srcs = ["errors_test.c"],
-    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         "//api/proto:errors",
         "//api/proto:lightcone",

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
-package(default_visibility = ["//tests/mutants:__pkg__"])
-
 lightcone_cc_test(
     name = "lock_wait_test",
     srcs = ["lock_wait_test.c"],

@@ -223,7 +223,8 @@ static void test_node_upgrade_names_an_old_program(void **state) {
     expect_versions(self, CLUSTER_VERSION_1, CLUSTER_VERSION_1);
 }
 
-// Goal: the version rises only when each node has durably ruled out its old program, and all go by it then.
+// Goal: the version rises only when each node has durably ruled out its old program, and all go
+// by it then.
 static void test_node_upgrade_waits_for_every_disk(void **state) {
     struct world *self = *state;
     self->nodes[1].disk_hangs = true;

@@ -12,7 +12,6 @@ lightcone_cc_library(
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
-    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         ":death",
         "//dataplane/base",

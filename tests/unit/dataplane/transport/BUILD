@@ -52,7 +52,6 @@ lightcone_cc_library(
 lightcone_cc_test(
     name = "transport_tls_test",
     srcs = ["transport_tls_test.c"],
-    visibility = ["//tests/mutants:__pkg__"],
     tags = ["net"],
     deps = [
         ":mesh",

@@ -13,7 +13,6 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "changes_index_test",
     srcs = ["changes_index_test.c"],
-    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         "//dataplane/base",
         "//storage/mvcc",

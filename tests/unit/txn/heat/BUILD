@@ -14,7 +14,6 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "heat_load_test",
     srcs = ["heat_load_test.c"],
-    visibility = ["//tests/mutants:__pkg__"],
     deps = [
         "//dataplane/base",
         "//txn/command",
