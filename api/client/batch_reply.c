@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/client/batch_reply.h"
 
+#include "api/proto/lightcone.fields.h"
 #include "api/proto/wire.h"
 
-enum { FIELD_TAG = 1, FIELD_PART = 8, FIELD_MORE_PARTS = 9, JOINED_SIZE_MAX = 32 << 20 };
+enum { JOINED_SIZE_MAX = 32 << 20 };
 
 static enum status decode(struct slice message, struct lc_batch_reply *out, bool *out_more) {
     struct proto_reader r;
     *out = (struct lc_batch_reply){0};
     proto_reader_init(&r, message);
     for (struct proto_field field; proto_next(&r, &field);) {
-        if (field.number == FIELD_TAG) { out->tag = proto_get_uint(&r, &field); }
-        if (field.number == FIELD_MORE_PARTS) { *out_more = proto_get_bool(&r, &field); }
-        if (field.number >= LC_FIELD_ERROR && field.number <= FIELD_PART) {
+        if (field.number == PB_BATCH_REPLY_TAG) { out->tag = proto_get_uint(&r, &field); }
+        if (field.number == PB_BATCH_REPLY_MORE_PARTS) { *out_more = proto_get_bool(&r, &field); }
+        if (field.number >= LC_FIELD_ERROR && field.number <= PB_BATCH_REPLY_PART) {
             out->field = field.number;
             out->body = proto_get_bytes(&r, &field);
         }
@@ -24,7 +25,7 @@ enum status lc__batch_reply_decode(struct lc_parts *parts, struct slice message,
                                    struct lc_batch_reply *out) {
     bool more = false;
     enum status st = decode(message, out, &more);
-    if (st != STATUS_OK || out->field != FIELD_PART) { return st; }
+    if (st != STATUS_OK || out->field != PB_BATCH_REPLY_PART) { return st; }
     if (parts->joined.capacity == 0) {
         buf_init(&parts->joined, JOINED_SIZE_MAX);
         parts->tag = out->tag;

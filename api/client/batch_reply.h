@@ -6,10 +6,15 @@
 // See:        api/proto/lightcone.proto
 #pragma once
 
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/bytes.h"
 
 // The fields of BatchReply that enum lc_kind lacks. BatchItem has the same numbers.
-enum { LC_FIELD_ERROR = 2, LC_FIELD_SCAN = 6, LC_FIELD_TRANSACT = 7 };
+enum {
+    LC_FIELD_ERROR = PB_BATCH_REPLY_ERROR,
+    LC_FIELD_SCAN = PB_BATCH_REPLY_SCAN,
+    LC_FIELD_TRANSACT = PB_BATCH_REPLY_TRANSACT,
+};
 
 struct lc_batch_reply {
     uint64_t tag;

@@ -9,11 +9,17 @@
 #include "api/client/call.h"
 #include "api/client/lightcone.h"
 #include "api/proto/errors.h"
+#include "api/proto/lightcone.fields.h"
 
 #include <grpc/grpc.h>
 
 // The numbers are the fields of BatchItem and BatchReply.
-enum lc_kind { LC_KIND_READ = 3, LC_KIND_COMMIT = 4, LC_KIND_TXN_STATUS = 5, LC_KIND_COUNT = 6 };
+enum lc_kind {
+    LC_KIND_READ = PB_BATCH_ITEM_READ,
+    LC_KIND_COMMIT = PB_BATCH_ITEM_COMMIT,
+    LC_KIND_TXN_STATUS = PB_BATCH_ITEM_TXN_STATUS,
+    LC_KIND_COUNT
+};
 
 // The rows of one answer.
 struct lc_rows {

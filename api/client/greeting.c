@@ -6,6 +6,7 @@
 #include "api/client/greeting.h"
 
 #include "api/client/client_internal.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 
 enum step { HELLO, MAP, HEALTH };
@@ -73,12 +74,14 @@ static enum lc_verdict judge_response(struct lc_greeting *self, struct lc_cluste
     grpc_slice flat = lc__flat(self->in);
     const bool decoded = proto_fields_of(lc__slice(&flat), &fields);
     const bool admitted =
-        decoded && lc__cluster_admits(cluster, fields.bytes[self->step == HELLO ? 1 : 5]);
+        decoded && lc__cluster_admits(
+                       cluster, fields.bytes[self->step == HELLO ? PB_HELLO_RESPONSE_CLUSTER_ID
+                                                                 : PB_MAP_GET_RESPONSE_CLUSTER_ID]);
     grpc_slice_unref(flat);
     if (!admitted) { return decoded ? LC_VERDICT_FOREIGN : LC_VERDICT_FAILED; }
     if (self->step == MAP) { return LC_VERDICT_PENDING; }
-    self->node = (uint32_t)fields.values[2];
-    self->serving = fields.values[3] != 0;
+    self->node = (uint32_t)fields.values[PB_HELLO_RESPONSE_NODE];
+    self->serving = fields.values[PB_HELLO_RESPONSE_SERVING] != 0;
     return LC_VERDICT_OURS;
 }
 

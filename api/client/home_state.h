@@ -7,9 +7,10 @@
 #pragma once
 
 #include "api/client/lightcone.h"
+#include "api/proto/lightcone.fields.h"
 
-enum { LC_FIELD_HOME_STATE = 11 };       // in ScanRow and Change
-enum { LC_WATCH_HOME_STATE = 1 << 30 };  // for lc_watch_open_with
+enum { LC_FIELD_HOME_STATE = PB_SCAN_ROW_HOME_STATE };  // also in Change
+enum { LC_WATCH_HOME_STATE = 1 << 30 };                 // for lc_watch_open_with
 
 // Like lc_scan_open, with `home_state` set.
 NODISCARD enum status lc_scan_open_home(struct lc_client *self,

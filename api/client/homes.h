@@ -8,6 +8,7 @@
 
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_homes.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/shard/shard_home.h"
 
 #define LC_NEEDS_HOME(what) \
@@ -15,7 +16,8 @@
 #define LC_TXN_NEEDS_HOME   LC_NEEDS_HOME("a transaction id")
 #define LC_TOKEN_NEEDS_HOME LC_NEEDS_HOME("a session token")
 
-enum { LC_FIELD_OTHERS = 9, LC_FIELD_STOCK = 10 };  // in ReadRow, ScanRow and Change
+// ReadRow and Change use the same numbers.
+enum { LC_FIELD_OTHERS = PB_SCAN_ROW_OTHERS, LC_FIELD_STOCK = PB_SCAN_ROW_STOCK };
 
 // Records that the application has asked for a keyspace by its full name.
 void lc__home_named(struct lc_client *self, uint32_t keyspace, const char *name);

@@ -5,6 +5,7 @@
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "api/client/lock_value.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/mem.h"
 
 #include <poll.h>
@@ -60,8 +61,8 @@ static void open_stream(struct lc_observer *self) {
     self->stream = mem_alloc(sizeof(*self->stream));
     lc__follow_init(self->stream, self->client, "/lightcone.v1.Data/Observe", false);
     proto_writer_init(&w, &self->stream->request);
-    proto_put_uint(&w, 2, self->keyspace);
-    proto_put_bytes(&w, 3, self->key);
+    proto_put_uint(&w, PB_OBSERVE_REQUEST_KEYSPACE_ID, self->keyspace);
+    proto_put_bytes(&w, PB_OBSERVE_REQUEST_KEY, self->key);
 }
 
 static void close_stream(struct lc_observer *self) {
@@ -86,9 +87,11 @@ static bool has_changed(struct lc_observer *self, uint32_t wait_ms) {
         return true;
     }
     if (message.size == 0) { return false; }
-    return !proto_fields_of(message, &response) || !proto_fields_of(response.bytes[2], &holder) ||
-           !slice_equal(holder.bytes[1], slice_from_string(self->holder.owner)) ||
-           !slice_equal(holder.bytes[2], slice_from_string(self->holder.text));
+    return !proto_fields_of(message, &response) ||
+           !proto_fields_of(response.bytes[PB_OBSERVE_RESPONSE_HOLDER], &holder) ||
+           !slice_equal(holder.bytes[PB_LOCK_HOLDER_OWNER],
+                        slice_from_string(self->holder.owner)) ||
+           !slice_equal(holder.bytes[PB_LOCK_HOLDER_TEXT], slice_from_string(self->holder.text));
 }
 
 bool lc__observer_sleep(struct lc_observer *self, uint64_t until_ns) {

@@ -3,6 +3,7 @@
 // how far the message extends beyond its value, and the fields there are decoded on demand.
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
+#include "api/proto/lightcone.fields.h"
 
 enum status lc__row_set_others(struct lc_row *row, struct slice message) {
     const uint8_t *start = row->value.size > 0 ? row->value.data + row->value.size : message.data;
@@ -40,8 +41,10 @@ uint32_t lc_row_others(const struct lc_row *row, struct lc_other *out, uint32_t 
         struct proto_fields other;
         if (field.number != LC_FIELD_OTHERS || !proto_fields_of(field.bytes, &other)) { continue; }
         if (count < capacity) {
-            out[count] = (struct lc_other){other.bytes[1], (enum lc_merge_type)other.values[2],
-                                           other.bytes[3], other.values[4]};
+            out[count] = (struct lc_other){other.bytes[PB_OTHER_VALUE_VALUE],
+                                           (enum lc_merge_type)other.values[PB_OTHER_VALUE_TYPE],
+                                           other.bytes[PB_OTHER_VALUE_HOME],
+                                           other.values[PB_OTHER_VALUE_TIMESTAMP]};
         }
         count++;
     }

@@ -4,6 +4,7 @@
 #include "api/client/partial.h"
 
 #include "api/client/homes.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/mem.h"
 
 enum { REQUEST_SIZE_MAX = 8 << 20 };
@@ -17,10 +18,11 @@ struct reply {
     uint8_t *packed;  // the rows that have concurrent values, as on the wire
 };
 
+// ReadRequest uses the same numbers, and has no token.
 void lc__put_partial(struct proto_writer *w, uint32_t shard_timeout_ms, struct slice token) {
-    proto_put_uint(w, 16, 1);
-    proto_put_uint(w, 17, shard_timeout_ms);
-    proto_put_bytes(w, 18, token);
+    proto_put_uint(w, PB_SCAN_REQUEST_PARTIAL, 1);
+    proto_put_uint(w, PB_SCAN_REQUEST_SHARD_TIMEOUT_MS, shard_timeout_ms);
+    proto_put_bytes(w, PB_SCAN_REQUEST_PARTIAL_TOKEN, token);
 }
 
 struct lc_missing lc__missing_of(const Lightcone__V1__MissingRange *range) {
@@ -56,9 +58,9 @@ static enum status encode(struct lc_client *self, const struct lc_partial_read *
     }
     struct proto_writer w;
     proto_writer_init(&w, out);
-    proto_put_uint(&w, 2, read->keyspace);
+    proto_put_uint(&w, PB_READ_REQUEST_KEYSPACE_ID, read->keyspace);
     for (uint32_t i = 0; read->keys != NULL && i < read->key_count; i++) {
-        proto_put_bytes_always(&w, 3, read->keys[i]);
+        proto_put_bytes_always(&w, PB_READ_REQUEST_KEYS, read->keys[i]);
     }
     (void)pthread_mutex_lock(&self->mu);
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, self->hlc);

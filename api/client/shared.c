@@ -9,6 +9,7 @@
 #include "api/client/shared.h"
 
 #include "api/client/failover.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
@@ -91,14 +92,14 @@ static void guest_destroy(struct lc_guest *self) {
 
 static void put_item(struct proto_writer *w, const struct lc_guest *guest, uint64_t now_ns) {
     const struct slice body = bytes_slice(guest->body);
-    const size_t item = proto_open(w, 1, body.size + ITEM_OVERHEAD);
-    proto_put_uint(w, 1, guest->body != NULL ? guest->id : guest->id + 1);
+    const size_t item = proto_open(w, PB_BATCH_REQUEST_ITEMS, body.size + ITEM_OVERHEAD);
+    proto_put_uint(w, PB_BATCH_ITEM_TAG, guest->body != NULL ? guest->id : guest->id + 1);
     if (guest->deadline_ns != UINT64_MAX) {
         const uint64_t left_ns = max_u64(guest->deadline_ns, now_ns) - now_ns;
-        proto_put_uint(w, 2, min_u64(left_ns / MS + 1, UINT32_MAX));
+        proto_put_uint(w, PB_BATCH_ITEM_TIMEOUT_MS, min_u64(left_ns / MS + 1, UINT32_MAX));
     }
     const size_t request = proto_open(w, guest->field, body.size);
-    if (guest->field == LC_FIELD_TRANSACT) { proto_put_uint(w, 1, guest->id); }
+    if (guest->field == LC_FIELD_TRANSACT) { proto_put_uint(w, PB_BATCH_TRANSACT_ID, guest->id); }
     if (w->status == STATUS_OK) { w->status = buf_append(w->buf, body); }
     proto_close(w, request);
     proto_close(w, item);

@@ -8,15 +8,15 @@
 
 #include "api/data/data_internal.h"
 #include "api/data/settle.h"
+#include "api/proto/lightcone.fields.h"
 
 enum {
     DATA_PART_SIZE = 128 << 10,
     // Fields of BatchItem and BatchReply.
-    DATA_FIELD_ERROR = 2,
-    DATA_FIELD_SCAN = 6,
-    DATA_FIELD_TRANSACT = 7,
-    DATA_FIELD_PART = 8,  // in an item, accepts_parts
-    DATA_FIELD_MORE_PARTS = 9,
+    DATA_FIELD_ERROR = PB_BATCH_REPLY_ERROR,
+    DATA_FIELD_SCAN = PB_BATCH_REPLY_SCAN,
+    DATA_FIELD_TRANSACT = PB_BATCH_REPLY_TRANSACT,
+    DATA_FIELD_PART = PB_BATCH_REPLY_PART,  // in an item, accepts_parts
 };
 
 enum data_end {

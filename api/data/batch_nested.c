@@ -8,6 +8,7 @@
 // An item is answered only while its call is idle or has finished, because the call borrows the
 // item's requests. A scan is canceled after its first page.
 #include "api/data/batch_internal.h"
+#include "api/proto/lightcone.fields.h"
 #include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"
@@ -20,8 +21,6 @@ enum {
     TURN_SIZE = 128 << 10,
     REQUEST_OVERHEAD = 32,
     SCAN_OVERHEAD = 8 << 10,  // for its walk on the loop
-    FIELD_ID = 1,             // of BatchTransact
-    FIELD_REQUESTS = 2,
 };
 
 struct data_nested {
@@ -45,7 +44,7 @@ struct data_nested {
 static bool next_request(struct proto_reader *r, struct slice *out) {
     struct proto_field field;
     while (proto_next(r, &field)) {
-        if (field.number != FIELD_REQUESTS) { continue; }
+        if (field.number != PB_BATCH_TRANSACT_REQUESTS) { continue; }
         *out = proto_get_bytes(r, &field);
         return true;
     }
@@ -96,7 +95,7 @@ static void take_response(struct data_nested *self) {
         ASSERT(self->responses.data == NULL);
         self->responses = response;
     } else {
-        proto_put_bytes(&w, 1, buf_slice(&response));
+        proto_put_bytes(&w, PB_BATCH_TRANSACT_REPLY_RESPONSES, buf_slice(&response));
         buf_deinit(&response);
     }
     self->awaits_response = w.status != STATUS_OK;
@@ -282,8 +281,10 @@ enum status data__nested_decode(struct data_scratch *scratch, struct slice reque
     struct proto_field field;
     proto_reader_init(&r, request);
     while (item->nested_field == DATA_FIELD_TRANSACT && proto_next(&r, &field)) {
-        if (field.number == FIELD_ID) { item->transaction = proto_get_uint(&r, &field); }
-        if (field.number == FIELD_REQUESTS) { (void)proto_get_bytes(&r, &field); }
+        if (field.number == PB_BATCH_TRANSACT_ID) {
+            item->transaction = proto_get_uint(&r, &field);
+        }
+        if (field.number == PB_BATCH_TRANSACT_REQUESTS) { (void)proto_get_bytes(&r, &field); }
     }
     if (r.status != STATUS_OK) { return data__garbage(refusal); }
     if (item->nested_field == DATA_FIELD_TRANSACT && item->transaction == 0) {

@@ -3,6 +3,7 @@
 // bounded by the pool of replies alone, as they would be on calls of their own. The queue is FIFO:
 // if they took turns, a burst on a slow link would finish none until its end.
 #include "api/data/batch_internal.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
@@ -49,7 +50,7 @@ void data__parts_divert(struct data_stream *stream, uint64_t tag, size_t offset)
     ASSERT(is_valid);
     struct data_large_reply *large = mem_alloc(sizeof(*large));
     large->tag = tag;
-    large->rest = response.bytes[1];
+    large->rest = response.bytes[PB_BATCH_RESPONSE_REPLIES];
     detach(large, &stream->out, offset);
     DL_APPEND(stream->large_replies, large);
     rpc_pool_resize(rpc_call_of(stream), RPC_POOL_REPLIES, &stream->charged, offset);
@@ -77,11 +78,11 @@ void data__parts_add(struct data_stream *stream) {
     for (size_t added = 0; stream->large_replies != NULL && added < DATA_PART_SIZE;) {
         struct data_large_reply *large = stream->large_replies;
         const size_t size = min_u64(large->rest.size, DATA_PART_SIZE);
-        const size_t mark = proto_open(&w, 1, size);
-        proto_put_uint(&w, 1, large->tag);
-        proto_put_bytes(&w, DATA_FIELD_PART, slice_make(large->rest.data, size));
+        const size_t mark = proto_open(&w, PB_BATCH_RESPONSE_REPLIES, size);
+        proto_put_uint(&w, PB_BATCH_REPLY_TAG, large->tag);
+        proto_put_bytes(&w, PB_BATCH_REPLY_PART, slice_make(large->rest.data, size));
         large->rest = slice_make(large->rest.data + size, large->rest.size - size);
-        proto_put_uint(&w, DATA_FIELD_MORE_PARTS, large->rest.size > 0);
+        proto_put_uint(&w, PB_BATCH_REPLY_MORE_PARTS, large->rest.size > 0);
         proto_close(&w, mark);
         added += size;
         if (large->rest.size == 0) { remove_first(stream); }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a put ends: as PutExpiring says, or by the default of its keyspace.
 #include "api/data/data_internal.h"
+#include "api/proto/lightcone.fields.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-enum { DATA_FIELD_TTL_MS = 3, DATA_FIELD_EXPIRES_AT = 4 };
 
 // 1 January 2001. Read as a timestamp, a time of this century in seconds, milliseconds,
 // microseconds or (until 2096) nanoseconds lies before it, and would delete the key.
@@ -36,6 +35,7 @@ static enum status data_end_check(struct command_expiry end, struct data_refusal
 }
 
 // PutExpiring{oneof end}: the last member that is set counts.
+// AssignExpiring uses the same field numbers as PutExpiring.
 enum status data__decode_end(struct slice message, const char *name, uint32_t position,
                              struct command_expiry *out, struct data_refusal *refusal) {
     static const char *const names[] = {[COMMAND_EXPIRES_NEVER] = "",
@@ -45,10 +45,10 @@ enum status data__decode_end(struct slice message, const char *name, uint32_t po
     struct proto_reader r;
     proto_reader_init(&r, message);
     for (struct proto_field field; proto_next(&r, &field);) {
-        if (field.number == DATA_FIELD_TTL_MS) {
+        if (field.number == PB_PUT_EXPIRING_TTL_MS) {
             end.kind = COMMAND_EXPIRES_AFTER;
             end.ttl_ms = proto_get_uint(&r, &field);
-        } else if (field.number == DATA_FIELD_EXPIRES_AT) {
+        } else if (field.number == PB_PUT_EXPIRING_EXPIRES_AT) {
             end.kind = COMMAND_EXPIRES_AT;
             end.at.v = proto_get_fixed64(&r, &field);
         }

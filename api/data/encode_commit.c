@@ -2,13 +2,14 @@
 // The response to a commit. An outcome has positions and hashes; the request supplies their keys.
 #include "api/data/data_internal.h"
 #include "api/proto/errors.h"
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_topic_use.h"
 
 #include <stdio.h>
 
-enum { FIELD_COUNTERS = 6, FIELD_FAILED_KEY = 7, FIELD_STOCK_ELSEWHERE = 8, COUNTER_OVERHEAD = 24 };
+enum { COUNTER_OVERHEAD = 24 };
 
 static const char text_permanent[] =
     "increment: the counter exists without a TTL and cannot be given one, so delete the key "
@@ -26,10 +27,12 @@ static void put_counters(struct proto_writer *w, struct slice commit,
         const struct hlc_ts expires = counter->expires.v != 0
                                           ? counter->expires
                                           : command_expiry_time(merge.expiry, outcome->timestamp);
-        const size_t mark = proto_open(w, FIELD_COUNTERS, mutation.key.size + COUNTER_OVERHEAD);
-        proto_put_bytes(w, 1, shard_user_key(mutation.key));
-        proto_put_uint(w, 2, (uint64_t)counter->value << 1 ^ (counter->value < 0 ? UINT64_MAX : 0));
-        proto_put_fixed64(w, 3, expires.v);
+        const size_t mark =
+            proto_open(w, PB_COMMIT_RESPONSE_COUNTERS, mutation.key.size + COUNTER_OVERHEAD);
+        proto_put_bytes(w, PB_COUNTER_VALUE_KEY, shard_user_key(mutation.key));
+        proto_put_uint(w, PB_COUNTER_VALUE_VALUE,
+                       (uint64_t)counter->value << 1 ^ (counter->value < 0 ? UINT64_MAX : 0));
+        proto_put_fixed64(w, PB_COUNTER_VALUE_EXPIRES_AT, expires.v);
         proto_close(w, mark);
     }
 }
@@ -93,12 +96,12 @@ enum status data__encode_commit(struct data *self, struct proto_writer *w,
     } else {
         data__put_header(self, w, &answer->result->certificate);
     }
-    proto_put_bytes(w, 2, slice_make(answer->txn.v, sizeof(answer->txn.v)));
+    proto_put_bytes(w, PB_COMMIT_RESPONSE_TXN_ID, slice_make(answer->txn.v, sizeof(answer->txn.v)));
     data__put_outcome(w, &outcome);
     if (outcome.counters.count > 0) { put_counters(w, answer->commit, &outcome); }
     if (outcome.status == STATUS_CONDITION_FAILED) {
-        proto_put_bytes(w, FIELD_FAILED_KEY, failed_key);
-        proto_put_uint(w, FIELD_STOCK_ELSEWHERE, answer->result->stock_elsewhere);
+        proto_put_bytes(w, PB_COMMIT_RESPONSE_FAILED_KEY, failed_key);
+        proto_put_uint(w, PB_COMMIT_RESPONSE_STOCK_ELSEWHERE, answer->result->stock_elsewhere);
     }
     return w->status;
 }

@@ -3,6 +3,7 @@
 // that had no say in it may hold acknowledged writes above it.
 #include "api/data/partial.h"
 
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "txn/gateway/gateway_partial.h"
 
@@ -36,11 +37,11 @@ enum status data__decode_partial(struct slice request, uint32_t *out_partial_ms,
 static void put_missing(struct proto_writer *w, uint32_t field, const struct gateway_gap *gap) {
     const size_t mark =
         proto_open(w, field, gap->start.size + gap->end.size + gap->reason.size + GAP_OVERHEAD);
-    proto_put_bytes(w, 1, shard_user_key(gap->start));
-    proto_put_bytes(w, 2, shard_user_key(gap->end));
-    proto_put_uint(w, 3, gap->shard.v);
-    proto_put_bytes(w, 4, slice_from_string(status_name(gap->status)));
-    proto_put_bytes(w, 5, gap->reason);
+    proto_put_bytes(w, PB_MISSING_RANGE_START, shard_user_key(gap->start));
+    proto_put_bytes(w, PB_MISSING_RANGE_END, shard_user_key(gap->end));
+    proto_put_uint(w, PB_MISSING_RANGE_SHARD, gap->shard.v);
+    proto_put_bytes(w, PB_MISSING_RANGE_STATUS, slice_from_string(status_name(gap->status)));
+    proto_put_bytes(w, PB_MISSING_RANGE_MESSAGE, gap->reason);
     proto_close(w, mark);
 }
 
@@ -55,8 +56,8 @@ enum status data__encode_partial_read(struct data *self, struct proto_writer *w,
         const enum status st = command_read_row_decode(&r, &row);
         if (st != STATUS_OK) { return st; }
         if (is_missing) {
-            const size_t mark = proto_open(w, 2, 2);
-            proto_put_uint(w, 6, 1);
+            const size_t mark = proto_open(w, PB_READ_RESPONSE_ROWS, 2);
+            proto_put_uint(w, PB_READ_ROW_MISSING, 1);
             proto_close(w, mark);
         } else {
             if (answer->is_raw) { data_show_record(&row); }
@@ -65,7 +66,7 @@ enum status data__encode_partial_read(struct data *self, struct proto_writer *w,
     }
     codec_reader_init(&r, result->gaps);
     for (struct gateway_gap gap; gateway_gap_next(&r, &gap);) {
-        put_missing(w, 3, &gap);
+        put_missing(w, PB_READ_RESPONSE_MISSING, &gap);
     }
     return r.status != STATUS_OK ? r.status : w->status;
 }
@@ -116,8 +117,8 @@ bool data__partial_is_due(struct data_partial *self, struct command_scan *scan) 
 }
 
 static void put_resume(struct proto_writer *w, struct slice resume) {
-    proto_put_uint(w, 3, 1);
-    if (resume.size > 0) { proto_put_bytes(w, 4, shard_user_key(resume)); }
+    proto_put_uint(w, PB_SCAN_RESPONSE_MORE, 1);
+    if (resume.size > 0) { proto_put_bytes(w, PB_SCAN_RESPONSE_RESUME, shard_user_key(resume)); }
 }
 
 struct data_page data__partial_put_page(struct data_partial *self, const struct command_scan *scan,
@@ -125,13 +126,13 @@ struct data_page data__partial_put_page(struct data_partial *self, const struct 
     if (self->owes_token) {
         self->owes_token = false;
         put_resume(w, scan->reverse ? scan->end : scan->start);
-        proto_put_bytes(w, 6, buf_slice(&self->token));
+        proto_put_bytes(w, PB_SCAN_RESPONSE_PARTIAL_TOKEN, buf_slice(&self->token));
         return (struct data_page){.more = true};
     }
     struct gateway_gap gap;
     const bool found = gateway_gaps_first(gaps_of(buf_slice(&self->token)), scan, &gap);
     ASSERT(found);
-    put_missing(w, 5, &gap);
+    put_missing(w, PB_SCAN_RESPONSE_MISSING, &gap);
     if (scan->reverse ? slice_equal(gap.start, scan->start) : reaches_end(&gap, scan)) {
         return (struct data_page){.more = false};
     }

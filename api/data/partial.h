@@ -8,8 +8,14 @@
 #pragma once
 
 #include "api/data/data_internal.h"
+#include "api/proto/lightcone.fields.h"
 
-enum { DATA_PARTIAL = 16, DATA_SHARD_TIMEOUT = 17, DATA_PARTIAL_TOKEN = 18 };  // field numbers
+// ReadRequest uses the same numbers, and has no token.
+enum {
+    DATA_PARTIAL = PB_SCAN_REQUEST_PARTIAL,
+    DATA_SHARD_TIMEOUT = PB_SCAN_REQUEST_SHARD_TIMEOUT_MS,
+    DATA_PARTIAL_TOKEN = PB_SCAN_REQUEST_PARTIAL_TOKEN,
+};
 
 // Decodes these fields in a pass of its own, which other requests do not pay for. `out_token` may
 // be NULL.

@@ -5,9 +5,10 @@
 // The checksum catches mistakes. It is no secret, so every field is validated as well.
 #include "api/data/scan_cursor.h"
 
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/checksum.h"
 
-enum { FORMAT = 1, FIELD_CURSOR = 7, CHECKSUM_SIZE = 8, CURSOR_OVERHEAD = 40 };
+enum { FORMAT = 1, CHECKSUM_SIZE = 8, CURSOR_OVERHEAD = 40 };
 
 struct cursor {
     uint32_t keyspace;
@@ -101,7 +102,7 @@ void data__cursor_put(struct proto_writer *w, const struct data_scan_request *re
     const struct slice bound = scan->reverse ? scan->end : scan->start;
     if (partial_token.size > DATA_CURSOR_GAPS_SIZE_MAX) { partial_token = SLICE_EMPTY; }
     const size_t mark =
-        proto_open(w, FIELD_CURSOR, bound.size + partial_token.size + CURSOR_OVERHEAD);
+        proto_open(w, PB_SCAN_RESPONSE_CURSOR, bound.size + partial_token.size + CURSOR_OVERHEAD);
     if (w->status != STATUS_OK) { return; }
     const size_t at = w->buf->size;
     struct codec_writer body;

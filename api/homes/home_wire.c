@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/homes/home_wire.h"
 
+#include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 
 #include <string.h>
 
-enum { FIELD_OTHERS = 9, FIELD_HOMES = 12, OTHER_OVERHEAD = 24 };
+enum { OTHER_OVERHEAD = 24 };
 
 static enum status describe(const struct home_list *list, enum status st, const char *text,
                             struct err *err) {
@@ -22,9 +23,9 @@ enum status home_wire_refuse(const struct home_list *list, struct home_refs *out
     buf_init(&encoded, 2 * sizeof(out->bytes));
     proto_writer_init(&w, &encoded);
     for (uint32_t i = 0; i < list->homes.count; i++) {
-        const size_t mark = proto_open(&w, FIELD_HOMES, HOME_NAME_SIZE);
-        proto_put_bytes(&w, 1, slice_from_string(list->full_names[i]));
-        proto_put_uint(&w, 2, list->homes.keyspaces[i]);
+        const size_t mark = proto_open(&w, PB_ERROR_DETAIL_HOMES, HOME_NAME_SIZE);
+        proto_put_bytes(&w, PB_HOME_REF_KEYSPACE, slice_from_string(list->full_names[i]));
+        proto_put_uint(&w, PB_HOME_REF_KEYSPACE_ID, list->homes.keyspaces[i]);
         proto_close(&w, mark);
     }
     ASSERT(encoded.size <= sizeof(out->bytes));
@@ -63,10 +64,10 @@ struct slice home_wire_bare_name(struct slice name) {
 
 void home_wire_put_other(struct proto_writer *w, const struct crdt_value *other,
                          const char *region) {
-    const size_t mark = proto_open(w, FIELD_OTHERS, other->value.size + OTHER_OVERHEAD);
-    proto_put_bytes(w, 1, other->value);
-    proto_put_uint(w, 2, other->type);
-    proto_put_bytes(w, 3, slice_from_string(region));
-    proto_put_fixed64(w, 4, other->ts.v);
+    const size_t mark = proto_open(w, PB_READ_ROW_OTHERS, other->value.size + OTHER_OVERHEAD);
+    proto_put_bytes(w, PB_OTHER_VALUE_VALUE, other->value);
+    proto_put_uint(w, PB_OTHER_VALUE_TYPE, other->type);
+    proto_put_bytes(w, PB_OTHER_VALUE_HOME, slice_from_string(region));
+    proto_put_fixed64(w, PB_OTHER_VALUE_TIMESTAMP, other->ts.v);
     proto_close(w, mark);
 }

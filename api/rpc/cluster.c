@@ -4,6 +4,7 @@
 // UNAVAILABLE because another of the client's addresses may still be right.
 #include "api/rpc/cluster.h"
 
+#include "api/proto/lightcone.fields.h"
 #include "api/rpc/metadata.h"
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
@@ -96,10 +97,11 @@ static void on_hello(void *ctx, struct rpc_call *call, struct slice request) {
     buf_init(&response, HELLO_SIZE_MAX);
     proto_writer_init(&w, &response);
     if (own != NULL) {
-        proto_put_bytes(&w, 1, slice_make(own->id, sizeof(own->id)));
-        proto_put_uint(&w, 2, own->node);
-        proto_put_uint(&w, 3, rpc_health_is_serving(server, RPC_DATA_SERVICE));
-        proto_put_bytes(&w, 4, slice_from_string(own->region));
+        proto_put_bytes(&w, PB_HELLO_RESPONSE_CLUSTER_ID, slice_make(own->id, sizeof(own->id)));
+        proto_put_uint(&w, PB_HELLO_RESPONSE_NODE, own->node);
+        proto_put_uint(&w, PB_HELLO_RESPONSE_SERVING,
+                       rpc_health_is_serving(server, RPC_DATA_SERVICE));
+        proto_put_bytes(&w, PB_HELLO_RESPONSE_REGION, slice_from_string(own->region));
     }
     ASSERT(w.status == STATUS_OK);
     rpc_reply(call, buf_slice(&response));

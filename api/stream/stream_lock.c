@@ -3,6 +3,7 @@
 // Acquire runs as a stream of one message, so that its wait can be ended like any stream.
 #include "api/access/access_stamp.h"
 #include "api/data/answers.h"
+#include "api/proto/lightcone.fields.h"
 #include "api/stream/lock_wait.h"
 #include "api/stream/stream_internal.h"
 #include "dataplane/base/assert.h"
@@ -64,9 +65,9 @@ static void wake(void *ctx) {
 static void put_holder(const struct waiter *self, struct proto_writer *w, uint32_t field) {
     if (self->wait.state != LOCK_HELD) { return; }
     const size_t mark = proto_open(w, field, self->wait.holder.size);
-    proto_put_bytes(w, 1, lock_value_owner(&self->wait.holder));
-    proto_put_bytes(w, 2, lock_value_text(&self->wait.holder));
-    proto_put_fixed64(w, 3, self->wait.expires.v);
+    proto_put_bytes(w, PB_LOCK_HOLDER_OWNER, lock_value_owner(&self->wait.holder));
+    proto_put_bytes(w, PB_LOCK_HOLDER_TEXT, lock_value_text(&self->wait.holder));
+    proto_put_fixed64(w, PB_LOCK_HOLDER_EXPIRES_AT, self->wait.expires.v);
     proto_close(w, mark);
 }
 
@@ -76,9 +77,10 @@ static void respond(struct waiter *self, struct hlc_ts token) {
     buf_init(&out, RESPONSE_SIZE_MAX);
     proto_writer_init(&w, &out);
     data_put_header(self->stream.streams->data, &w, &self->certificate);
-    proto_put_fixed64(&w, 2, token.v);
-    proto_put_bytes(&w, 3, slice_make(self->wait.mine.data, self->wait.mine.size));
-    if (token.v == 0) { put_holder(self, &w, 4); }
+    proto_put_fixed64(&w, PB_ACQUIRE_RESPONSE_TOKEN, token.v);
+    proto_put_bytes(&w, PB_ACQUIRE_RESPONSE_VALUE,
+                    slice_make(self->wait.mine.data, self->wait.mine.size));
+    if (token.v == 0) { put_holder(self, &w, PB_ACQUIRE_RESPONSE_HOLDER); }
     const enum status st =
         w.status == STATUS_OK ? rpc_gather(rpc_call_of(self), buf_slice(&out)) : w.status;
     buf_deinit(&out);
@@ -109,7 +111,7 @@ static bool fill_holder(struct stream *stream, struct proto_writer *w) {
     const bool has_news = self->turns != self->wait.turns;
     data_put_header(stream->streams->data, w,
                     is_read ? &self->certificate : &(struct command_certificate){0});
-    put_holder(self, w, 2);
+    put_holder(self, w, PB_OBSERVE_RESPONSE_HOLDER);
     self->turns = self->wait.turns;
     return has_news;
 }
@@ -316,22 +318,31 @@ static void end(struct stream *stream) {
 
 // --- Requests ---
 
+// ObserveRequest has the keyspace and the key under the same numbers as AcquireRequest.
 static enum status decode(struct slice message, bool acquires, struct request *out,
                           struct err *err) {
     struct proto_reader r;
     proto_reader_init(&r, message);
     for (struct proto_field field; proto_next(&r, &field);) {
-        if (field.number == 1) { out->name = proto_get_bytes(&r, &field); }
-        if (field.number == 2) { out->keyspace = proto_get_uint32(&r, &field); }
-        if (field.number == 3) { out->key = proto_get_bytes(&r, &field); }
-        if (field.number == (acquires ? 9 : 4)) { out->hlc.v = proto_get_fixed64(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_KEYSPACE) {
+            out->name = proto_get_bytes(&r, &field);
+        }
+        if (field.number == PB_ACQUIRE_REQUEST_KEYSPACE_ID) {
+            out->keyspace = proto_get_uint32(&r, &field);
+        }
+        if (field.number == PB_ACQUIRE_REQUEST_KEY) { out->key = proto_get_bytes(&r, &field); }
+        if (field.number == (acquires ? PB_ACQUIRE_REQUEST_HLC : PB_OBSERVE_REQUEST_HLC)) {
+            out->hlc.v = proto_get_fixed64(&r, &field);
+        }
         if (!acquires) { continue; }
-        if (field.number == 4) { out->owner = proto_get_bytes(&r, &field); }
-        if (field.number == 5) { out->text = proto_get_bytes(&r, &field); }
-        if (field.number == 6) { out->ttl_ms = proto_get_uint(&r, &field); }
-        if (field.number == 7) { out->wait_ms = proto_get_uint32(&r, &field); }
-        if (field.number == 8) { out->txn = proto_get_bytes(&r, &field); }
-        if (field.number == PROTO_NOTE) { out->note = proto_get_bytes(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_OWNER) { out->owner = proto_get_bytes(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_TEXT) { out->text = proto_get_bytes(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_TTL_MS) { out->ttl_ms = proto_get_uint(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_WAIT_MS) {
+            out->wait_ms = proto_get_uint32(&r, &field);
+        }
+        if (field.number == PB_ACQUIRE_REQUEST_TXN_ID) { out->txn = proto_get_bytes(&r, &field); }
+        if (field.number == PB_ACQUIRE_REQUEST_NOTE) { out->note = proto_get_bytes(&r, &field); }
     }
     if (r.status != STATUS_OK) { return stream__garbage(err); }
     if (out->key.size == 0 || out->key.size > SHARD_USER_KEY_SIZE_MAX) {
