@@ -8,7 +8,7 @@
 
 #include "controlplane/node/node_core.h"
 
-// node_absorb.c
+// node_merge.c
 void node_core__absorb_create(struct node_core *self);
 // Call it after the router is destroyed.
 void node_core__absorb_destroy(struct node_core *self);

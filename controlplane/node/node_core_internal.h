@@ -208,7 +208,7 @@ static inline void node_core__resume(struct node_core *self, enum node_task task
     if (!heap_has(&self->tasks[task].node)) { node_core__schedule(self, task, TIMER_AT_ONCE); }
 }
 
-// node_group.c
+// node_catalog_group.c
 // Tells whether the cluster may be of a version in which the catalogue's group changes.
 bool node_core__may_regroup(const struct node_core *self);
 // Puts the voters of the catalogue into `out`, and returns their number.
@@ -320,11 +320,11 @@ NODISCARD enum status node_core__on_home_status(struct node_core *self, struct n
 // node_home_status.c
 void node_core__home_status_deinit(struct node_core *self);
 
-// node_reopen.c
+// node_topic_reopen.c
 void node_core__reopen_init(struct node_core *self);
 void node_core__reopen_deinit(struct node_core *self);
 void node_core__reopen_turn(struct node_core *self);
-// node_purge.c
+// node_topic_gc.c
 void node_core__purge_init(struct node_core *self);
 void node_core__purge_deinit(struct node_core *self);
 void node_core__purge_turn(struct node_core *self);
@@ -333,12 +333,12 @@ void node_core__purge_turn(struct node_core *self);
 void node_core__seal_on_time(void *ctx);
 void node_core__seal_turn(struct node_core *self);
 
-// node_retain.c
+// node_retention.c
 void node_core__retain_on_time(void *ctx);
 // Returns 0 for a keyspace that keeps all, or is unknown here.
 uint64_t node_core__retention_us(void *ctx, struct slice key);
 
-// node_recover.c
+// node_plan_legacy.c
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
 void node_core__recoveries_end(struct node_core *self);
 

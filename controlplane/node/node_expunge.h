@@ -31,10 +31,10 @@ NODISCARD enum status node_expunge_logs(struct node_expunge *self, struct node_c
 void node_expunge_flush(struct node_expunge *self, struct node_core *core);
 void node_expunge_deinit(struct node_expunge *self);
 
-// node_purge.c: returns whether a shard led here may still have messages of a deleted topic.
+// node_topic_gc.c: returns whether a shard led here may still have messages of a deleted topic.
 bool node_core_is_clearing_topics(const struct node_core *self);
 
-// node_retain.c: proposes `want` as the GC threshold, if this node leads the shard and may do so.
+// node_retention.c: proposes `want` as the GC threshold, if this node leads the shard and may do so.
 // Returns for how many more microseconds the retention period forbids it; UINT64_MAX = forever.
 uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica,
                                  struct hlc_ts want);

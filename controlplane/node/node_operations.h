@@ -9,7 +9,7 @@
 #pragma once
 
 #include "controlplane/node/node_core.h"
-#include "controlplane/operations/operations_why.h"
+#include "controlplane/operations/operations_explain.h"
 
 // Returns the operations with what this node knows at this moment; NULL while they do not run.
 const struct operations *node_core_operations(struct node_core *self);

@@ -10,7 +10,7 @@
 
 struct node_plan;
 
-// node_plan_ask.c
+// node_plan_query.c
 enum { NODE_PLAN_QUESTION = 2, NODE_PLAN_ANSWER };  // the first byte of PEER_RECOVER
 void node_plan__ask(struct node_plan *self);
 // Returns whether the node has neither answered nor been given up.

@@ -10,7 +10,7 @@
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/operations/operations_beat.h"
+#include "controlplane/operations/operations_heartbeat.h"
 
 struct operations;
 

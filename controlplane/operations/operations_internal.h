@@ -8,7 +8,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/operations/operations_why.h"
+#include "controlplane/operations/operations_explain.h"
 #include "dataplane/shard/shard_margin.h"
 
 #define OPERATIONS_SECOND INT64_C(1000000000)
@@ -305,7 +305,7 @@ const struct shard_descriptor *operations__balance(struct operations_survey *sur
                                                    struct operations_plan *out);
 bool operations__is_ordered(const struct catalog_steer *steer, struct shard_id shard);
 
-// --- operations_driver.c ---
+// --- operations_controller.c ---
 struct operations_round {
     struct operations *operations;
     struct operations_survey *survey;
@@ -330,7 +330,7 @@ void operations__describe_merge(const struct operations_survey *survey,
 void operations__record_peaks(struct operations *self);
 void operations__choose_merge(const struct operations_round *round);
 
-// --- operations_why.c ---
+// --- operations_explain.c ---
 // Returns the progress that a live node has reported for the shard, or NULL.
 const char *operations__step(const struct operations *self, struct shard_id shard);
 void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, const char *format,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares the region names of a policy with those of the nodes. An unknown name is usually a typo,
 // so the message lists the known ones.
-#include "controlplane/operations/operations_why.h"
+#include "controlplane/operations/operations_explain.h"
 
 #include <stdio.h>
 #include <string.h>

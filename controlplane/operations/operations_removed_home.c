@@ -2,8 +2,8 @@
 // Decides when a home that was removed by force expires. Its grace period is the operator's chance
 // to restore it, so it runs only while that is possible, and while another home has the data.
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_why.h"
 
 #include <string.h>
 

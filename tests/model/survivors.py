@@ -80,7 +80,7 @@ def free_runs(tiles: list[Tile], keys: range) -> list[range]:
 
 
 def recover(copies: tuple[Shard, ...], intact: set[Shard], catalog: Map, routes: Map, mutant: str) -> list[Tile]:
-    """The algorithm of controlplane/node/node_tiling.c."""
+    """The algorithm of controlplane/node/recovery/node_layout.c."""
     by_log = sorted(copies, key=lambda it: it.step, reverse=mutant != "SHORTEST_LOG")
     tiles: list[Tile] = []
 

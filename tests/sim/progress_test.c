@@ -7,7 +7,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/operations/operations_why.h"
+#include "controlplane/operations/operations_explain.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_merge.h"

@@ -8,8 +8,8 @@
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_load.h"
-#include "controlplane/operations/operations_why.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 
 enum { WORLD_NODES_MAX = 12, WORLD_SHARDS_MAX = 160, WORLD_TEXT_SIZE = 2000 };

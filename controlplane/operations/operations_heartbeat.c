@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A beat is the node's health, then three lists, each behind its count. The load may follow.
-#include "controlplane/operations/operations_beat.h"
+#include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// operations_beat.h - what a node tells all others each second (PEER_BEAT).
+// operations_heartbeat.h - what a node tells all others each second (PEER_BEAT).
 // Invariants: nothing of it is replicated; a beat may be lost, late or repeated.
 // Ownership:  values.
 // Thread:     pure.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides a recovery once the nodes have answered (node_plan_ask.c). Both kinds choose their ranges
+// Decides a recovery once the nodes have answered (node_plan_query.c). Both kinds choose their ranges
 // alike (node_tiling.h). The recovery of the cluster also chooses a catalog, and takes all ranges.
 #include "controlplane/node/node_plan.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// operations_why.h - sentences for operators: what differs and why, and what an order would do.
+// operations_explain.h - sentences for operators: what differs and why, and what an order would do.
 // Invariants: they come from the plans that the driver makes, by what this node knows; nothing
 //             changes.
 // Ownership:  texts are borrowed for the call of the listener.

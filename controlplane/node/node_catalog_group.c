@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_group.c - the catalogue's own group as one node sees it: which nodes vote, and whether a
+// node_catalog_group.c - the catalogue's own group as one node sees it: which nodes vote, and whether a
 // replica of it lives here.
 //
 // The founders are the group only until the catalogue says otherwise. Whether this node is a member
