@@ -4,7 +4,7 @@
 #include "api/admin/admin_access.h"
 
 #include "api/access/access_caller.h"
-#include "controlplane/node/node_grants.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_name.h"

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/admin/admin_internal.h"
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 
 struct admin_access {
     struct catalog_access_change command;

@@ -3,7 +3,7 @@
 #include "api/admin/admin_internal.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/operations/operations_merge.h"
+#include "controlplane/operations/operations.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 // In a request, 0 means unchanged, so each option has a second field that removes it.
 #include "api/admin/admin_options.h"
 
-#include "controlplane/node/node_quota.h"
+#include "controlplane/node/node_limits.h"
 #include "dataplane/base/units.h"
 
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 
 // A founding member: one of the catalogue's group.
 struct join_member {

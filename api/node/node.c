@@ -11,7 +11,7 @@
 #include "api/node/node_internal.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_corruption.h"
-#include "controlplane/node/node_memory.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"

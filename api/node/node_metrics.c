@@ -7,7 +7,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_home_status.h"
-#include "controlplane/node/node_memory.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/memory_shares.h"

@@ -15,7 +15,7 @@
 // answers. So the file is written without a sync, and one that does not decode is forgotten.
 
 #include "api/node/node_internal.h"
-#include "controlplane/catalog/catalog_adopt.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"

@@ -3,8 +3,8 @@
 // peers are admitted before there is a catalog, so the list must outlive a store repair.
 // The flush that confirms a change to the grants also writes the file.
 #include "api/node/node_internal.h"
-#include "controlplane/catalog/catalog_revocation.h"
-#include "controlplane/node/node_grants.h"
+#include "controlplane/catalog/catalog_access.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"

@@ -10,10 +10,10 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_backlog.h"
 #include "controlplane/node/node_detour.h"
-#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_home_status.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_skew.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/tls/tls_keeper.h"
 

@@ -228,15 +228,15 @@ enum catalog_command_kind {
     CATALOG_ALTER_KEYSPACE,
     CATALOG_RETIRE_KEYSPACE,  // from version 7 on; catalog_removal.h
     CATALOG_RECOVER_SHARD,    // likewise; catalog_recover.h
-    CATALOG_CHANGE_ACCESS,    // from version 9 on; catalog_access_change.h
+    CATALOG_CHANGE_ACCESS,    // from version 9 on; catalog_access.h
     CATALOG_DELETE_TOPIC,     // from version 11 on
     CATALOG_COMMAND_KIND_COUNT,
     CATALOG_TAKE_ID = 32,  // from version 6 on; catalog_range.h
     CATALOG_REPORT_SPLIT,
-    CATALOG_REBUILD,              // catalog_rebuild.h
+    CATALOG_REBUILD,              // catalog_recover.h
     CATALOG_MERGE,                // catalog_merge.h
     CATALOG_SET_HOMES,            // catalog_homes.h
-    CATALOG_RECOVER_RANGES = 48,  // from version 12 on, like the next; catalog_adopt.h
+    CATALOG_RECOVER_RANGES = 48,  // from version 12 on, like the next; catalog_recover.h
     CATALOG_REPLACE,
 };
 

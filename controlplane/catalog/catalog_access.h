@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_access.h - grants and tokens as the catalogue holds them, for the checks of calls.
+// catalog_access.h - grants, tokens and revoked certificates, and the command that changes them.
 // Invariants: there are none below cluster version 9; ids are never given twice; no two grants are
 //             alike; a grant names a keyspace that is not erased; no secret is held.
 // Ownership:  as in catalog.h: pointers are valid until the next change.
@@ -8,6 +8,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "dataplane/tls/tls_revocation.h"
 
 enum {
     CATALOG_GRANTS_MAX = 1024,
@@ -74,3 +75,80 @@ const char *catalog_role_name(enum catalog_role role);
 static inline struct slice catalog_grant_prefix(const struct catalog_grant *grant) {
     return slice_make(grant->prefix, grant->prefix_size);
 }
+
+// --- Revocations
+// The revoked certificates, which are stored and sent with the grants.
+// Invariants: there are none below cluster version 12; only a removal makes a certificate valid
+//             again; a later cutoff for root always fits.
+// Ownership:  a list owns its items. That of the catalog is valid until the next change.
+// See:        docs/how-to/tls.md; tests/unit/controlplane/catalog/catalog_access_test.c
+
+#define CATALOG_ROOT_SUBJECT TLS_SUBJECT_USER CATALOG_ROOT
+
+enum { CATALOG_REVOCATIONS_MAX = 1024 };  // and one more for root
+
+struct catalog_revocation {
+    uint64_t id;
+    struct tls_revocation rule;
+    char by[CATALOG_BY_SIZE];
+    struct hlc_ts at;
+};
+
+struct catalog_revocations {
+    uint64_t version;  // of the catalog at the last change; 0 = there was none
+    uint64_t last_id;
+    uint32_t count;
+    struct catalog_revocation *items;  // by id
+};
+
+const struct catalog_revocations *catalog_revocations(const struct catalog *self);
+// Returns NULL for an unknown id.
+const struct catalog_revocation *catalog_revocation(const struct catalog *self, uint64_t id);
+void catalog_revocations_encode(struct codec_writer *w, const struct catalog_revocations *self);
+// The caller frees out->items, also after a failure.
+void catalog_revocations_decode(struct codec_reader *r, struct catalog_revocations *out);
+
+// --- Changes
+// The command that changes grants and tokens, and its receipt.
+// Invariants: it needs cluster version 9; a command takes effect once, however late it is repeated:
+//             its receipt is kept, and a command older than the receipts is refused.
+
+enum { CATALOG_RECEIPTS_MAX = 256 };
+
+// Numbers are stored and sent: append only.
+enum catalog_access_step {
+    CATALOG_GRANT_ADD,          // takes `grant` but for id and version
+    CATALOG_GRANT_REMOVE,       // takes grant.user and grant.id; id 0 = all its grants and tokens
+    CATALOG_TOKEN_CREATE,       // takes `token` but for id and version
+    CATALOG_TOKEN_REVOKE,       // takes token.id
+    CATALOG_TOKEN_RESTORE,      // takes `token` but for its version; needs cluster version 11
+    CATALOG_REVOCATION_ADD,     // takes `revocation` except its id; needs cluster version 12
+    CATALOG_REVOCATION_REMOVE,  // takes `revocation`
+    CATALOG_ACCESS_STEP_COUNT
+};
+
+// CHANGE_ACCESS. Its result is the version of its receipt, with the receipt as the detail.
+struct catalog_access_change {
+    enum catalog_access_step step;
+    uint64_t nonce;  // random; the same in each repeat
+    uint64_t seen;   // the proposer's catalog_version() before the first attempt
+    struct catalog_grant grant;
+    struct catalog_token token;
+    struct catalog_revocation revocation;
+};
+void catalog_access_change_encode(struct codec_writer *w, const struct catalog_access_change *self);
+// Checks the fields (INVALID_ARGUMENT) and the cluster's version (FAILED_PRECONDITION). Applying it
+// may also end NOT_FOUND (keyspace, grant, token), RESOURCE_EXHAUSTED, or FAILED_PRECONDITION when
+// receipts since `seen` are gone.
+NODISCARD enum status catalog_access_change_check(const struct catalog *catalog,
+                                                  const struct catalog_access_change *self,
+                                                  struct err *err);
+
+struct catalog_receipt {
+    uint64_t nonce;
+    uint64_t version;  // of the catalogue after the command
+    uint64_t id;       // of the grant or token; 0 when a user's are all removed
+    uint32_t grants;   // how many were added or removed
+    uint32_t tokens;
+};
+NODISCARD enum status catalog_receipt_decode(struct slice detail, struct catalog_receipt *out);

@@ -4,9 +4,8 @@
 //   RECOVER_RANGES  u8 kind | the lost nodes | u64 digest of the shards that are replaced
 //                   | the new shards, as a delta of a shard map
 //   REPLACE         u8 kind | the whole catalog, as a delta
-#include "controlplane/catalog/catalog_adopt.h"
-
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_adopt_internal.h - what the commands of catalog_adopt.h share with the other files.
-// Invariants: see catalog_adopt.h.
-// Ownership:  see catalog_adopt.h.
+// catalog_adopt_internal.h - what the commands of catalog_recover.h share with the other files.
+// Invariants: see catalog_recover.h.
+// Ownership:  see catalog_recover.h.
 // Thread:     as in catalog.h.
 // See:        controlplane/catalog/README.md
 #pragma once
 
-#include "controlplane/catalog/catalog_adopt.h"
+#include "controlplane/catalog/catalog_recover.h"
 
 struct catalog__recover_ranges {
     struct catalog_gone gone;

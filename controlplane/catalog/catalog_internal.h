@@ -9,12 +9,11 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_adopt_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "controlplane/catalog/catalog_rebuild.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"

@@ -4,9 +4,8 @@
 // win. A range that no replica covers stays a shard of the lost nodes: unavailable, never empty.
 //
 //   REBUILD  u8 kind | the kept shards, as a delta of a shard map | the order
-#include "controlplane/catalog/catalog_rebuild.h"
-
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/assert.h"
 
 void catalog_rebuild_put(struct codec_writer *w, const struct catalog_rebuild *self) {

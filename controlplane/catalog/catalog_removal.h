@@ -67,3 +67,13 @@ bool catalog_node_is_removed(const struct catalog *self, struct node_id id);
 bool catalog_node_is_gone(const struct catalog *self, struct node_id id);
 // Returns the id that the next node gets.
 uint32_t catalog_node_next(const struct catalog *self);
+
+// --- Deleted topics
+// The id that a resent commit uses for a topic that may have been deleted.
+// Invariants: no topic ever has a placeholder id, and even a stale catalog considers it deleted.
+// Ownership:  the keyspace is borrowed.
+// Thread:     pure.
+// See:        docs/internals/protocols/outbox.md; tests/e2e/queue_test.py
+
+// Prefers the first vacated slot. Returns 0 if the keyspace has never deleted a topic.
+uint32_t catalog_topic_placeholder(const struct catalog_keyspace *keyspace);

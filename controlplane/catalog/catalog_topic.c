@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics of the outbox are a part of their keyspace, so they are stored and spread with it.
-#include "controlplane/catalog/catalog_topic.h"
-
 #include "controlplane/catalog/catalog_internal.h"
+#include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/mutant.h"
 
 #include <string.h>

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/node/node_watchdog.h"
 #include "dataplane/port/job.h"
 #include "dataplane/replica/replica_brake.h"

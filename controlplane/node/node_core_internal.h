@@ -8,10 +8,11 @@
 
 #include "controlplane/node/node_core.h"
 #include "controlplane/node/node_corruption.h"
-#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_heard.h"
 #include "controlplane/node/node_recovery_internal.h"
 #include "controlplane/node/node_skew.h"
+#include "controlplane/node/node_stamps.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
 
@@ -108,9 +109,7 @@ struct node_core {
 
     // Streams.
     struct env streams_env;
-    struct node_stamps *stamps;  // by keyspace
-    uint64_t stamps_paid_ns;     // the node has used its share of unique timestamps until then
-    bool stamps_stopped;
+    struct node_stamp_table stamps;
     struct heap timers;
     struct heap task_timers;  // fire before a turn, whereas `timers` fire within it
     struct timer tasks[NODE_TASK_COUNT];
@@ -143,8 +142,6 @@ struct node_core {
     struct node_absorb *absorb;
     struct node_detours *detours;
     uint64_t orphans_due_ns;
-    struct shard_id *absorbed;  // see node_core__note_absorbed
-    uint32_t absorbed_count;
     struct node_erase erase;
     struct node_tombstones *tombstones;  // to drop after this flush; may be NULL
     struct timer flatten_timer;

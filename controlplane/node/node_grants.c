@@ -2,10 +2,9 @@
 // The grants are stored with the rest of the catalog, and the flush that makes them durable also
 // includes a floor. The floor is needed because the catalog can step back: a snapshot may replace a
 // newer copy, and a damaged copy may be replaced from a lagging peer.
-#include "controlplane/node/node_grants.h"
-
 #include "controlplane/catalog/catalog_access.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"

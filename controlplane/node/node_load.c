@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Feeds each finished second of txn/heat to the operations, and searches each hot shard for a split
 // key. node_split.c carries out the split; this file then transfers the right half.
-#include "controlplane/node/node_load.h"
-
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_share.h"
+#include "controlplane/node/node_limits.h"
+#include "controlplane/node/node_operations.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "controlplane/node/node_memory.h"
-
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_limits.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"

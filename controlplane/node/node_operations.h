@@ -10,6 +10,7 @@
 
 #include "controlplane/node/node_core.h"
 #include "controlplane/operations/operations_explain.h"
+#include "controlplane/operations/operations_load.h"
 
 // Returns the operations with what this node knows at this moment; NULL while they do not run.
 const struct operations *node_core_operations(struct node_core *self);
@@ -27,3 +28,23 @@ const char *node_core_clock_fault(struct node_core *self, struct node_id node);
 void node_core_set_free_percent(struct node_core *self, uint32_t percent);
 // Returns how long a deleted keyspace is kept from now on, as of the latest round.
 uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_keyspace *keyspace);
+
+// --- Load
+// Measures the load of the shards that this node leads, and decides which split.
+// Invariants: nothing is measured without config.samples_heat and CLUSTER_VERSION_SHARD_LOAD.
+// Ownership:  results are views, valid until the next turn.
+// See:        docs/internals/protocols/cluster.md; tests/unit/controlplane/node/node_load_test.c
+
+enum { NODE_HOT_SHARDS_MAX = 16 };
+
+struct node_hot_shard {
+    const struct shard_descriptor *shard;
+    uint32_t load_percent;
+    const char *reason;  // why it has not split; see HotShard in lightcone.proto
+    struct slice key;    // the hot key or a recent median; may be empty
+};
+// Lists the hot shards that this node leads, and returns their number.
+uint32_t node_core_hot_shards(const struct node_core *core,
+                              struct node_hot_shard out[NODE_HOT_SHARDS_MAX]);
+// Returns NULL while nothing is measured.
+const struct operations_history *node_core_load_history(const struct node_core *core);

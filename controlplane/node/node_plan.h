@@ -7,7 +7,7 @@
 // See:        docs/internals/protocols/recovery.md; tests/sim/survivors_test.c
 #pragma once
 
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/node/node_tiling.h"
 
 // What a node has said, besides its inventory.

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every node sums the sizes in heartbeats by itself, so no alarm has to be raised or cleared.
-#include "controlplane/node/node_quota.h"
-
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"

@@ -12,10 +12,10 @@
 // - One that was merged away opens if it has a log, since its neighbor may have yet to absorb it.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/node_split.h"
 #include "controlplane/node/node_tombstones.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"

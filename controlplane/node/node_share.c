@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A quiet keyspace may never use the gateways of a greedy one, which learn of it from heartbeats.
-#include "controlplane/node/node_share.h"
-
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"

@@ -9,7 +9,6 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_absorb.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_tombstones.h"
 #include "dataplane/base/mark.h"

@@ -144,7 +144,7 @@ static void send_requests(void *ctx) {
 
 static struct node_stamps *find_or_add(struct node_core *core, uint32_t keyspace) {
     struct node_stamps *self = NULL;
-    HASH_FIND(hh, core->stamps, &keyspace, sizeof(keyspace), self);
+    HASH_FIND(hh, core->stamps.by_keyspace, &keyspace, sizeof(keyspace), self);
     if (self != NULL) { return self; }
     uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
     shard_keyspace_prefix(keyspace, start);
@@ -154,7 +154,7 @@ static struct node_stamps *find_or_add(struct node_core *core, uint32_t keyspace
                                  .used = HLC_MAX,
                                  .timer = {.fire = send_requests, .ctx = self},
                                  .next = bytes_copy(slice_make(start, sizeof(start)))};
-    HASH_ADD(hh, core->stamps, keyspace, sizeof(keyspace), self);
+    HASH_ADD(hh, core->stamps.by_keyspace, keyspace, sizeof(keyspace), self);
     return self;
 }
 
@@ -164,8 +164,8 @@ static bool take_share(struct node_core *core, struct hlc_ts now) {
     const uint64_t limit_us = env_wall_us(core->config.env) + core->hlc.lead_us_max / 2;
     if (hlc_wall_us(now) <= limit_us) { return true; }
     const uint64_t now_ns = env_now(core->config.env);
-    if (core->stamps_paid_ns > now_ns + BURST_NS) { return false; }
-    core->stamps_paid_ns = max_u64(core->stamps_paid_ns, now_ns) +
+    if (core->stamps.paid_ns > now_ns + BURST_NS) { return false; }
+    core->stamps.paid_ns = max_u64(core->stamps.paid_ns, now_ns) +
                            (uint64_t)STAMP_NS * catalog_node_count(core->catalog);
     return true;
 }
@@ -173,7 +173,7 @@ static bool take_share(struct node_core *core, struct hlc_ts now) {
 const char *node_core__may_stamp(void *ctx, uint32_t keyspace, struct replica_slot *out) {
     struct node_core *core = ctx;
     ASSERT(shard_has_records(keyspace));
-    if (core->stamps_stopped ||
+    if (core->stamps.stopped ||
         !catalog_node_slot(core->catalog, core->config.self.id, &out->number)) {
         return "the leader is stopping, or its catalog is out of date; retry";
     }
@@ -203,14 +203,14 @@ static void destroy(struct node_core *core, struct node_stamps *self) {
     if (self->is_probing) { router_cancel(core->router, &self->probe); }
     gateway_tick_cancel(&self->tick);
     timer_stop(&core->timers, &self->timer);
-    HASH_DEL(core->stamps, self);
+    HASH_DEL(core->stamps.by_keyspace, self);
     bytes_unref(self->next);
     bytes_unref(self->end);
     mem_free(self);
 }
 
 void node_core__stamps_refresh(struct node_core *core) {
-    for (struct node_stamps *it = core->stamps, *next = NULL; it != NULL; it = next) {
+    for (struct node_stamps *it = core->stamps.by_keyspace, *next = NULL; it != NULL; it = next) {
         next = it->hh.next;
         if (catalog_keyspace_by_id(core->catalog, it->keyspace) == NULL) { destroy(core, it); }
     }
@@ -223,8 +223,8 @@ void node_core__stamps_refresh(struct node_core *core) {
 }
 
 void node_core__stamps_deinit(struct node_core *core) {
-    core->stamps_stopped = true;
-    while (core->stamps != NULL) {
-        destroy(core, core->stamps);
+    core->stamps.stopped = true;
+    while (core->stamps.by_keyspace != NULL) {
+        destroy(core, core->stamps.by_keyspace);
     }
 }

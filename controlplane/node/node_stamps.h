@@ -12,6 +12,12 @@
 // All nodes must agree on this.
 enum { NODE_STAMPS_WINDOW_US = 5000000 };
 
+struct node_stamp_table {
+    struct node_stamps *by_keyspace;
+    uint64_t paid_ns;  // the node has used its share of unique timestamps until then
+    bool stopped;
+};
+
 // Implements participant_config.may_stamp.
 const char *node_core__may_stamp(void *ctx, uint32_t keyspace, struct replica_slot *out);
 // Call it when the catalog has changed.

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "controlplane/node/node_health.h"
-#include "controlplane/operations/operations_audit.h"
+#include "controlplane/operations/operations_explain.h"
 
 enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
 

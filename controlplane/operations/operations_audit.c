@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Uses the driver's tests, so that reports and repairs agree on what a violation is.
-#include "controlplane/operations/operations_audit.h"
-
+#include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 
 // Tells whether a member other than a read replica is outside the allowed regions.

@@ -5,7 +5,6 @@
 // hides no other.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
 
 #define PERCENT 100.0

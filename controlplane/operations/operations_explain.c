@@ -3,7 +3,6 @@
 // asks, or the sentence that the shard's leader has told in its beat.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/base/units.h"

@@ -65,3 +65,27 @@ uint32_t operations_boot(const struct operations *self, struct node_id node);
 
 // Returns how long a deleted keyspace is kept from now on.
 uint64_t operations_left_ms(const struct operations *self, const struct catalog_keyspace *keyspace);
+
+// --- Policy violations
+// Counts the shards that violate the placement policy of their keyspace.
+// Invariants: a violation counts whether or not it can be repaired; deleted keyspaces have none.
+// Ownership:  the caller owns the struct, which begins zeroed.
+// See:        api/node/node_verdict.h; tests/e2e/verdict_test.py
+
+struct operations_violations {
+    uint32_t count;
+    uint32_t keyspace;  // of the last one
+};
+
+struct operations_audit {
+    struct operations_violations survival;
+    struct operations_violations regions;
+    struct operations_violations readers;  // a read region has no replica
+    struct operations_violations at_risk;  // needlessly depends on one region, but violates no goal
+    struct node_id at_risk_in;             // a node of that region, for the last one
+    enum catalog_survive catalog;  // a goal of a keyspace that the catalogue misses; AUTO = none
+};
+
+// Adds the shards at the positions [begin, end) of the catalogue.
+void operations_audit(const struct operations *self, uint32_t begin, uint32_t end,
+                      struct operations_audit *audit);

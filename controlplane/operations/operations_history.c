@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A shard keeps its start key for life, so the start and lifetime of each shard describe every past
 // shard map. Intervals are numbered from the first recording.
-#include "controlplane/operations/operations_history.h"
-
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/array.h"

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each round derives the next step of a merge from the catalog. Only timers and the last refusal
 // are kept here, so a new catalog leader resumes the merge at any point.
-#include "controlplane/operations/operations_merge.h"
-
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/operations/operations.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"

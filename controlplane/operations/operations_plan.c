@@ -3,7 +3,6 @@
 // best node, and all changes go into one set of targets. Where no node can be had, the unfit voter
 // stays.
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a drain or a decommission would do, and what stands in its way.
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/base/units.h"

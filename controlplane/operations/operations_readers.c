@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Voters come first: an order that changes them copies no data for a read replica, so a repair
 // never waits for a distant region. The next order adds the learner.
-#include "controlplane/operations/operations_readers.h"
-
+#include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>

@@ -2,7 +2,6 @@
 // What a shard is to be like, and how good a set of voters is. The catalogue's own group differs
 // from the shards of keyspaces only in its wish, so one plan serves both.
 #include "controlplane/operations/operations_internal.h"
-#include "controlplane/operations/operations_readers.h"
 #include "dataplane/hlc/hlc_skew.h"
 #include "dataplane/shard/shard_recovery.h"
 

@@ -3,9 +3,9 @@
 // the catalogue, chunks of a snapshot. Input is a row of pieces, each with its size in front, so
 // that one may build on another.
 #include "controlplane/catalog/catalog.h"
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
 #include "tests/unit/txn/apply/apply_fixture.h"

@@ -7,7 +7,7 @@
 // See:        tests/sim/README.md "Grants"
 #pragma once
 
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "tests/sim/actor.h"
 
 enum { SIM_GRANT_COMMANDS_MAX = 400, SIM_GRANT_USERS = 3 };

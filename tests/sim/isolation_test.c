@@ -2,15 +2,15 @@
 // A region restarts behind a partition (docs/internals/protocols/isolated-regions.md). It has no
 // catalog replica and a minority of the clocks. Three of its nodes hold a home and an ordinary
 // keyspace, and the fourth is only a gateway.
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_clock.h"
-#include "controlplane/node/node_grants.h"
 #include "controlplane/node/node_ready.h"
 #include "controlplane/node/node_skew.h"
+#include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "tests/sim/fleet.h"

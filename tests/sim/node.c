@@ -8,7 +8,7 @@
 // finished flush.
 #include "tests/sim/node.h"
 
-#include "controlplane/node/node_share.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"

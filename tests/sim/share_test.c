@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Fair sharing on whole nodes: a gateway learns from heartbeats that another keyspace is active.
-#include "controlplane/node/node_share.h"
+#include "controlplane/node/node_limits.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 #include "txn/gateway/gateway_share.h"

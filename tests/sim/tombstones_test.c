@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nodes drop the tombstones of former shards, and those shards stay removed.
-#include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_tombstones.h"
 #include "tests/sim/merge_fixture.h"

@@ -7,7 +7,7 @@
 #include "api/cli/backup/format/backup_history.h"
 #include "api/cli/backup/format/backup_json.h"
 #include "api/cli/backup/format/backup_log.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"

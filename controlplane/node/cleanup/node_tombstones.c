@@ -4,8 +4,8 @@
 // records the catalog's version, the floor.
 #include "controlplane/node/node_tombstones.h"
 
-#include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_data_repair.h"

@@ -8,11 +8,10 @@
 //
 // A shard keeps its first key for life. A copy whose first key has a newer copy thus takes part
 // in step 2 as a donor: the keys that it claims become new shards. So does every remnant.
-#include "controlplane/node/node_tiling.h"
-
-#include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_tiling.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

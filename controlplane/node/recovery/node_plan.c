@@ -3,9 +3,9 @@
 // alike (node_tiling.h). The recovery of the cluster also chooses a catalog, and takes all ranges.
 #include "controlplane/node/node_plan.h"
 
-#include "controlplane/catalog/catalog_adopt.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_rebuild.h"

@@ -6,7 +6,7 @@
 // A crash before that write loses the plan, so the node plans again for the nodes that it keeps.
 #include "controlplane/node/node_rebuild.h"
 
-#include "controlplane/catalog/catalog_adopt.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"

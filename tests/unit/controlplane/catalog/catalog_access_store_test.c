@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Grants and tokens in the state machine's store: they outlast restarts, and travel by snapshot.
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"

@@ -3,7 +3,6 @@
 // agree. Nodes record the names of their certificates.
 #include "controlplane/catalog/catalog_access.h"
 
-#include "controlplane/catalog/catalog_access_change.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"

@@ -2,9 +2,8 @@
 // Homes in the catalog. After every command, a follower that reads deltas must have the same state.
 #include "controlplane/catalog/catalog_homes.h"
 
-#include "controlplane/catalog/catalog_access_change.h"
+#include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "controlplane/catalog/catalog_rebuild.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"

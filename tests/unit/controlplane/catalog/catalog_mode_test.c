@@ -2,7 +2,7 @@
 // Strict and record keyspaces, timestamp slots and service addresses.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_orders.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_slot.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"

@@ -3,7 +3,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 
 #include "controlplane/catalog/catalog_orders.h"
-#include "controlplane/catalog/catalog_rebuild.h"
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"

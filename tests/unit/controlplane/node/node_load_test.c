@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Splits by load on three nodes in virtual time. Each request costs a millisecond of loop time.
-#include "controlplane/node/node_load.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/mark.h"
 #include "tests/sim/fleet.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The flush that a storage quota requests, on three nodes in virtual time.
-#include "controlplane/node/node_quota.h"
-
 #include "controlplane/catalog/catalog_orders.h"
+#include "controlplane/node/node_limits.h"
 #include "tests/sim/fleet.h"
 
 #include <setjmp.h>

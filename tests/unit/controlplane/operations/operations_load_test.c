@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shard load, leader balancing and the load history, with default settings in virtual time.
+#include "controlplane/operations/operations_load.h"
+
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/operations/operations_history.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/controlplane/operations/operations_world.h"

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The controller aligns, retries, cancels and chooses merges. The test plays the two shards.
-#include "controlplane/operations/operations_merge.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
+#include "controlplane/operations/operations.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Policies, the balance of replicas and leaders, and the rest after an order by hand.
-#include "controlplane/operations/operations_audit.h"
+#include "controlplane/operations/operations_explain.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>

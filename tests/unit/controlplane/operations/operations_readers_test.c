@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Read replicas by policy.
-#include "controlplane/operations/operations_audit.h"
+#include "controlplane/operations/operations_explain.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>

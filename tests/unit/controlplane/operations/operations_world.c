@@ -2,7 +2,7 @@
 // The shards' part is played by reports: no Raft runs here.
 #include "tests/unit/controlplane/operations/operations_world.h"
 
-#include "controlplane/operations/operations_merge.h"
+#include "controlplane/operations/operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

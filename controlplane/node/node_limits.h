@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// node_limits.h - how a node divides memory, storage and throughput.
+// Thread:     the shard loop.
+#pragma once
+
+#include "controlplane/node/node_core.h"
+
+// --- Memory
+// Derives the budgets of a node core from the memory limit, and reports their use.
+// Invariants: the budgets of an owner add up to its share in memory_shares.h.
+// Ownership:  nothing is allocated.
+// See:        docs/internals/protocols/admission.md
+
+// A limit of 0 means that there is none.
+void node_memory_configure(struct node_core_config *config, uint64_t limit_mb);
+// Sets the memory metrics of the owners inside the core.
+void node_memory_publish(struct node_core *core);
+
+// --- Storage quotas
+// Tracks how much of its storage quota each keyspace uses.
+// Invariants: usage is an estimate from heartbeats. It affects only what a leader proposes.
+// Ownership:  the core owns one entry per keyspace with a quota.
+// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+
+// Returns the bytes that count toward the keyspace's quota.
+uint64_t node_quota_used(const struct node_core *self, uint32_t keyspace);
+
+// Recomputes the usage of all quotas. Called about once per second.
+void node_core__quotas_update(struct node_core *self);
+void node_core__quotas_deinit(struct node_core *self);
+// As in participant_config.
+const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
+
+// --- Fair sharing and rate limits
+// Gives the gateway's fair sharing the distances and activity of other nodes, and the gateway its
+// rate limits.
+// Invariants: distances and activity are hints, which affect only how long commits wait.
+// Ownership:  keeps no state.
+// See:        txn/gateway/gateway_share.h
+
+struct operations;
+
+// Turns fair sharing on. `window_size` is as in gateway_share_config.
+void node_core_share_fairly(struct node_core *self, uint64_t window_size);
+// Notes the keyspaces whose leaders report requests. Call it every second.
+void node_core__share_note(struct node_core *self, const struct operations *operations);
+// Copies the rate limits from the catalog. Call it when that changes.
+void node_core__set_rates(struct node_core *self);
