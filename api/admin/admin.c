@@ -8,7 +8,7 @@
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_internal.h"
 #include "api/rpc/admission.h"
-#include "controlplane/node/node_corruption.h"
+#include "controlplane/node/health/node_health.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"

@@ -5,7 +5,7 @@
 
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
-#include "controlplane/node/node_home_change.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"

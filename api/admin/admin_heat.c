@@ -2,8 +2,8 @@
 // admin_heat.c - the names behind the gauges: which shards and keys are busy here, and what is
 // wrong with each shard. A node answers for itself; the command adds the answers up.
 #include "api/admin/admin_internal.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_operations.h"
-#include "controlplane/node/node_survey.h"
 #include "dataplane/loop/clock.h"
 
 enum { HISTORY_RANGES_MAX = 128 };

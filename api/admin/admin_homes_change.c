@@ -4,8 +4,7 @@
 #include "api/admin/admin_fence.h"
 #include "api/admin/admin_homes.h"
 #include "api/rpc/admission.h"
-#include "controlplane/node/node_home_change.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // KeyspaceHomes. A home that does not respond is reported as unreachable, and never fails the call.
 #include "api/admin/admin_homes.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "dataplane/loop/clock.h"
 
 static bool is_selected(const struct admin_call *call, const struct catalog_keyspace *keyspace) {

@@ -2,9 +2,9 @@
 // ClusterUnsafeRecover. A confirmation plans again, and proceeds only if the token is the same.
 #include "api/admin/admin_remains.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/recovery/node_recovery.h"
 
 struct rebuilding {
     struct node_plan plan;  // first

@@ -2,11 +2,11 @@
 // admin_recover.c - a shard without a majority is recovered.
 //
 // A confirmation plans again, and goes on only when the plan has the token that the operator saw.
-// Below cluster version 12 the planner is node_recover.h, and from then on node_plan.h.
+// Below cluster version 12 the planner is node_recovery.h, and from then on node_recovery.h.
 
 #include "api/admin/admin_permit.h"
 #include "api/admin/admin_remains.h"
-#include "controlplane/node/node_recover.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 
@@ -121,8 +121,8 @@ struct salvaging {
 // The recovery of the shard itself if it remains, or else of the first range.
 static const struct node_range *main_range(const struct node_plan *plan) {
     const struct node_range *found = NULL;
-    for (uint32_t i = 0; i < plan->tiling.count; i++) {
-        const struct node_range *it = &plan->tiling.ranges[i];
+    for (uint32_t i = 0; i < plan->layout.count; i++) {
+        const struct node_range *it = &plan->layout.ranges[i];
         if (it->fate != NODE_FATE_RECOVERED) { continue; }
         if (found == NULL || shard_id_equal(it->shard, plan->shard)) { found = it; }
     }
@@ -163,8 +163,8 @@ static void describe_plan(struct salvaging *self) {
     out->keyspace =
         admin__remains(self->call, plan, catalog_keyspace_by_id(plan->catalog, plan->keyspace));
     add_replicas(self, range->copy->shard);
-    const struct shard_descriptor all = {.start = plan->tiling.ranges[0].start,
-                                         .end = plan->tiling.ranges[plan->tiling.count - 1].end};
+    const struct shard_descriptor all = {.start = plan->layout.ranges[0].start,
+                                         .end = plan->layout.ranges[plan->layout.count - 1].end};
     const uint32_t count = catalog_shard_count(plan->catalog);
     out->replaces = admin__alloc(self->call, count * sizeof(*out->replaces));
     for (uint32_t i = 0; i < count; i++) {

@@ -41,8 +41,8 @@ static Lightcone__V1__RangeRemains *range_of(struct admin_call *call,
 }
 
 static bool has_lost_range(const struct node_plan *plan, uint32_t keyspace) {
-    for (uint32_t i = 0; i < plan->tiling.count; i++) {
-        const struct node_range *range = &plan->tiling.ranges[i];
+    for (uint32_t i = 0; i < plan->layout.count; i++) {
+        const struct node_range *range = &plan->layout.ranges[i];
         if (is_of(range, keyspace) && range->fate == NODE_FATE_LOST) { return true; }
     }
     return false;
@@ -67,8 +67,8 @@ Lightcone__V1__KeyspaceRemains *admin__remains(struct admin_call *call,
                                                const struct node_plan *plan,
                                                const struct catalog_keyspace *keyspace) {
     Lightcone__V1__KeyspaceRemains *out = ADMIN_NEW(call, keyspace_remains);
-    const struct node_range *ranges = plan->tiling.ranges;
-    const struct node_range *end = ranges + plan->tiling.count;
+    const struct node_range *ranges = plan->layout.ranges;
+    const struct node_range *end = ranges + plan->layout.count;
     while (ranges != end && !is_of(ranges, keyspace->id)) {
         ranges++;
     }

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/admin/admin_internal.h"
-#include "controlplane/node/node_plan.h"
+#include "controlplane/node/recovery/node_recovery.h"
 
 Lightcone__V1__KeyspaceRemains *admin__remains(struct admin_call *call,
                                                const struct node_plan *plan,

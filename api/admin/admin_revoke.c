@@ -7,7 +7,7 @@
 #include "api/access/access_caller.h"
 #include "api/admin/admin_access.h"
 #include "api/rpc/peer.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/health/node_health.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "dataplane/tls/tls_revoked.h"

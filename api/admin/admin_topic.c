@@ -4,7 +4,7 @@
 #include "api/admin/admin_homes.h"
 #include "api/admin/admin_permit.h"
 #include "api/rpc/admission.h"
-#include "controlplane/node/node_topic_deletion.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 #include "dataplane/loop/clock.h"
 
 #define REOPEN_NS UINT64_C(3000000000)

@@ -18,7 +18,7 @@
 #include "api/rpc/hooks.h"
 #include "api/stream/stream.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"

@@ -8,7 +8,7 @@
 #include "api/node/node_verdict.h"
 #include "api/rpc/admission.h"
 #include "api/rpc/core_init.h"
-#include "controlplane/node/node_ready.h"
+#include "controlplane/node/health/node_health.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/release.h"

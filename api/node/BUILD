@@ -1,5 +1,5 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_binary", "lightcone_cc_library")
-load("//deploy/bazel:moved.bzl", "moved_headers")
+load("//deploy/bazel:moved.bzl", "moved_header", "moved_headers")
 
 package(default_visibility = ["//visibility:public"])
 
@@ -7,17 +7,24 @@ package(default_visibility = ["//visibility:public"])
 lightcone_cc_library(
     name = "node_core",
     hdrs = moved_headers([
-        "controlplane/node/node_backlog.h",
         "controlplane/node/node_clock.h",
         "controlplane/node/node_core.h",
-        "controlplane/node/node_health.h",
         "controlplane/node/node_operations.h",
-        "controlplane/node/node_ready.h",
-        "controlplane/node/node_recover.h",
         "controlplane/node/node_skew.h",
         "controlplane/node/node_split.h",
-        "controlplane/node/node_survey.h",
-    ]),
+    ]) + [moved_header(
+        name,
+        [
+            "controlplane/node/node_core.h",
+            path,
+        ],
+    ) for name, path in {
+        "node_backlog.h": "controlplane/node/health/node_health.h",
+        "node_health.h": "controlplane/node/health/node_health.h",
+        "node_ready.h": "controlplane/node/health/node_health.h",
+        "node_recover.h": "controlplane/node/recovery/node_recovery.h",
+        "node_survey.h": "controlplane/node/health/node_health.h",
+    }.items()],
     visibility = ["//visibility:public"],
     deps = [
         ":node_watchdog",

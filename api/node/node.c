@@ -9,8 +9,8 @@
 
 #include "api/node/node_address.h"
 #include "api/node/node_internal.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
-#include "controlplane/node/node_corruption.h"
 #include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_stored_catalog.h"

@@ -42,7 +42,7 @@ struct node_options {
     uint32_t calls_max;
     uint32_t read_threads;
     uint32_t read_waiting_max;
-    bool rebuilds_log;                      // see node_log_rebuild.h
+    bool rebuilds_log;                      // see node_recovery.h
     uint32_t read_offload_min;              // see participant_config
     struct node_watchdog_config disk;       // 0 = the defaults
     struct replica_brake_limits admission;  // stop 0 = the defaults
@@ -107,7 +107,7 @@ uint32_t node_expected_count(const struct node *self);
 NODISCARD enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *err);
 
 struct node_plan;
-// Loop: commits to rebuilding the cluster, in the turn of the plan (node_rebuild.h).
+// Loop: commits to rebuilding the cluster, in the turn of the plan (node_recovery.h).
 void node_store_rebuild(struct node *self, const struct node_plan *plan);
 // Loop: returns the result of that write, or NULL while it is under way.
 const struct err *node_store_rebuild_result(const struct node *self);

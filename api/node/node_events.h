@@ -8,7 +8,7 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "controlplane/node/node_convergence.h"
+#include "controlplane/node/health/node_health.h"
 
 struct node_condition {
     uint64_t since_ns;   // 0 = it does not hold

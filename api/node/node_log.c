@@ -4,7 +4,7 @@
 // A new node starts with RocksDB too, because it may join a cluster at an older version. It
 // converts the empty store as soon as its identity records a version that allows segments.
 #include "api/node/node_internal.h"
-#include "controlplane/node/node_log_rebuild.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"

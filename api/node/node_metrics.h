@@ -7,8 +7,7 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "controlplane/node/node_backlog.h"
-#include "controlplane/node/node_survey.h"
+#include "controlplane/node/health/node_health.h"
 #include "dataplane/hlc/hlc_drift.h"
 
 struct node_peer_series {

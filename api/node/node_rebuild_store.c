@@ -2,7 +2,7 @@
 // The commit point of a rebuild. The flusher writes the order, as it does all changes of the
 // identity. Former peers stop when they are refused, so that begins only once the order is durable.
 #include "api/node/node_internal.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 

@@ -5,8 +5,8 @@
 // Corruption often stops the process before it can ask its peers, so two empty files in the store
 // carry the decision to the next start. They move into quarantine with it.
 #include "api/node/node_internal.h"
-#include "controlplane/node/node_corruption.h"
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"

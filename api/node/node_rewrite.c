@@ -40,7 +40,7 @@ struct node_rewrite {
     struct err failure;  // of the last job
     bool running;
     enum stage stage;
-    struct node_expunge expunge;
+    struct node_purge purge;
     struct apply_purge_walk walk;
     struct rocksdb_rewrite tables;
     uint64_t log_ticket;
@@ -87,7 +87,7 @@ static void done(struct worker_job *job) {
     }
     self->retry_ns = loop_monotonic_ns() +
                      ((uint64_t)RETRY_NS << min_u64(self->failures++, RETRY_DOUBLINGS_MAX));
-    if (self->stage == STAGE_GARBAGE) { node_expunge_flush(&self->expunge, self->node->core); }
+    if (self->stage == STAGE_GARBAGE) { node_purge_flush(&self->purge, self->node->core); }
 }
 
 static enum status await_job(struct node_rewrite *self, struct err *err) {
@@ -109,9 +109,9 @@ static enum status advance(struct node_rewrite *self, struct err *err) {
     switch (self->stage) {
     case STAGE_SHARDS:
     case STAGE_SHARDS_AGAIN:
-        return node_expunge_shards(&self->expunge, node->core, err);
+        return node_purge_shards(&self->purge, node->core, err);
     case STAGE_LOGS:
-        st = node_expunge_logs(&self->expunge, node->core, err);
+        st = node_purge_logs(&self->purge, node->core, err);
         self->log_ticket = raftlog_ticket(node->log);
         return st;
     case STAGE_LOG_SYNC:
@@ -138,7 +138,7 @@ static bool is_complete(const struct node_rewrite *self) {
 }
 
 static void deinit(struct node_rewrite *self) {
-    node_expunge_deinit(&self->expunge);
+    node_purge_deinit(&self->purge);
     apply_purge_walk_deinit(&self->walk);
     rocksdb_rewrite_deinit(&self->tables);
 }
@@ -168,7 +168,7 @@ static struct node_rewrite *slot_for(struct node *node,
         .node = node,
         .request = *request,
         .walk = {.segment_size = STEP_SIZE},
-        .expunge = {request->scope, .removal_version = request->removal_version}};
+        .purge = {request->scope, .removal_version = request->removal_version}};
     return oldest;
 }
 
@@ -200,7 +200,7 @@ enum status node_rewrite_poll(struct node *node, const struct node_rewrite_reque
         if (st != STATUS_OK) { return st; }
     }
     // While it waits for the other nodes, it may gain a replica that is not ready.
-    return request->rewrites ? STATUS_OK : node_expunge_shards(&self->expunge, node->core, err);
+    return request->rewrites ? STATUS_OK : node_purge_shards(&self->purge, node->core, err);
 }
 
 void node__rewrites_destroy(struct node *self) {

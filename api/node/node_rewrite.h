@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "controlplane/node/node_expunge.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 
 struct node_rewrite_request {
     struct apply_purge_scope scope;

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "api/node/node.h"
-#include "controlplane/node/node_survey.h"
+#include "controlplane/node/health/node_health.h"
 
 enum node_check {
     NODE_CHECK_NODES,

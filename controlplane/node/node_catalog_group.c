@@ -71,7 +71,7 @@ enum status node_core__group_load(struct node_core *self, uint64_t *out_incarnat
     struct log_bounds bounds = {0};
     const enum status read = log->bounds(log->ctx, SHARD_CATALOG, &bounds);
     if (read != STATUS_OK) { return err_set(err, read, "cannot recover the catalog's log"); }
-    self->catalog = catalog_create();
+    self->host.catalog = self->catalog = catalog_create();
     uint64_t incarnation = bounds.hard_state.incarnation;
     if (incarnation == 0 && node_core__is_member(self, self->config.self.id)) { incarnation = 1; }
     *out_incarnation = incarnation > bounds.removed_incarnation ? incarnation : 0;

@@ -8,15 +8,16 @@
 #include "controlplane/node/node_core.h"
 
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"
-#include "controlplane/node/node_last_copy.h"
 #include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_readers.h"
 #include "controlplane/node/node_split.h"
 #include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
-#include "controlplane/node/node_tombstones.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -146,7 +147,7 @@ static void create_table(struct node_core *self) {
         .digest_lag_size = memory_share(MEMORY_BLOCK_CACHE, config->memory_mb) / 4,
         .state_size = state_size,
     };
-    self->table = replica_table_create(&table);
+    self->host.table = self->table = replica_table_create(&table);
 }
 
 static void on_recover(void *ctx, struct shard_id shard, const struct lock_holder *holder) {
@@ -198,7 +199,7 @@ static void create_gateway(struct node_core *self) {
         .heat = self->heat,
         .trace = self->trace,
     };
-    self->participant = participant_create(&participant);
+    self->host.participant = self->participant = participant_create(&participant);
     struct router_config router = {
         .self = self->config.self.id,
         .env = self->config.env,
@@ -215,7 +216,7 @@ static void create_gateway(struct node_core *self) {
         .is_local_reader = node_core__is_local_reader,
         .trace = self->trace,
     };
-    self->router = router_create(&router);
+    self->host.router = self->router = router_create(&router);
     struct gateway_config gateway = {
         .self = self->config.self.id,
         .env = self->config.env,
@@ -234,7 +235,7 @@ static void create_gateway(struct node_core *self) {
         .ctx = self,
         .trace = self->trace,
     };
-    self->gateway = gateway_create(&gateway);
+    self->host.gateway = self->gateway = gateway_create(&gateway);
     apply_on_unforgotten(self->apply, (struct apply_unforgotten_sink){on_unforgotten, self});
 }
 
@@ -284,7 +285,6 @@ static void start_tasks(struct node_core *self) {
         [NODE_TASK_OPERATIONS] = node_core__operations_on_time,
         [NODE_TASK_READ_AGE] = node_core__read_age_on_time,
     };
-    self->flatten_timer = (struct timer){.fire = node_core__flatten, .ctx = self};
     heap_init(&self->task_timers);
     for (enum node_task task = 0; task < NODE_TASK_COUNT; task++) {
         self->tasks[task] = (struct timer){.fire = run[task], .ctx = self};
@@ -301,6 +301,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     struct node_core *self = mem_alloc(sizeof(*self));
     self->config = *config;
     self->started_ns = env_now(config->env);
+    node_core__host_init(self);
     start_tasks(self);
     node_core__detours_create(self);
     node_core__version_init(self);
@@ -314,7 +315,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     node_core__skew_init(self);
     node_core__trace_init(self);
     if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
-    self->apply = apply_create(config->data);
+    self->host.apply = self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
     apply_keep_remnants(self->apply, config->env);
@@ -360,10 +361,6 @@ fail:
 
 void node_core_destroy(struct node_core *self) {
     node_core__recoveries_end(self);
-    timer_stop(&self->timers, &self->rebuild.timer);
-    bytes_unref(self->rebuild.command);
-    timer_stop(&self->timers, &self->erase.timer);
-    timer_stop(&self->timers, &self->flatten_timer);
     timer_stop(&self->timers, &self->status_timer);
     node_core__streams_deinit(self);
     node_core__home_status_deinit(self);
@@ -392,7 +389,7 @@ void node_core_destroy(struct node_core *self) {
     node_core__detours_destroy(self);
     mem_free(self->watches);
     mem_free(self->refused);
-    mem_free(self->tombstones);
+    node_core__host_deinit(self);
     mem_free(self);
 }
 
@@ -549,8 +546,7 @@ void node_core_turn(struct node_core *self) {
         participant_turn(self->participant);
         take_catalog(self);
         node_core__seal_turn(self);
-        node_core__purge_turn(self);
-        node_core__reopen_turn(self);
+        node_cleanup_turn(self);
         node_core__homes_turn(self);
         replica_table_turn(self->table);
         node_core__skew_complete(self);

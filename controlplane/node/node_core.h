@@ -80,7 +80,7 @@ struct node_core_config {
     struct hlc_ts clock_floor;         // timestamps up to here may have been used; HLC_ZERO = none
     struct node_watchdog_config disk;  // thresholds of syncs of the raft log; 0 = the defaults
     struct replica_brake_limits admission;  // stop 0 = the defaults
-    struct catalog_rebuild rebuild;         // the latest durable order (node_rebuild.h)
+    struct catalog_rebuild rebuild;         // the latest durable order (node_recovery.h)
     struct dispatch_limits dispatch;
     struct changes_limits changes;
     struct homes_limits homes;

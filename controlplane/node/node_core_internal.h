@@ -6,13 +6,13 @@
 // See:        controlplane/node/README.md
 #pragma once
 
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/host/node_host.h"
 #include "controlplane/node/node_core.h"
-#include "controlplane/node/node_corruption.h"
-#include "controlplane/node/node_heard.h"
-#include "controlplane/node/node_recovery_internal.h"
 #include "controlplane/node/node_skew.h"
 #include "controlplane/node/node_stamps.h"
 #include "controlplane/node/node_stored_catalog.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/replica/replica_members.h"
 
@@ -34,15 +34,6 @@ struct node_clock_mark {
     uint64_t calls;          // of clients, at the latest check
 };
 
-// How far the sweep for erased keyspaces is.
-struct node_erase {
-    struct timer timer;
-    uint64_t version;   // of the removal that it serves
-    uint32_t position;  // in the list of erased shards
-    uint32_t gap;       // between the keyspaces that are held
-    uint32_t count;     // replicas that went, and have not been logged
-};
-
 // FRONTIER entries of the shards that are led here.
 struct node_retain {
     uint32_t position;  // in the table: the next look begins behind it
@@ -56,16 +47,6 @@ struct node_seal {
     uint32_t position;         // in the table of replicas
     uint32_t left;             // shards still to check
     uint32_t in_flight;
-};
-
-enum node_rebuild_phase { NODE_REBUILD_NONE, NODE_REBUILD_STORING, NODE_REBUILD_RUNNING };
-
-struct node_rebuild {
-    enum node_rebuild_phase phase;
-    struct bytes *command;  // the planned REPLACE; NULL = a crash has lost it
-    bool planning;
-    uint64_t plan_due_ns;
-    struct timer timer;
 };
 
 // Background work. Each task runs once at startup, and then whenever it has been scheduled.
@@ -106,6 +87,7 @@ struct node_core {
     struct router *router;
     struct gateway *gateway;
     struct buf scratch;
+    struct node_host host;
 
     // Streams.
     struct env streams_env;
@@ -121,7 +103,6 @@ struct node_core {
     struct watches range_watches;
 
     struct node_watchdog watchdog;
-    struct node_corruption corruption;
     enum node_disk_state disk;  // what was acted upon
     uint64_t slow_syncs;        // likewise
     bool disk_kept_leaders;     // since their voters were burdened
@@ -141,20 +122,8 @@ struct node_core {
     struct node_splits *splits;
     struct node_absorb *absorb;
     struct node_detours *detours;
-    uint64_t orphans_due_ns;
-    struct node_erase erase;
-    struct node_tombstones *tombstones;  // to drop after this flush; may be NULL
-    struct timer flatten_timer;
     struct node_retain retain;
     struct node_seal seal;
-    struct node_purge *purge;
-    struct node_reopen *reopen;
-    struct node_homes *homes;
-    struct node_recover_call *recoveries;  // that are being planned here
-    struct node_plan *plans;               // likewise
-    struct timer recover_timer;
-    uint64_t infer_due_ns;
-    struct node_rebuild rebuild;
     struct node_grants grants;
     uint64_t told_version;  // of the catalogue: the latest that this node said it holds
     struct node_heard heard[CATALOG_NODES_MAX];
@@ -190,8 +159,6 @@ struct node_core {
     struct node_status_call *status_head;
     struct timer status_timer;  // the earliest deadline of those calls
     uint64_t status_id;
-    struct node_home_entry *home_entries;
-    uint64_t dead_letters;  // in the shards led here, as node_backlog.c last counted them
 };
 
 // Runs the task no later than `at_ns`.
@@ -210,7 +177,6 @@ static inline void node_core__resume(struct node_core *self, enum node_task task
 bool node_core__may_regroup(const struct node_core *self);
 // Puts the voters of the catalogue into `out`, and returns their number.
 uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]);
-bool node_core__is_member(const struct node_core *self, struct node_id node);
 // Creates the catalogue, and loads it when a replica of that incarnation lives here; 0 = none does.
 enum status node_core__group_load(struct node_core *self, uint64_t *out_incarnation,
                                   struct err *err);
@@ -229,8 +195,6 @@ void node_core__operations_init(struct node_core *self);
 void node_core__operations_deinit(struct node_core *self);
 enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body);
 enum replica_fitness node_core__fitness(void *ctx, struct node_id node);
-// Returns the operations as of their latest round.
-const struct operations *node_core__operations(const struct node_core *self);
 // Brings the next round forward.
 void node_core__operations_hurry(struct node_core *self);
 // Measures stalls of the event loop; called at every wakeup.
@@ -285,46 +249,15 @@ void node_core__gossip_on_time(void *ctx);
 enum status node_core__on_catalog(struct node_core *self, struct node_id from, struct slice body);
 
 // node_replicas.c
+// After a change of the catalogue.
+void node_core__take_removals(struct node_core *self);
 // Opens, removes and opens anew what the catalogue says about the replicas of this node.
 void node_core__place_replicas(struct node_core *self);
-// Has the next turn do that for all shards.
-void node_core__place_again(struct node_core *self);
-struct log_bounds node_core__bounds(const struct node_core *self, struct shard_id shard);
-bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
-                           uint64_t incarnation);
 // Uses `fallback`, which may be NULL, if the catalog lacks the shard.
 void node_core__describe_shard(struct node_core *self, struct shard_id shard,
                                const struct shard_descriptor *fallback);
 const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shard,
                                                  uint64_t incarnation);
-
-// node_orphans.c
-void node_core__orphans_check(struct node_core *self);
-enum status node_core__on_orphan(struct node_core *self, struct slice body);
-
-// node_erase.c
-// After a change of the catalogue.
-void node_core__take_removals(struct node_core *self);
-
-// node_homes.c
-void node_core__homes_init(struct node_core *self);
-void node_core__homes_deinit(struct node_core *self);
-void node_core__homes_turn(struct node_core *self);
-struct shard_homes node_core__homes_of(void *ctx, uint32_t keyspace);
-uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan);
-NODISCARD enum status node_core__on_home_status(struct node_core *self, struct node_id from,
-                                                struct slice body);
-// node_home_status.c
-void node_core__home_status_deinit(struct node_core *self);
-
-// node_topic_reopen.c
-void node_core__reopen_init(struct node_core *self);
-void node_core__reopen_deinit(struct node_core *self);
-void node_core__reopen_turn(struct node_core *self);
-// node_topic_gc.c
-void node_core__purge_init(struct node_core *self);
-void node_core__purge_deinit(struct node_core *self);
-void node_core__purge_turn(struct node_core *self);
 
 // node_seal.c
 void node_core__seal_on_time(void *ctx);
@@ -332,12 +265,6 @@ void node_core__seal_turn(struct node_core *self);
 
 // node_retention.c
 void node_core__retain_on_time(void *ctx);
-// Returns 0 for a keyspace that keeps all, or is unknown here.
-uint64_t node_core__retention_us(void *ctx, struct slice key);
-
-// node_plan_legacy.c
-enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body);
-void node_core__recoveries_end(struct node_core *self);
 
 // node_split.c
 void node_core__splits_create(struct node_core *self);
@@ -380,6 +307,6 @@ void node_core__version_end(struct node_core *self);
 // node_status.c
 enum status node_core__on_status(struct node_core *self, struct node_id from, struct slice body);
 
-// node_flatten.c
-// Takes one step, and sets flatten_timer if more are needed.
-void node_core__flatten(void *ctx);
+// node_host.c
+void node_core__host_init(struct node_core *self);
+void node_core__host_deinit(struct node_core *self);

@@ -8,7 +8,7 @@
 // difference. Reports are idempotent, so they are simply repeated until the catalogue shows them.
 
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 

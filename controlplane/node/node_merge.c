@@ -3,9 +3,8 @@
 // until the ABSORB, so that step needs neither the controller nor a catalog quorum.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_last_copy.h"
-#include "controlplane/node/node_rebuild.h"
 #include "controlplane/node/node_split.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

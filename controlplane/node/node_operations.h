@@ -8,6 +8,7 @@
 // See:        controlplane/operations/README.md; tests/cluster/admin/operations_test.py
 #pragma once
 
+#include "controlplane/node/host/node_host.h"
 #include "controlplane/node/node_core.h"
 #include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_load.h"
@@ -17,9 +18,6 @@ const struct operations *node_core_operations(struct node_core *self);
 // Tells whether every node that is heard has told its health; true while the operations do not
 // run.
 bool node_core_has_beats(const struct node_core *self);
-// Returns the sickness and free space of this node, or what another has last reported; all zero
-// when that is unknown.
-struct operations_health node_core_health_of(const struct node_core *self, struct node_id node);
 // Returns false if nodes send no health reports, as below cluster version 6.
 bool node_core_exchanges_health(const struct node_core *self);
 // Returns "quarantined" or "unconfirmed"; NULL if no fault of that node's clock is known.

@@ -6,8 +6,8 @@
 
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_age.h"

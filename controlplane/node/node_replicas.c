@@ -12,11 +12,11 @@
 // - One that was merged away opens if it has a log, since its neighbor may have yet to absorb it.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
+#include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_last_copy.h"
-#include "controlplane/node/node_rebuild.h"
 #include "controlplane/node/node_split.h"
-#include "controlplane/node/node_tombstones.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -343,4 +343,18 @@ const struct shard_descriptor *node_core__wanted(void *ctx, struct shard_id shar
     bool removed = node_core__is_removed(self, at, incarnation) && !MUTANT(TOMBSTONE_IGNORED);
     if (!placed || removed || may_replace_donor(self, at, incarnation)) { return NULL; }
     return node_last_copy_save(self, shard) ? at : NULL;  // an older incarnation is about to go
+}
+
+void node_core__take_removals(struct node_core *self) {
+    for (uint32_t i = self->heard_count; i > 0; i--) {
+        if (!catalog_node_is_removed(self->catalog, self->heard[i - 1].node)) { continue; }
+        self->heard[i - 1] = self->heard[--self->heard_count];
+    }
+    for (uint32_t i = self->support.peer_count; i > 0; i--) {
+        const struct node_id node = self->support.peers[i - 1].node;
+        if (!catalog_node_is_removed(self->catalog, node)) { continue; }
+        replica_table_remove_peer(self->table, node);
+        hlc_skew_remove_peer(&self->skew, node.v);
+    }
+    node_erase_check(self);
 }

@@ -3,7 +3,6 @@
 // what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_expunge.h"
 #include "controlplane/node/node_readers.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"

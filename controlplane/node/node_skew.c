@@ -58,7 +58,7 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
 // A voter of the catalog stays eligible while it is marked dead: the marks of several may be out
 // of date at once, and would leave one wrong clock as the majority.
 static bool is_eligible(const struct node_core *self, struct node_id node) {
-    if (catalog_rebuild_is_former(&self->config.rebuild, node)) { return false; }
+    if (catalog_rebuild_is_former(node_recovery_order(self), node)) { return false; }
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known == NULL) { return node_core__is_member(self, node); }
     if (known->state != CATALOG_NODE_DEAD) { return known->state != CATALOG_NODE_DECOMMISSIONED; }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Composes what serves streams: the side of the replicas, and that of the gateway. The two speak by
 // peer messages, also within this node, where a letter waits for the next firing of the timers.
+#include "controlplane/node/cleanup/node_cleanup.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/memory_shares.h"
@@ -132,15 +134,13 @@ void node_core__streams_init(struct node_core *self) {
         .ctx = self,
         .gateway = self->gateway,
     };
-    node_core__purge_init(self);
-    node_core__reopen_init(self);
-    node_core__homes_init(self);
+    node_cleanup_start(self);
+    node_core__homes_init(self, &self->range_watches, self->config.homes);
 }
 
 void node_core__streams_deinit(struct node_core *self) {
     node_core__homes_deinit(self);
-    node_core__reopen_deinit(self);
-    node_core__purge_deinit(self);
+    node_cleanup_stop(self);
     watches_deinit(&self->range_watches);
     subscriptions_deinit(&self->subscriptions);
 }

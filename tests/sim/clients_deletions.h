@@ -6,7 +6,7 @@
 // See:        tests/sim/README.md; docs/internals/protocols/outbox.md
 #pragma once
 
-#include "controlplane/node/node_topic_deletion.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 #include "tests/sim/actor.h"
 
 enum { SIM_DOOMED_TOPIC = 4, SIM_DELETION_ROUNDS = 16 };

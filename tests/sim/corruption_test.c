@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whole nodes with unreadable log entries, a corrupt data store, or no log at all.
-#include "controlplane/node/node_corruption.h"
-#include "controlplane/node/node_data_repair.h"
-#include "controlplane/node/node_log_rebuild.h"
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_operations.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"

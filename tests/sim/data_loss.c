@@ -2,7 +2,7 @@
 // Replaces a node's data store with an empty one, as after corruption.
 #include "tests/sim/data_loss.h"
 
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"

@@ -3,7 +3,7 @@
 // Invariants: it happens only where the daemon would do so, and within the damage budget.
 // Ownership:  the node owns its stores.
 // Thread:     confined to the world.
-// See:        controlplane/node/node_data_repair.h
+// See:        controlplane/node/recovery/node_recovery.h
 #pragma once
 
 #include "tests/sim/node.h"

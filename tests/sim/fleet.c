@@ -5,7 +5,7 @@
 
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"

@@ -37,15 +37,15 @@ void fleet_plan_deinit(struct fleet_plan *self) {
 
 uint32_t fleet_plan_count(const struct fleet_plan *self, enum node_fate fate) {
     uint32_t count = 0;
-    for (uint32_t i = 0; i < self->plan.tiling.count; i++) {
-        count += self->plan.tiling.ranges[i].fate == fate;
+    for (uint32_t i = 0; i < self->plan.layout.count; i++) {
+        count += self->plan.layout.ranges[i].fate == fate;
     }
     return count;
 }
 
 const struct node_range *fleet_plan_range(const struct fleet_plan *self, struct slice key) {
-    for (uint32_t i = 0; i < self->plan.tiling.count; i++) {
-        const struct node_range *it = &self->plan.tiling.ranges[i];
+    for (uint32_t i = 0; i < self->plan.layout.count; i++) {
+        const struct node_range *it = &self->plan.layout.ranges[i];
         if (slice_compare(bytes_slice(it->start), key) <= 0 &&
             slice_compare(key, bytes_slice(it->end)) < 0) {
             return it;

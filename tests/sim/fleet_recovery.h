@@ -6,7 +6,7 @@
 // See:        tests/sim/README.md "Fleets"
 #pragma once
 
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "tests/sim/fleet.h"
 
 struct fleet_plan {

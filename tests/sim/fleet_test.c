@@ -7,7 +7,7 @@
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_recover.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"

@@ -3,7 +3,7 @@
 // a home that opens too early lacks the last write.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"

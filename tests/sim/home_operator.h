@@ -7,7 +7,7 @@
 // See:        tests/sim/homes.md
 #pragma once
 
-#include "controlplane/node/node_home_change.h"
+#include "controlplane/node/homes/node_homes.h"
 #include "tests/sim/clients.h"
 
 struct sim_home_operator {

@@ -2,10 +2,8 @@
 // A node returns with outdated replicas, after the shards that now have their keys were lost.
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_data_repair.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_last_copy.h"
-#include "controlplane/node/node_ready.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "storage/mvcc/mvcc.h"

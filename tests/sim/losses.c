@@ -208,7 +208,7 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
     (void)text;
     self->planner = NULL;
     if (st != STATUS_OK) { return; }
-    SIM_NOTE(self->world, planner, SIM_TRACE_FAULT, "recover", plan->shard.v, plan->tiling.count,
+    SIM_NOTE(self->world, planner, SIM_TRACE_FAULT, "recover", plan->shard.v, plan->layout.count,
              0);
     struct codec_writer w = writer(self);
     codec_put_raw(&w, buf_slice(&plan->command));

@@ -8,8 +8,7 @@
 // See:        tests/sim/README.md "Faults"
 #pragma once
 
-#include "controlplane/node/node_plan.h"
-#include "controlplane/node/node_recover.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "tests/sim/clients.h"
 
 struct sim_losses {

@@ -4,7 +4,7 @@
 
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/replica/replica_merge.h"
 

@@ -3,9 +3,8 @@
 // node 4 leads them. The catalog is on nodes 1 to 3, and node 2 leads it.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_ready.h"
-#include "controlplane/node/node_recover.h"
-#include "controlplane/node/node_survey.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "tests/sim/fleet_recovery.h"

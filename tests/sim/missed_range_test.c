@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two voters miss different splits and merges, and must still hold a copy of each key between them.
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"

@@ -2,7 +2,7 @@
 // The shard RIGHT merges into LEFT while nodes crash, lag and lose messages. Node 1 leads LEFT and
 // the catalog, and node 2 leads RIGHT.
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/node/node_data_repair.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"

@@ -3,9 +3,8 @@
 #include "tests/sim/survivors.h"
 
 #include "controlplane/catalog/catalog_settings.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_recover.h"
-#include "controlplane/node/node_survey.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_merge.h"
 #include "storage/mvcc/mvcc.h"
@@ -24,7 +23,7 @@ static void test_a_survivor_that_missed_splits_brings_its_range_back(void **stat
     put_all(2, 2);
     lose(GONE({4}, {5}));
     recover(2, holder(2, 2)->id.v, GONE({4}, {5}));
-    assert_int_equal(plan.plan.tiling.count, 1);
+    assert_int_equal(plan.plan.layout.count, 1);
     recover(2, RIGHT, GONE({4}, {5}));
     expect_values((uint64_t[]){1, 1, 1, 1});
     split(1);
@@ -49,8 +48,8 @@ static void test_a_copy_is_complete_until_its_last_applied_write(void **state) {
     fleet_stop(fleet, 1);
     lose(GONE({4}, {5}));
     OK(fleet_plan(fleet, 2, (struct shard_id){LEFT}, GONE({4}, {5}), &plan));
-    assert_int_equal(plan.plan.tiling.ranges[0].fate, NODE_FATE_RECOVERED);
-    assert_false(hlc_before(plan.plan.tiling.ranges[0].copy->closed, written));
+    assert_int_equal(plan.plan.layout.ranges[0].fate, NODE_FATE_RECOVERED);
+    assert_false(hlc_before(plan.plan.layout.ranges[0].copy->closed, written));
 }
 
 // The middle third has moved to healthy nodes, so the survivor keeps the keys on both sides of it.

@@ -3,7 +3,7 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_tombstones.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 #include "tests/sim/merge_fixture.h"
 
 #include <setjmp.h>

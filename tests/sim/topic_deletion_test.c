@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topic deletion on simulated nodes, with something happening between its steps.
 #include "controlplane/catalog/catalog_merge.h"
+#include "controlplane/node/cleanup/node_cleanup.h"
 #include "controlplane/node/node_split.h"
-#include "controlplane/node/node_topic_deletion.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"

@@ -4,35 +4,36 @@
 // add it. The usual rule then removes it (node_core__is_removed).
 //
 //   PEER_ORPHAN  varint shard | varint incarnation
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/cleanup/node_cleanup_internal.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 
 #define CHECK_NS UINT64_C(1000000000)
 
 static void ask_members(void *ctx, struct replica *replica) {
-    struct node_core *self = ctx;
+    const struct node_host *host = node_host(ctx);
     const uint64_t incarnation = replica_incarnation(replica);
-    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+    const struct shard_descriptor *at = catalog_shard(host->catalog, replica_shard(replica));
     if (at == NULL || incarnation <= at->config_epoch) { return; }
-    struct codec_writer w = codec_rewrite(&self->scratch);
+    struct codec_writer w = codec_rewrite(host->scratch);
     codec_put_varint(&w, at->id.v);
     codec_put_varint(&w, incarnation);
     ASSERT(w.status == STATUS_OK);
     for (uint32_t i = 0; i < at->replica_count; i++) {
-        if (node_id_equal(at->replicas[i].node, self->config.self.id)) { continue; }
-        env_send(self->config.env, at->replicas[i].node, PEER_ORPHAN, buf_slice(&self->scratch));
+        if (node_id_equal(at->replicas[i].node, host->id)) { continue; }
+        env_send(host->env, at->replicas[i].node, PEER_ORPHAN, buf_slice(host->scratch));
     }
 }
 
 void node_core__orphans_check(struct node_core *self) {
-    const uint64_t now_ns = env_now(self->config.env);
-    if (now_ns < self->orphans_due_ns ||
-        !env_has_version(self->config.env, CLUSTER_VERSION_ORPHANS)) {
+    const struct node_host *host = node_host(self);
+    const uint64_t now_ns = env_now(host->env);
+    if (now_ns < host->cleanup->orphans_due_ns ||
+        !env_has_version(host->env, CLUSTER_VERSION_ORPHANS)) {
         return;
     }
-    self->orphans_due_ns = now_ns + CHECK_NS;
-    replica_table_each(self->table, ask_members, self);
+    host->cleanup->orphans_due_ns = now_ns + CHECK_NS;
+    replica_table_each(host->table, ask_members, self);
 }
 
 enum status node_core__on_orphan(struct node_core *self, struct slice body) {
@@ -41,8 +42,8 @@ enum status node_core__on_orphan(struct node_core *self, struct slice body) {
     const struct shard_id shard = {codec_get_varint(&r)};
     const uint64_t incarnation = codec_get_varint(&r);
     if (codec_finish(&r) != STATUS_OK) { return STATUS_CORRUPT; }
-    struct replica *replica = replica_table_find(self->table, shard);
-    const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
+    struct replica *replica = replica_table_find(node_host(self)->table, shard);
+    const struct shard_descriptor *at = catalog_shard(node_host(self)->catalog, shard);
     if (replica == NULL || !replica_is_leader(replica) || at == NULL || at->target_count > 0 ||
         node_core_is_rebuilding(self)) {
         return STATUS_OK;

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A GC threshold is closed, so the entry that set it follows every commit up to that timestamp.
 // A log that is truncated to its last entry afterward holds none of them.
-#include "controlplane/node/node_expunge.h"
-
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/cleanup/node_cleanup_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/units.h"
@@ -12,17 +10,17 @@
 
 enum { FLUSH_PAUSE_NS = 250000000, FLUSH_DOUBLINGS_MAX = 7 };
 
-struct node_expunge_log {
+struct node_purge_log {
     struct shard_id shard;
     uint64_t last_index;
 };
 
-void node_expunge_flush(struct node_expunge *self, struct node_core *core) {
-    const uint64_t now_ns = env_now(core->config.env);
+void node_purge_flush(struct node_purge *self, struct node_core *core) {
+    const uint64_t now_ns = env_now(node_host(core)->env);
     if (now_ns < self->flush_due_ns) { return; }
     self->flush_due_ns =
         now_ns + ((uint64_t)FLUSH_PAUSE_NS << min_u64(self->flushes++, FLUSH_DOUBLINGS_MAX));
-    core->wants_flush = true;
+    node_host_request_flush(core);
 }
 
 static enum status wait_for(struct err *err, struct shard_id shard, const char *reason) {
@@ -30,11 +28,13 @@ static enum status wait_for(struct err *err, struct shard_id shard, const char *
 }
 
 // Returns NULL for a key outside the scope.
-static const struct catalog_keyspace *keyspace_of(const struct node_expunge *self,
+static const struct catalog_keyspace *keyspace_of(const struct node_purge *self,
                                                   const struct node_core *core, struct slice key) {
     for (uint32_t i = 0; i < self->scope.count && key.size >= SHARD_KEYSPACE_PREFIX_SIZE; i++) {
         const uint32_t id = self->scope.keyspaces[i];
-        if (id == shard_keyspace_of(key)) { return catalog_keyspace_by_id(core->catalog, id); }
+        if (id == shard_keyspace_of(key)) {
+            return catalog_keyspace_by_id(node_host(core)->catalog, id);
+        }
     }
     return NULL;
 }
@@ -43,13 +43,13 @@ static enum status raise_threshold(struct node_core *core, struct replica *repli
                                    const struct catalog_keyspace *keyspace, struct hlc_ts want,
                                    struct err *err) {
     const struct shard_id id = replica_shard(replica);
-    const struct apply_purge_shard shard = apply_purge_shard(core->apply, id);
+    const struct apply_purge_shard shard = apply_purge_shard(node_host(core)->apply, id);
     const struct command_held *held = shard.held;
     if (shard.has_snapshot) { return wait_for(err, id, "is receiving a snapshot"); }
     if (!hlc_before(held->gc, want)) { return STATUS_OK; }
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
-        if (hlc_before(pin->at, want) && hlc_wall_us(pin->until) >= node_core_wall_us(core)) {
+        if (hlc_before(pin->at, want) && hlc_wall_us(pin->until) >= node_host_wall_us(core)) {
             return err_set(err, STATUS_UNAVAILABLE,
                            "pin %016" PRIx64 " (%s) keeps the history of %s; let its owner catch "
                            "up, or use `lightcone pin release`",
@@ -73,18 +73,19 @@ static enum status raise_threshold(struct node_core *core, struct replica *repli
         left_us == UINT64_MAX ? "forever" : units_format(keyspace->retention_ms, UNITS_MS, text));
 }
 
-static enum status check_leftovers(const struct node_expunge *self, struct node_core *core,
+static enum status check_leftovers(const struct node_purge *self, struct node_core *core,
                                    struct err *err) {
-    if (core->erase.version < self->removal_version) {
+    const struct node_host *host = node_host(core);
+    if (host->cleanup->erase.version < self->removal_version) {
         return err_set(err, STATUS_UNAVAILABLE, "its copy of the catalog is out of date");
     }
-    if (node_core_is_erasing(core)) {
+    if (node_erase_is_running(core)) {
         return err_set(err, STATUS_UNAVAILABLE, "removing the replicas of erased keyspaces");
     }
     struct shard_id id;
-    for (uint32_t i = 0; (id = apply_ranged_at(core->apply, i)).v != 0; i++) {
-        if (replica_table_find(core->table, id) == NULL &&
-            keyspace_of(self, core, apply_range(core->apply, id).start) != NULL) {
+    for (uint32_t i = 0; (id = apply_ranged_at(host->apply, i)).v != 0; i++) {
+        if (replica_table_find(host->table, id) == NULL &&
+            keyspace_of(self, core, apply_range(host->apply, id).start) != NULL) {
             return wait_for(err, id,
                             "has left a copy of its rows; if this lasts, replace the node");
         }
@@ -92,12 +93,12 @@ static enum status check_leftovers(const struct node_expunge *self, struct node_
     return STATUS_OK;
 }
 
-enum status node_expunge_shards(struct node_expunge *self, struct node_core *core,
-                                struct err *err) {
+enum status node_purge_shards(struct node_purge *self, struct node_core *core, struct err *err) {
+    const struct node_host *host = node_host(core);
     enum status st = check_leftovers(self, core, err);
     bool is_flushed = true;
-    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        struct replica *replica = replica_table_at(core->table, i);
+    for (uint32_t i = 0; i < replica_table_count(host->table); i++) {
+        struct replica *replica = replica_table_at(host->table, i);
         const struct catalog_keyspace *keyspace =
             keyspace_of(self, core, bytes_slice(replica_descriptor(replica)->start));
         if (keyspace == NULL) { continue; }
@@ -105,33 +106,33 @@ enum status node_expunge_shards(struct node_expunge *self, struct node_core *cor
             st = STATUS_UNAVAILABLE;
         }
         const struct apply_purge_shard shard =
-            apply_purge_shard(core->apply, replica_shard(replica));
+            apply_purge_shard(host->apply, replica_shard(replica));
         is_flushed &= !hlc_before(shard.filter_gc, self->scope.before);
-        if (shard.has_snapshot) { node_expunge_flush(self, core); }  // drops an abandoned one
+        if (shard.has_snapshot) { node_purge_flush(self, core); }  // drops an abandoned one
     }
     if (st != STATUS_OK || is_flushed) { return st; }
-    node_expunge_flush(self, core);
+    node_purge_flush(self, core);
     return err_set(err, STATUS_UNAVAILABLE, "flushing the store");
 }
 
 static void add_log(void *ctx, struct shard_id shard, const struct log_bounds *bounds) {
-    struct node_expunge *self = ctx;
+    struct node_purge *self = ctx;
     ARRAY_RESERVE(self->logs, self->log_count, self->log_capacity, 16);
-    self->logs[self->log_count++] = (struct node_expunge_log){shard, bounds->last_index};
+    self->logs[self->log_count++] = (struct node_purge_log){shard, bounds->last_index};
 }
 
 // All logs count: a prepare names keys of other keyspaces, and a closed log has no known keyspace.
-enum status node_expunge_logs(struct node_expunge *self, struct node_core *core, struct err *err) {
-    if (!self->has_listed) { raftlog_each(core->config.log, add_log, self); }
+enum status node_purge_logs(struct node_purge *self, struct node_core *core, struct err *err) {
+    if (!self->has_listed) { raftlog_each(node_host(core)->log, add_log, self); }
     self->has_listed = true;
     for (; self->log_count > 0; self->log_count--) {
-        const struct node_expunge_log *log = &self->logs[self->log_count - 1];
+        const struct node_purge_log *log = &self->logs[self->log_count - 1];
         const struct log_bounds bounds = node_core__bounds(core, log->shard);
-        const bool is_open = replica_table_find(core->table, log->shard) != NULL;
+        const bool is_open = replica_table_find(node_host(core)->table, log->shard) != NULL;
         if (bounds.trim_index + is_open >= min_u64(log->last_index, bounds.last_index)) {
             continue;
         }
-        node_expunge_flush(self, core);
+        node_purge_flush(self, core);
         return wait_for(err, log->shard,
                         is_open ? "keeps its Raft log until all its replicas have caught up"
                                 : "has left its Raft log; if this lasts, replace the node");
@@ -139,6 +140,6 @@ enum status node_expunge_logs(struct node_expunge *self, struct node_core *core,
     return STATUS_OK;
 }
 
-void node_expunge_deinit(struct node_expunge *self) {
+void node_purge_deinit(struct node_purge *self) {
     mem_free(self->logs);
 }

@@ -2,14 +2,11 @@
 // Tombstones are chosen before a flush and dropped after it, so a crash cannot undo the reasons.
 // A node can still lose its catalog, and get an older one from a lagging peer. So the log first
 // records the catalog's version, the floor.
-#include "controlplane/node/node_tombstones.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_data_repair.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/cleanup/node_cleanup_internal.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_merge.h"
@@ -34,14 +31,14 @@ static uint64_t floor_of(const struct node_core *core) {
 }
 
 static bool is_old(const struct node_core *core, struct shard_id shard) {
-    const uint64_t next = catalog_shard_next(core->catalog);
+    const uint64_t next = catalog_shard_next(node_host(core)->catalog);
     return shard.v < next && next - shard.v > NODE_TOMBSTONES_RECENT_IDS;
 }
 
 bool node_tombstones_catalog_is_stale(struct node_core *core) {
     const uint64_t floor = floor_of(core);
-    return floor == UINT64_MAX ? !node_core_was_confirmed(core)
-                               : catalog_version(core->catalog) < floor;
+    return floor == UINT64_MAX ? !node_host_was_confirmed(core)
+                               : catalog_version(node_host(core)->catalog) < floor;
 }
 
 bool node_tombstones_may_be_dropped(const struct node_core *core, struct shard_id shard) {
@@ -50,8 +47,8 @@ bool node_tombstones_may_be_dropped(const struct node_core *core, struct shard_i
 
 static bool is_obsolete(const struct node_core *core, struct shard_id shard) {
     if (!is_old(core, shard)) { return false; }
-    return (catalog_shard(core->catalog, shard) == NULL &&
-            catalog_absorbed(core->catalog, shard) == NULL) ||
+    return (catalog_shard(node_host(core)->catalog, shard) == NULL &&
+            catalog_absorbed(node_host(core)->catalog, shard) == NULL) ||
            MUTANT(PRUNES_LISTED);
 }
 
@@ -67,22 +64,23 @@ static bool collect(void *ctx, struct shard_id shard) {
 // then has the SPLIT of a former shard left to apply. Erased keyspaces do not count: whatever they
 // split off is erased too.
 static bool matches_catalog(struct node_core *core) {
-    if (core->catalog_dirty || node_core_is_rebuilding(core) ||
+    const struct node_host *host = node_host(core);
+    if (node_host_catalog_is_dirty(core) || node_core_is_rebuilding(core) ||
         node_tombstones_catalog_is_stale(core)) {
         return false;
     }
-    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        const struct shard_descriptor *it = replica_descriptor(replica_table_at(core->table, i));
-        if (catalog_shard(core->catalog, it->id) == NULL &&
-            !catalog_key_is_erased(core->catalog, bytes_slice(it->start))) {
+    for (uint32_t i = 0; i < replica_table_count(host->table); i++) {
+        const struct shard_descriptor *it = replica_descriptor(replica_table_at(host->table, i));
+        if (catalog_shard(host->catalog, it->id) == NULL &&
+            !catalog_key_is_erased(host->catalog, bytes_slice(it->start))) {
             return false;
         }
     }
     struct shard_id id;
-    for (uint32_t i = 0; (id = apply_ranged_at(core->apply, i)).v != 0; i++) {
-        if (replica_table_find(core->table, id) == NULL && !shard_is_remnant(id) &&
-            !replica_table_is_retiring(core->table, id) &&
-            !catalog_key_is_erased(core->catalog, apply_range(core->apply, id).start)) {
+    for (uint32_t i = 0; (id = apply_ranged_at(host->apply, i)).v != 0; i++) {
+        if (replica_table_find(host->table, id) == NULL && !shard_is_remnant(id) &&
+            !replica_table_is_retiring(host->table, id) &&
+            !catalog_key_is_erased(host->catalog, apply_range(host->apply, id).start)) {
             return false;
         }
     }
@@ -90,41 +88,44 @@ static bool matches_catalog(struct node_core *core) {
 }
 
 bool node_tombstones_flush_begin(struct node_core *core) {
+    const struct node_host *host = node_host(core);
     // An earlier release would ignore the floor, and may recover from an older catalog.
-    if (!env_has_version(core->config.env, CLUSTER_VERSION_TOMBSTONE_GC)) { return false; }
-    if (core->tombstones != NULL) { return !core->tombstones->is_flushed; }
+    if (!env_has_version(host->env, CLUSTER_VERSION_TOMBSTONE_GC)) { return false; }
+    if (host->cleanup->tombstones != NULL) { return !host->cleanup->tombstones->is_flushed; }
     struct node_tombstones found = {.core = core};
-    raftlog_each_removed(core->config.log, collect, &found);
+    raftlog_each_removed(host->log, collect, &found);
     if (found.count < NODE_TOMBSTONES_BATCH ||
         (!matches_catalog(core) && !MUTANT(PRUNES_BEFORE_SPLIT))) {
         return false;
     }
-    core->tombstones = mem_alloc(sizeof(found) + found.count * sizeof(struct shard_id));
-    *core->tombstones =
-        (struct node_tombstones){core, catalog_version(core->catalog), .capacity = found.count};
-    raftlog_each_removed(core->config.log, collect, core->tombstones);
+    host->cleanup->tombstones = mem_alloc(sizeof(found) + found.count * sizeof(struct shard_id));
+    *host->cleanup->tombstones =
+        (struct node_tombstones){core, catalog_version(host->catalog), .capacity = found.count};
+    raftlog_each_removed(host->log, collect, host->cleanup->tombstones);
     return true;
 }
 
 void node_tombstones_flush_done(struct node_core *core, bool flushed) {
-    struct node_tombstones *self = core->tombstones;
+    const struct node_host *host = node_host(core);
+    struct node_tombstones *self = host->cleanup->tombstones;
     if (self == NULL || self->is_flushed || (!flushed && !MUTANT(PRUNES_UNFLUSHED))) { return; }
-    const struct log_store *log = raftlog_store(core->config.log);
-    raftlog_forget(core->config.log, FLOOR_ID);  // a corrupt floor would stay the highest
+    const struct log_store *log = raftlog_store(host->log);
+    raftlog_forget(host->log, FLOOR_ID);  // a corrupt floor would stay the highest
     log->remove(log->ctx, FLOOR_ID, self->version);
     self->is_flushed = true;
 }
 
 void node_tombstones_drop_batch(struct node_core *core) {
-    struct node_tombstones *self = core->tombstones;
+    const struct node_host *host = node_host(core);
+    struct node_tombstones *self = host->cleanup->tombstones;
     if (self == NULL || !self->is_flushed) { return; }
     for (uint32_t i = 0; i < NODE_TOMBSTONES_BATCH && self->count > 0; i++) {
         const struct shard_id shard = self->shards[--self->count];
         if (!is_obsolete(core, shard)) { continue; }  // a recovery has changed the catalog
-        raftlog_forget(core->config.log, shard);
-        apply_unload(core->apply, shard);
+        raftlog_forget(host->log, shard);
+        apply_unload(host->apply, shard);
     }
     if (self->count > 0) { return; }
     mem_free(self);
-    core->tombstones = NULL;
+    host->cleanup->tombstones = NULL;
 }

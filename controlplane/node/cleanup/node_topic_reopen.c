@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalog's leader reopens topics whose deletion has stalled for a whole period. Reopening too
 // early is safe: it only makes that deletion fail.
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/cleanup/node_cleanup_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 enum { CHECK_NS = 250000000, COMMAND_SIZE_MAX = 32 };
 #define PERIOD_NS UINT64_C(10000000000)
 
-struct node_reopen {
+struct node_topic_reopen {
     struct router_call call;  // first
     struct node_core *core;
     struct timer timer;
@@ -39,24 +39,24 @@ static bool find_closed(const struct catalog *catalog, uint64_t version,
 
 static void on_reopened(struct router_call *call, const struct router_result *result) {
     (void)result;  // the next check retries
-    ((struct node_reopen *)call)->calling = false;
+    ((struct node_topic_reopen *)call)->calling = false;
 }
 
 static void check(void *ctx) {
-    struct node_reopen *self = ctx;
-    struct node_core *core = self->core;
+    struct node_topic_reopen *self = ctx;
+    const struct node_host *host = node_host(self->core);
     struct catalog_delete_topic command;
-    if (!find_closed(core->catalog, UINT64_MAX, &command)) { return; }
-    const uint64_t now_ns = env_now(core->config.env);
-    timer_by(&core->timers, &self->timer, now_ns + CHECK_NS);
+    if (!find_closed(host->catalog, UINT64_MAX, &command)) { return; }
+    const uint64_t now_ns = env_now(host->env);
+    timer_by(host->timers, &self->timer, now_ns + CHECK_NS);
     if (now_ns >= self->period_end_ns) {
         self->expired = self->period_start;
-        self->period_start = catalog_version(core->catalog);
+        self->period_start = catalog_version(host->catalog);
         self->period_end_ns = now_ns + PERIOD_NS;
     }
-    const struct replica *replica = replica_table_find(core->table, SHARD_CATALOG);
+    const struct replica *replica = replica_table_find(host->table, SHARD_CATALOG);
     if (self->calling || replica == NULL || !replica_is_ready(replica) ||
-        !find_closed(core->catalog, self->expired, &command)) {
+        !find_closed(host->catalog, self->expired, &command)) {
         return;
     }
     struct codec_writer w = codec_rewrite(&self->command);
@@ -65,27 +65,30 @@ static void check(void *ctx) {
     self->calling = true;
     self->call = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->command),
                                       .deadline_ns = now_ns + PERIOD_NS, .done = on_reopened};
-    router_start(core->router, &self->call);
+    router_start(host->router, &self->call);
 }
 
-void node_core__reopen_turn(struct node_core *self) {
-    if (self->reopen->seen == catalog_version(self->catalog)) { return; }
-    self->reopen->seen = catalog_version(self->catalog);
-    check(self->reopen);
+void node_topic_reopen__turn(struct node_core *self) {
+    const struct node_host *host = node_host(self);
+    if (host->cleanup->reopen->seen == catalog_version(host->catalog)) { return; }
+    host->cleanup->reopen->seen = catalog_version(host->catalog);
+    check(host->cleanup->reopen);
 }
 
-void node_core__reopen_init(struct node_core *self) {
-    struct node_reopen *reopen = self->reopen = mem_alloc(sizeof(*reopen));
-    *reopen = (struct node_reopen){.core = self, .timer = {.fire = check, .ctx = reopen}};
+void node_topic_reopen__init(struct node_core *self) {
+    struct node_topic_reopen *reopen = node_host(self)->cleanup->reopen =
+        mem_alloc(sizeof(*reopen));
+    *reopen = (struct node_topic_reopen){.core = self, .timer = {.fire = check, .ctx = reopen}};
     buf_init(&reopen->command, COMMAND_SIZE_MAX);
 }
 
-void node_core__reopen_deinit(struct node_core *self) {
-    struct node_reopen *reopen = self->reopen;
+void node_topic_reopen__deinit(struct node_core *self) {
+    const struct node_host *host = node_host(self);
+    struct node_topic_reopen *reopen = host->cleanup->reopen;
     if (reopen == NULL) { return; }
-    if (reopen->calling) { router_cancel(self->router, &reopen->call); }
-    timer_stop(&self->timers, &reopen->timer);
+    if (reopen->calling) { router_cancel(host->router, &reopen->call); }
+    timer_stop(host->timers, &reopen->timer);
     buf_deinit(&reopen->command);
     mem_free(reopen);
-    self->reopen = NULL;
+    host->cleanup->reopen = NULL;
 }

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // No replica keeps a count of its effects, so their keys are walked. Only the first record of a
 // key is read, and only if it can be its topic's oldest due message.
-#include "controlplane/node/node_backlog.h"
-
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
@@ -24,11 +22,12 @@ enum { POSTPONED_MS = 600000 };               // longer than any backoff, so a c
 
 static const struct catalog_keyspace *keyspace_of(const struct node_core *core,
                                                   const struct shard_descriptor *shard) {
-    return catalog_keyspace_shown(core->catalog, shard_keyspace_of(bytes_slice(shard->start)));
+    return catalog_keyspace_shown(node_host(core)->catalog,
+                                  shard_keyspace_of(bytes_slice(shard->start)));
 }
 
 static bool is_counted(const struct node_core *core, const struct shard_descriptor *shard) {
-    const struct replica *replica = replica_table_find(core->table, shard->id);
+    const struct replica *replica = replica_table_find(node_host(core)->table, shard->id);
     const struct slice start = bytes_slice(shard->start);
     // The catalogue's shard begins before all keyspaces.
     if (replica == NULL || !replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
@@ -97,7 +96,7 @@ static struct node_backlog_series *series_of(struct node_backlog *self, const ch
 
 static void end_shard(struct node_backlog *self, struct node_core *core,
                       const struct catalog_keyspace *keyspace) {
-    const uint64_t wall_us = node_core_wall_us(core);
+    const uint64_t wall_us = node_host_wall_us(core);
     for (uint32_t slot = 0; slot < keyspace->topic_count; slot++) {
         const uint64_t due_us = self->due_us[slot];
         if (due_us != 0 && due_us < wall_us - OVERDUE_US && catalog_topic_at(keyspace, slot) != 0) {
@@ -116,7 +115,7 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
         memset(self->due_us, 0, sizeof(self->due_us));
     }
     struct outbox_walk walk;
-    outbox_walk_open(&walk, apply_effects(core->apply, shard->id), self->at);
+    outbox_walk_open(&walk, apply_effects(node_host(core)->apply, shard->id), self->at);
     enum status st = STATUS_OK;
     for (; *room > 0; (*room)--) {
         st = outbox_walk_next(&walk);
@@ -160,8 +159,8 @@ static void publish_due(struct node_backlog *self, uint64_t wall_us) {
 }
 
 static void publish(const struct node_backlog *self, struct node_core *core) {
-    const int64_t age_us = (int64_t)node_core_wall_us(core) - (int64_t)hlc_wall_us(self->oldest);
-    core->dead_letters = self->dead_count;
+    const int64_t age_us = (int64_t)node_host_wall_us(core) - (int64_t)hlc_wall_us(self->oldest);
+    node_host(core)->health->dead_letters = self->dead_count;
     metrics_set(METRIC_outbox_dead_letters, NULL, (int64_t)self->dead_count);
     metrics_set(METRIC_outbox_pending_messages, NULL, (int64_t)self->count);
     metrics_set(METRIC_outbox_oldest_seconds, NULL,
@@ -169,20 +168,21 @@ static void publish(const struct node_backlog *self, struct node_core *core) {
 }
 
 void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64_t now_ns) {
+    const struct node_host *host = node_host(core);
     if (now_ns < self->due_ns) { return; }
-    const uint64_t began_ns = env_now(core->config.env);
-    const uint32_t count = catalog_shard_count(core->catalog);
+    const uint64_t began_ns = env_now(host->env);
+    const uint32_t count = catalog_shard_count(host->catalog);
     for (uint32_t room = STEP_SIZE; room > 0 && self->position < count; room--) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, self->position);
         if (is_counted(core, shard) && !walk_shard(self, core, shard, &room)) { break; }
         self->position++;
         self->at = (struct command_effect){0};
     }
-    const uint64_t rest_ns = REST_TIMES * (env_now(core->config.env) - began_ns);
+    const uint64_t rest_ns = REST_TIMES * (env_now(host->env) - began_ns);
     self->due_ns = now_ns + (rest_ns < REST_NS_MAX ? rest_ns : REST_NS_MAX);
     if (self->position < count) { return; }
     publish(self, core);
-    publish_due(self, node_core_wall_us(core));
+    publish_due(self, node_host_wall_us(core));
     self->due_ns += PASS_NS;
     self->position = 0;
     self->count = 0;
@@ -190,5 +190,5 @@ void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64
 }
 
 uint64_t node_backlog_dead_letters(const struct node_core *core) {
-    return core->dead_letters;
+    return node_host(core)->health->dead_letters;
 }

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Under load, no follower ever has the latest entry. So a replica counts as caught up if it has
 // everything that was committed at the previous pass, at least a round trip ago.
-#include "controlplane/node/node_convergence.h"
-
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
@@ -58,23 +54,13 @@ static bool is_in_use(const struct catalog *catalog, const struct shard_descript
 }
 
 static uint64_t round_trip_ns(const struct node_core *core) {
+    const struct node_host *host = node_host(core);
     uint64_t longest = 0;
-    for (uint32_t i = 0; i < core->support.peer_count; i++) {
+    for (uint32_t i = 0; i < host->support->peer_count; i++) {
         longest =
-            max_u64(longest, support_distance_ns(&core->support, core->support.peers[i].node));
+            max_u64(longest, support_distance_ns(host->support, host->support->peers[i].node));
     }
     return longest;
-}
-
-static bool home_lags(struct node_core *core, uint32_t keyspace) {
-    struct node_home_report report;
-    if (!shard_is_home(keyspace) || !node_home_status_local(core, keyspace, &report)) {
-        return false;
-    }
-    for (uint32_t i = 0; i < report.status.source_count; i++) {
-        if (report.lag_us[i] > HOME_LAG_US + round_trip_ns(core) / 1000) { return true; }
-    }
-    return report.status.catching_up;
 }
 
 static void reserve_targets(struct node_convergence *self, uint32_t count) {
@@ -86,8 +72,9 @@ static void reserve_targets(struct node_convergence *self, uint32_t count) {
 }
 
 bool node_convergence_step(struct node_convergence *self, struct node_core *core, bool urgent) {
-    const uint32_t count = catalog_shard_count(core->catalog);
-    const uint64_t now_ns = env_now(core->config.env);
+    const struct node_host *host = node_host(core);
+    const uint32_t count = catalog_shard_count(host->catalog);
+    const uint64_t now_ns = env_now(host->env);
     if (self->position == 0) {
         const uint64_t rest_ns = max_u64(PASS_NS + round_trip_ns(core),
                                          count * (urgent ? URGENT_SHARD_NS : CALM_SHARD_NS));
@@ -99,16 +86,18 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
     node_health_hearing(core, &hearing);
     for (const uint64_t end = min_u64(count, self->position + STEP_SHARDS); self->position < end;
          self->position++) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position);
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, self->position);
         const struct replica *replica = node_health_replica(core, shard);
-        if (!is_in_use(core->catalog, shard)) { continue; }
+        if (!is_in_use(host->catalog, shard)) { continue; }
         self->leaderless += !node_health_is_led(core, &hearing, shard);
         self->behind +=
             replica != NULL && is_behind(replica, &hearing, &self->targets[self->position]);
     }
     if (self->position < count) { return false; }
-    for (uint32_t i = 0; i < catalog_keyspace_count(core->catalog); i++) {
-        self->homes += home_lags(core, catalog_keyspace_at(core->catalog, i)->id);
+    const uint64_t lag_us_max = HOME_LAG_US + round_trip_ns(core) / 1000;
+    for (uint32_t i = 0; i < catalog_keyspace_count(host->catalog); i++) {
+        self->homes +=
+            node_host_home_lags(core, catalog_keyspace_at(host->catalog, i)->id, lag_us_max);
     }
     self->position = 0;
     self->finished_ns = now_ns;

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each replica has to be caught up once, not all at one instant: under load that may never be.
-#include "controlplane/node/node_ready.h"
-
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/array.h"
 
 // A shard without a majority cannot catch up, and no restart of another node makes it worse.
@@ -13,11 +10,12 @@ static bool is_back(const struct node_core *core, const struct shard_descriptor 
 }
 
 static bool replicas_are_back(struct node_ready *self, const struct node_core *core) {
-    const uint32_t count = catalog_shard_count(core->catalog);
+    const struct node_host *host = node_host(core);
+    const uint32_t count = catalog_shard_count(host->catalog);
     uint32_t at = 0;  // resumes by id, because a merge shifts the positions
-    ARRAY_LOWER_BOUND(at, count, catalog_shard_at(core->catalog, at)->id.v < self->shard.v);
+    ARRAY_LOWER_BOUND(at, count, catalog_shard_at(host->catalog, at)->id.v < self->shard.v);
     for (; at < count; at++) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, at);
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, at);
         self->shard = shard->id;
         if (!is_back(core, shard)) { return false; }
     }
@@ -26,15 +24,16 @@ static bool replicas_are_back(struct node_ready *self, const struct node_core *c
 
 // A load balancer must keep sending requests to an isolated region.
 static bool serves_isolated_home(struct node_core *core) {
-    const struct shard_descriptor *group = catalog_shard(core->catalog, SHARD_CATALOG);
+    const struct node_host *host = node_host(core);
+    const struct shard_descriptor *group = catalog_shard(host->catalog, SHARD_CATALOG);
     if (group == NULL || !node_health_is_lost(core, group)) { return false; }
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
-    for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, i);
+    for (uint32_t i = 0; i < catalog_shard_count(host->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, i);
         if (shard_key_is_in_home(bytes_slice(shard->start)) &&
             node_health_is_led(core, &hearing, shard)) {
-            return node_core_is_current(core);
+            return node_host_is_current(core);
         }
     }
     return false;
@@ -45,10 +44,10 @@ static bool is_done(struct node_ready *self, struct node_core *core) {
     case NODE_READY_IDENTITY:
         return core != NULL;
     case NODE_READY_CATALOG:
-        return (core->registered && node_core_is_confirmed_current(core)) ||
+        return (node_host_is_registered(core) && node_host_is_confirmed_current(core)) ||
                serves_isolated_home(core);
     case NODE_READY_CLOCK:
-        return node_core_may_coordinate(core, NULL);
+        return node_host_may_coordinate(core);
     case NODE_READY_REPLICAS:
         return replicas_are_back(self, core);
     case NODE_READY:

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gauges hold counts and the largest lags, never a shard's name: 10 000 shards add no series.
 // `shard list --worst` asks node_survey_shard for the names.
-#include "controlplane/node/node_survey.h"
-
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_clock.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_operations.h"
+#include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_merge.h"
@@ -61,7 +57,7 @@ void node_survey_shard(struct node_core *core, const struct node_hearing *hearin
     out->apply_lag = excess(at.commit, at.applied);
     // On an idle shard `closed` rests at the ceiling, and its age says nothing.
     if (at.closed.v != 0 && hlc_before(at.closed, at.ceiling)) {
-        out->closed_age_us = excess(node_core_wall_us(core), hlc_wall_us(at.closed));
+        out->closed_age_us = excess(node_host_wall_us(core), hlc_wall_us(at.closed));
     }
 }
 
@@ -79,8 +75,8 @@ struct disks {
 
 static void find_disks(const struct node_core *core, struct disks *out) {
     *out = (struct disks){0};
-    for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
-        const struct node_id node = catalog_node_at(core->catalog, i)->id;
+    for (uint32_t i = 0; i < catalog_node_count(node_host(core)->catalog); i++) {
+        const struct node_id node = catalog_node_at(node_host(core)->catalog, i)->id;
         const struct operations_health health = node_core_health_of(core, node);
         if (operations_is_full(&health)) { out->full[out->full_count++] = node; }
         if (operations_is_impaired(&health)) { out->impaired[out->impaired_count++] = node; }
@@ -139,32 +135,32 @@ static void add(struct node_survey *self, const struct replica *replica,
 // A staging keyspace is fenced under its own id, and has no clients.
 static void add_fence(struct node_survey *self, struct node_core *core,
                       const struct shard_descriptor *shard) {
-    const struct command_fence *fence = apply_fence(core->apply, shard->id);
+    const struct command_fence *fence = apply_fence(node_host(core)->apply, shard->id);
     const uint32_t keyspace = shard_keyspace_of(bytes_slice(shard->start));
     if (fence->raised && fence->restore.id != shard_restore_id(keyspace)) {
         self->fenced_keyspace = keyspace;
         self->fenced_by = fence->restore.id;
     }
-    if (fence->sealed &&
-        fence->seal_version >= catalog_keyspace_by_id(core->catalog, keyspace)->version) {
+    if (fence->sealed && fence->seal_version >=
+                             catalog_keyspace_by_id(node_host(core)->catalog, keyspace)->version) {
         self->sealed_keyspace = keyspace;
     }
 }
 
 static uint64_t age_us(struct node_core *core, struct hlc_ts time) {
-    return time.v != 0 ? excess(node_core_wall_us(core), hlc_wall_us(time)) : 0;
+    return time.v != 0 ? excess(node_host_wall_us(core), hlc_wall_us(time)) : 0;
 }
 
 static void add_backups(struct node_survey *self, struct node_core *core, struct shard_id shard) {
-    const struct command_backup status = apply_backup_status(core->apply, shard);
+    const struct command_backup status = apply_backup_status(node_host(core)->apply, shard);
     self->backup_lag_us = max_u64(self->backup_lag_us, age_us(core, status.saved));
     self->backup_overdue_us = max_u64(self->backup_overdue_us, age_us(core, status.due));
 }
 
 static bool is_unabsorbed(struct node_core *core, const struct replica *replica) {
     if (replica == NULL || !replica_is_ceded(replica)) { return false; }
-    const struct hlc_ts ceded = apply_latest(core->apply, replica_shard(replica));
-    return excess(node_core_wall_us(core), hlc_wall_us(ceded)) > CEDED_US_MAX;
+    const struct hlc_ts ceded = apply_latest(node_host(core)->apply, replica_shard(replica));
+    return excess(node_host_wall_us(core), hlc_wall_us(ceded)) > CEDED_US_MAX;
 }
 
 static void publish(const struct node_survey *self) {
@@ -181,24 +177,25 @@ static void publish(const struct node_survey *self) {
 }
 
 static void advance(struct node_survey *self, struct node_core *core, uint32_t end) {
+    const struct node_host *host = node_host(core);
     struct node_hearing hearing;
     struct disks disks;
     node_health_hearing(core, &hearing);
     find_disks(core, &disks);
-    const bool in_doubt = node_core_clock_status(core).in_doubt;
+    const bool in_doubt = node_host_clock_is_in_doubt(core);
     operations_audit(node_core__operations(core), self->position, end, &self->placement);
     while (self->position < end) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, self->position++);
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, self->position++);
         struct node_trouble trouble;
         node_survey_shard(core, &hearing, shard, &trouble);
-        const uint32_t wanted = voters_wanted(core->catalog, shard);
-        const bool deleted = catalog_shard_is_deleted(core->catalog, shard);
+        const uint32_t wanted = voters_wanted(host->catalog, shard);
+        const bool deleted = catalog_shard_is_deleted(host->catalog, shard);
         if (trouble.leaderless && node_health_is_electing(core, &hearing, shard)) {
             note(&self->electing, shard->id);
         } else if (trouble.leaderless) {
             note(deleted ? &self->deleted : &self->leaderless, shard->id);
         }
-        const struct replica *replica = replica_table_find(core->table, shard->id);
+        const struct replica *replica = replica_table_find(host->table, shard->id);
         if (in_doubt && !shard_key_is_in_home(bytes_slice(shard->start)) && wanted > 0 &&
             replica != NULL && replica_is_leader(replica)) {
             note(&self->in_doubt, shard->id);
@@ -214,7 +211,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
 }
 
 bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns) {
-    const uint32_t count = catalog_shard_count(core->catalog);
+    const uint32_t count = catalog_shard_count(node_host(core)->catalog);
     if (self->position == 0) {
         if (now_ns < self->due_ns) { return false; }
         *self = (struct node_survey){.due_ns = now_ns + max_u64(PASS_NS, count * PASS_NS_A_SHARD)};
@@ -229,7 +226,7 @@ bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t
 
 void node_survey_all(struct node_core *core, struct node_survey *out) {
     *out = (struct node_survey){0};
-    advance(out, core, catalog_shard_count(core->catalog));
+    advance(out, core, catalog_shard_count(node_host(core)->catalog));
 }
 
 static bool has_other_region(const struct catalog *catalog, const char *region) {

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // SET_HOMES applies only at the version of the seals. A failure therefore raises that version,
 // which stops a late command, and makes the leaders unseal.
-#include "controlplane/node/node_home_change.h"
-
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/homes/node_homes_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
@@ -20,7 +17,7 @@ enum { LAG_US_MAX = 3000000, PAGE_RECORDS = 4096 };
 #define SHORT_NS UINT64_C(3000000000)  // for a seal or a reopening, while writes are blocked
 
 static uint64_t now_ns(const struct node_home_change *self) {
-    return env_now(self->core->config.env);
+    return env_now(node_host(self->core)->env);
 }
 
 static uint32_t leaving(const struct node_home_change *self) {
@@ -43,7 +40,7 @@ static bool report_of(const struct node_home_change *self, uint32_t home,
 }
 
 static bool has_quorums(const struct node_home_change *self, uint32_t home) {
-    const struct shard_map *map = catalog_shard_map(self->core->catalog);
+    const struct shard_map *map = catalog_shard_map(node_host(self->core)->catalog);
     for (const struct shard_descriptor *it = NULL; (it = shard_map_next_of(map, home, it));) {
         if (node_health_is_lost(self->core, it)) { return false; }
     }
@@ -95,7 +92,7 @@ static void refuse_unanswered(struct node_home_change *self) {
 
 // Bases the command on the current catalog. Returns false after a refusal.
 static bool decide(struct node_home_change *self) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = node_host(self->core)->catalog;
     struct catalog_set_homes *command = &self->order.command;
     command->version = catalog_siblings_version(catalog, command->keyspace);
     if (catalog_set_homes_check(catalog, command, &self->err) != STATUS_OK) {
@@ -117,7 +114,7 @@ void node_home_change_init(struct node_home_change *self, struct node_core *core
     // A detached home never catches up, and an only copy may need an unsafe recovery. Any other
     // home waits for its quorum, because it may be empty.
     const struct catalog_keyspace *restored =
-        catalog_keyspace_by_id(core->catalog, order->command.restored);
+        catalog_keyspace_by_id(node_host(core)->catalog, order->command.restored);
     if (restored != NULL &&
         (restored->homes.detached ||
          (restored->home_state == CATALOG_HOME_ONLY_COPY && !has_quorums(self, restored->id)))) {
@@ -128,7 +125,8 @@ void node_home_change_init(struct node_home_change *self, struct node_core *core
 
 // Also waits for initializing homes, because their opening would cancel the change.
 static bool is_surveyed(const struct node_home_change *self) {
-    const struct shard_homes homes = catalog_siblings(self->core->catalog, self->before.id);
+    const struct shard_homes homes =
+        catalog_siblings(node_host(self->core)->catalog, self->before.id);
     uint32_t pending = 0;
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t id = homes.keyspaces[i];
@@ -153,7 +151,7 @@ static bool lacks_data(const struct node_home_change *self, const struct catalog
 }
 
 static void force_removal(struct node_home_change *self) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = node_host(self->core)->catalog;
     const struct shard_homes homes = catalog_siblings(catalog, self->before.id);
     const char *reachable = NULL;
     bool keeps_data = false;
@@ -177,7 +175,7 @@ static void force_removal(struct node_home_change *self) {
     }
     if (catalog_cluster_version(catalog) >= CLUSTER_VERSION_HOME_STATES) {
         self->order.command.removes_only_copy = !keeps_data;
-        self->order.command.since = hlc_from_wall(node_core_wall_us(self->core));
+        self->order.command.since = hlc_from_wall(node_host_wall_us(self->core));
     }
     enter(self, NODE_HOME_COMMIT);
 }
@@ -185,7 +183,7 @@ static void force_removal(struct node_home_change *self) {
 // A sale reduces the seller's own rights. A home that has lost those to an heir could thus sell
 // an inherited share again and again, unless it gets its own back with that share.
 static bool can_inherit(const struct node_home_change *self, uint32_t id) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = node_host(self->core)->catalog;
     const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, id);
     const struct shard_homes homes = catalog_homes(catalog, leaving(self));
     const uint32_t number = shard_home_number(id);
@@ -195,7 +193,8 @@ static bool can_inherit(const struct node_home_change *self, uint32_t id) {
 }
 
 static bool has_possible_heir(const struct node_home_change *self) {
-    const struct shard_homes homes = catalog_siblings(self->core->catalog, self->before.id);
+    const struct shard_homes homes =
+        catalog_siblings(node_host(self->core)->catalog, self->before.id);
     for (uint32_t i = 0; i < homes.count; i++) {
         if (can_inherit(self, homes.keyspaces[i])) { return true; }
     }
@@ -225,7 +224,8 @@ static void end_survey(struct node_home_change *self) {
         force_removal(self);
     } else if (self->before.homes.detached) {
         refuse(self, "an unsafe recovery has stopped replication; keep the home");
-    } else if (node_health_is_lost(self->core, catalog_shard(self->core->catalog, SHARD_CATALOG))) {
+    } else if (node_health_is_lost(self->core,
+                                   catalog_shard(node_host(self->core)->catalog, SHARD_CATALOG))) {
         // A seal could be neither completed nor undone.
         (void)err_set(&self->err, STATUS_UNAVAILABLE,
                       "cannot change the homes: this node cannot reach a quorum of the catalog");
@@ -252,7 +252,7 @@ static bool has_caught_up(const struct node_home_change *self,
 
 // Returns 0 if no open home has caught up.
 static uint32_t find_heir(const struct node_home_change *self) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = node_host(self->core)->catalog;
     const struct shard_homes homes = catalog_homes(catalog, leaving(self));
     for (uint32_t i = 0; i < homes.count; i++) {
         const struct catalog_keyspace *home = catalog_keyspace_by_id(catalog, homes.keyspaces[i]);
@@ -294,7 +294,7 @@ struct router_call node_home_change_request(struct node_home_change *self, struc
         catalog_set_homes_encode(w, command);
     } else if (self->phase == NODE_HOME_REOPEN) {
         struct catalog_set_homes unchanged = {command->keyspace, .version = command->version};
-        catalog_home_regions(self->core->catalog, command->keyspace, unchanged.regions);
+        catalog_home_regions(node_host(self->core)->catalog, command->keyspace, unchanged.regions);
         catalog_set_homes_encode(w, &unchanged);
         call.deadline_ns = now_ns(self) + SHORT_NS;
     } else if (self->phase == NODE_HOME_SEAL) {
@@ -412,9 +412,10 @@ void node_home_change_on_result(struct node_home_change *self, const struct rout
 }
 
 void node_home_log_erased(const struct node_core *core, uint32_t keyspace, const char *by) {
+    const struct node_host *host = node_host(core);
     const struct catalog_keyspace *sibling = catalog_keyspace_by_id(
-        core->catalog, catalog_siblings(core->catalog, keyspace).keyspaces[0]);
-    if (sibling == NULL || !catalog_keyspace_is_erased(core->catalog, keyspace)) { return; }
+        host->catalog, catalog_siblings(host->catalog, keyspace).keyspaces[0]);
+    if (sibling == NULL || !catalog_keyspace_is_erased(host->catalog, keyspace)) { return; }
     LOG_INFO("home.erased", LOG_SLICE("keyspace", catalog_base_name(sibling)),
              LOG_STR("region", sibling->homes.regions[shard_home_number(keyspace)]),
              LOG_STR("by", by));

@@ -3,10 +3,7 @@
 // because reads between regions fail if their clocks differ too much, whereas replication works.
 //
 //   PEER_HOME_STATUS  u8 KIND | u32 source | u64 round | u64 position
-#include "controlplane/node/node_home_goal.h"
-
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/homes/node_homes_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
@@ -25,18 +22,19 @@ struct node_home_goal_call {
 };
 
 static void send_goal(struct node_core *core, struct node_id to, struct node_home_goal goal) {
-    struct codec_writer w = codec_rewrite(&core->scratch);
+    const struct node_host *host = node_host(core);
+    struct codec_writer w = codec_rewrite(host->scratch);
     codec_put_u8(&w, KIND);
     codec_put_u32(&w, goal.source);
     codec_put_u64(&w, goal.round);
     codec_put_u64(&w, goal.position.v);
     ASSERT(w.status == STATUS_OK);
-    if (!node_id_equal(to, core->config.self.id)) {
-        env_send(core->config.env, to, PEER_HOME_STATUS, buf_slice(&core->scratch));
+    if (!node_id_equal(to, host->id)) {
+        env_send(host->env, to, PEER_HOME_STATUS, buf_slice(host->scratch));
         return;
     }
     // A node whose region has changed can hold both homes.
-    const enum status st = node_core__on_home_status(core, to, buf_slice(&core->scratch));
+    const enum status st = node_core__on_home_status(core, to, buf_slice(host->scratch));
     ASSERT(st == STATUS_OK);
 }
 
@@ -51,7 +49,7 @@ bool node_home_goal_decode(struct slice body, struct node_home_goal *out) {
 }
 
 void node_home_goal_request(struct node_core *core, uint32_t source, uint64_t round) {
-    ASSERT(catalog_cluster_version(core->catalog) >= CLUSTER_VERSION_HOME_STATES);
+    ASSERT(catalog_cluster_version(node_host(core)->catalog) >= CLUSTER_VERSION_HOME_STATES);
     const struct shard_descriptor *shard = node_home_first_shard(core, source);
     for (uint32_t i = 0; shard != NULL && i < shard->replica_count; i++) {
         send_goal(core, shard->replicas[i].node, (struct node_home_goal){source, round, HLC_ZERO});
@@ -89,13 +87,13 @@ void node_home_goal_serve(struct node_home_goal_call **list, struct node_core *c
                                 .row_limit = 1});
     ASSERT(w.status == STATUS_OK);
     self->call = (struct router_call){COMMAND_PIN, .payload = buf_slice(&self->payload),
-                                      .deadline_ns = env_now(core->config.env) + CALL_NS,
+                                      .deadline_ns = env_now(node_host(core)->env) + CALL_NS,
                                       .done = on_snapshot};
-    gateway_start(core->gateway, &self->call);
+    gateway_start(node_host(core)->gateway, &self->call);
 }
 
 void node_home_goal_cancel_all(struct node_home_goal_call **list) {
     while (*list != NULL) {
-        gateway_cancel((*list)->core->gateway, &(*list)->call);
+        gateway_cancel(node_host((*list)->core)->gateway, &(*list)->call);
     }
 }

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader of an initializing home's first shard opens it once it has all that the open homes had
 // when it was added. The goals are kept in memory: later ones, after a restart, are just as safe.
-#include "controlplane/node/node_home_opening.h"
-
 #include "controlplane/catalog/catalog_homes.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_home_status.h"
+#include "controlplane/node/homes/node_homes_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
@@ -32,7 +29,7 @@ struct node_home_opening {
 };
 
 static uint32_t open_homes(const struct node_home_opening *self, const struct node_core *core) {
-    const struct shard_homes homes = catalog_homes(core->catalog, self->keyspace);
+    const struct shard_homes homes = catalog_homes(node_host(core)->catalog, self->keyspace);
     uint32_t numbers = 0;
     for (uint32_t i = 0; i < homes.count; i++) {
         const uint32_t id = homes.keyspaces[i];
@@ -42,10 +39,10 @@ static uint32_t open_homes(const struct node_home_opening *self, const struct no
 }
 
 static void start_round(struct node_home_opening *self, struct node_core *core) {
-    self->round = env_random(core->config.env);
+    self->round = env_random(node_host(core)->env);
     self->sources = open_homes(self, core);
     memset(self->goals, 0, sizeof(self->goals));
-    self->started_ns = env_now(core->config.env);
+    self->started_ns = env_now(node_host(core)->env);
 }
 
 // A source that has left may have passed its commits to another, after that one's goal.
@@ -69,7 +66,7 @@ uint32_t node_home_opening_silent_source(const struct node_home_opening *list,
                                          const struct node_core *core, uint32_t keyspace) {
     const struct node_home_opening *self;
     LL_SEARCH_SCALAR(list, self, keyspace, keyspace);
-    if (self == NULL || env_now(core->config.env) < self->started_ns + SILENT_NS) { return 0; }
+    if (self == NULL || env_now(node_host(core)->env) < self->started_ns + SILENT_NS) { return 0; }
     const uint32_t sources = self->sources & open_homes(self, core);
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
         if ((sources >> number & 1) != 0 && self->goals[number].v == 0) {
@@ -82,7 +79,7 @@ uint32_t node_home_opening_silent_source(const struct node_home_opening *list,
 static bool has_reached_goals(const struct node_home_opening *self, struct node_core *core) {
     struct homes_status status;
     ASSERT(self->sources == open_homes(self, core));
-    if (!homes_status(node_core_homes(core), self->keyspace, &status)) { return false; }
+    if (!homes_status(node_homes_replication(core), self->keyspace, &status)) { return false; }
     uint32_t pending = self->sources;
     for (uint32_t i = 0; i < status.source_count; i++) {
         const uint32_t number = shard_home_number(status.sources[i].keyspace);
@@ -97,7 +94,7 @@ static bool has_reached_goals(const struct node_home_opening *self, struct node_
 // A long copy leaves a backlog, so another round follows as long as the rounds get much shorter.
 static bool is_complete(struct node_home_opening *self, struct node_core *core) {
     if (!has_reached_goals(self, core)) { return false; }
-    const uint64_t round_ns = env_now(core->config.env) - self->started_ns;
+    const uint64_t round_ns = env_now(node_host(core)->env) - self->started_ns;
     if (round_ns < ROUND_NS || round_ns > self->last_round_ns / 2) {
         self->last_round_ns = 0;
         return true;
@@ -114,28 +111,29 @@ static void on_opened(struct router_call *call, const struct router_result *resu
 
 static void propose(struct node_home_opening *self, struct node_core *core,
                     const struct catalog_keyspace *home) {
+    const struct node_host *host = node_host(core);
     struct catalog_set_homes command = {home->id, home->version, .opened = home->id};
-    catalog_home_regions(core->catalog, home->id, command.regions);
+    catalog_home_regions(host->catalog, home->id, command.regions);
     struct codec_writer w = codec_rewrite(&self->command);
     catalog_set_homes_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);
     self->calling = true;
-    self->call = (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->command),
-                                      .deadline_ns = env_now(core->config.env) + ROUND_NS,
-                                      .done = on_opened};
-    router_start(core->router, &self->call);
+    self->call =
+        (struct router_call){COMMAND_CATALOG, .payload = buf_slice(&self->command),
+                             .deadline_ns = env_now(host->env) + ROUND_NS, .done = on_opened};
+    router_start(host->router, &self->call);
 }
 
 static void drop(struct node_home_opening **link, struct node_core *core) {
     struct node_home_opening *self = *link;
     *link = self->next;
-    if (self->calling) { router_cancel(core->router, &self->call); }
+    if (self->calling) { router_cancel(node_host(core)->router, &self->call); }
     buf_deinit(&self->command);
     mem_free(self);
 }
 
-void node_home_opening_tend(struct node_home_opening **list, struct node_core *core,
-                            const struct catalog_keyspace *home) {
+void node_home_opening_advance(struct node_home_opening **list, struct node_core *core,
+                               const struct catalog_keyspace *home) {
     struct node_home_opening *self;
     LL_SEARCH_SCALAR(*list, self, keyspace, home->id);
     if (self == NULL) {
@@ -157,7 +155,7 @@ void node_home_opening_tend(struct node_home_opening **list, struct node_core *c
 void node_home_opening_prune(struct node_home_opening **list, struct node_core *core) {
     while (*list != NULL) {
         const struct catalog_keyspace *home =
-            catalog_keyspace_by_id(core->catalog, (*list)->keyspace);
+            catalog_keyspace_by_id(node_host(core)->catalog, (*list)->keyspace);
         if (home != NULL && catalog_home_is_initializing(home) &&
             home->policy.version == (*list)->policy_version) {
             list = &(*list)->next;

@@ -2,11 +2,9 @@
 // A request goes to all replicas of the home's first shard, so a stale leader hint cannot hide it.
 //
 //   PEER_HOME_STATUS  u8 is reply | u32 keyspace | u64 the requester's time | a reply's report
-#include "controlplane/node/node_home_status.h"
-
 #include "controlplane/catalog/catalog_homes.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/homes/node_homes_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/metrics.h"
@@ -27,7 +25,7 @@ struct node_home_entry {
 };
 
 static struct node_home_entry *entry_of(struct node_core *core, uint32_t keyspace) {
-    struct node_home_entry **link = &core->home_entries;
+    struct node_home_entry **link = &node_host(core)->homes->entries;
     while (*link != NULL && (*link)->keyspace != keyspace) {
         link = &(*link)->next;
     }
@@ -48,8 +46,8 @@ static void drop_entry(struct node_home_entry **link) {
 }
 
 void node_core__home_status_deinit(struct node_core *self) {
-    while (self->home_entries != NULL) {
-        drop_entry(&self->home_entries);
+    while (node_host(self)->homes->entries != NULL) {
+        drop_entry(&node_host(self)->homes->entries);
     }
 }
 
@@ -57,7 +55,8 @@ const struct shard_descriptor *node_home_first_shard(const struct node_core *cor
                                                      uint32_t keyspace) {
     uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
     shard_keyspace_prefix(keyspace, start);
-    return shard_map_find(catalog_shard_map(core->catalog), slice_make(start, sizeof(start)));
+    return shard_map_find(catalog_shard_map(node_host(core)->catalog),
+                          slice_make(start, sizeof(start)));
 }
 
 bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace) {
@@ -66,7 +65,8 @@ bool node_home_is_unreachable(struct node_core *core, uint32_t keyspace) {
 }
 
 bool node_home_is_initializing(const struct node_core *core, uint32_t keyspace) {
-    const struct catalog_keyspace *home = catalog_keyspace_by_id(core->catalog, keyspace);
+    const struct catalog_keyspace *home =
+        catalog_keyspace_by_id(node_host(core)->catalog, keyspace);
     return home != NULL && catalog_home_is_initializing(home);
 }
 
@@ -82,8 +82,8 @@ static bool has_source_with_data(const struct node_core *core, uint32_t keyspace
 
 static void measure_lag(struct node_core *core, struct node_home_entry *entry,
                         struct node_home_report *report) {
-    const uint64_t now_ns = env_now(core->config.env);
-    const uint64_t wall_us = node_core_wall_us(core);
+    const uint64_t now_ns = env_now(node_host(core)->env);
+    const uint64_t wall_us = node_host_wall_us(core);
     const uint64_t waiting_ns = entry->waiting_ns != 0 ? entry->waiting_ns : now_ns;
     bool is_new = has_source_with_data(core, entry->keyspace, &report->status);
     entry->waiting_ns = 0;
@@ -102,13 +102,15 @@ static void measure_lag(struct node_core *core, struct node_home_entry *entry,
 
 bool node_home_status_local(struct node_core *core, uint32_t keyspace,
                             struct node_home_report *out) {
-    const uint32_t count = catalog_homes(core->catalog, keyspace).count;
+    const uint32_t count = catalog_homes(node_host(core)->catalog, keyspace).count;
     const struct shard_descriptor *shard = count > 0 ? node_home_first_shard(core, keyspace) : NULL;
     const struct replica *replica =
-        shard != NULL ? replica_table_find(core->table, shard->id) : NULL;
+        shard != NULL ? replica_table_find(node_host(core)->table, shard->id) : NULL;
     if (replica == NULL || !replica_is_ready(replica)) { return false; }
     memset(out, 0, sizeof(*out));
-    if (count > 1 && !homes_status(node_core_homes(core), keyspace, &out->status)) { return false; }
+    if (count > 1 && !homes_status(node_homes_replication(core), keyspace, &out->status)) {
+        return false;
+    }
     measure_lag(core, entry_of(core, keyspace), out);
     return true;
 }
@@ -145,13 +147,14 @@ static void decode_report(struct codec_reader *r, struct node_home_report *out) 
 // A request has no report.
 static void send_message(struct node_core *core, struct node_id to, uint32_t keyspace,
                          uint64_t requested_ns, const struct node_home_report *report) {
-    struct codec_writer w = codec_rewrite(&core->scratch);
+    const struct node_host *host = node_host(core);
+    struct codec_writer w = codec_rewrite(host->scratch);
     codec_put_u8(&w, report != NULL);
     codec_put_u32(&w, keyspace);
     codec_put_u64(&w, requested_ns);
     if (report != NULL) { encode_report(&w, report); }
     ASSERT(w.status == STATUS_OK);
-    env_send(core->config.env, to, PEER_HOME_STATUS, buf_slice(&core->scratch));
+    env_send(host->env, to, PEER_HOME_STATUS, buf_slice(host->scratch));
 }
 
 enum status node_home_status_receive(struct node_core *core, struct node_id from,
@@ -164,7 +167,9 @@ enum status node_home_status_receive(struct node_core *core, struct node_id from
     struct node_home_report report = {0};
     if (is_reply) { decode_report(&r, &report); }
     const enum status st = codec_finish(&r);
-    if (st != STATUS_OK || catalog_homes(core->catalog, keyspace).count == 0) { return st; }
+    if (st != STATUS_OK || catalog_homes(node_host(core)->catalog, keyspace).count == 0) {
+        return st;
+    }
     struct node_home_entry *entry = entry_of(core, keyspace);
     if (is_reply && requested_ns > entry->answered_ns && requested_ns <= entry->requested_ns) {
         entry->answered_ns = requested_ns;
@@ -181,12 +186,12 @@ bool node_home_status_poll(struct node_core *core, uint32_t keyspace, uint64_t s
     const struct shard_descriptor *shard = node_home_first_shard(core, keyspace);
     if (shard == NULL) { return false; }
     struct node_home_entry *entry = entry_of(core, keyspace);
-    const uint64_t now_ns = env_now(core->config.env);
+    const uint64_t now_ns = env_now(node_host(core)->env);
     if (now_ns >= entry->requested_ns + POLL_NS ||
         (entry->requested_ns < since_ns && now_ns >= since_ns)) {
         entry->requested_ns = now_ns;
         for (uint32_t i = 0; i < shard->replica_count; i++) {
-            if (node_id_equal(shard->replicas[i].node, core->config.self.id)) { continue; }
+            if (node_id_equal(shard->replicas[i].node, node_host(core)->id)) { continue; }
             send_message(core, shard->replicas[i].node, keyspace, now_ns, NULL);
         }
     }
@@ -202,7 +207,7 @@ static void publish_home(struct node_core *core, struct node_home_entry *entry) 
     struct node_home_report report;
     if (node_home_status_local(core, entry->keyspace, &report)) {
         const struct catalog_keyspace *home =
-            catalog_keyspace_by_id(core->catalog, entry->keyspace);
+            catalog_keyspace_by_id(node_host(core)->catalog, entry->keyspace);
         series[0] = metric_acquire(METRIC_home_catching_up, home->name, NULL);
         values[0] = report.status.catching_up;
         for (uint32_t i = 0; i < report.status.source_count; i++) {
@@ -224,19 +229,20 @@ static void publish_home(struct node_core *core, struct node_home_entry *entry) 
 }
 
 void node_home_status_publish(struct node_core *core) {
-    for (uint32_t i = 0; i < catalog_keyspace_count(core->catalog); i++) {
-        const uint32_t keyspace = catalog_keyspace_at(core->catalog, i)->id;
+    const struct node_host *host = node_host(core);
+    for (uint32_t i = 0; i < catalog_keyspace_count(host->catalog); i++) {
+        const uint32_t keyspace = catalog_keyspace_at(host->catalog, i)->id;
         if (shard_is_home(keyspace)) { (void)entry_of(core, keyspace); }
     }
-    for (struct node_home_entry **link = &core->home_entries; *link != NULL;) {
+    for (struct node_home_entry **link = &host->homes->entries; *link != NULL;) {
         publish_home(core, *link);
-        if (catalog_keyspace_by_id(core->catalog, (*link)->keyspace) == NULL) {
+        if (catalog_keyspace_by_id(host->catalog, (*link)->keyspace) == NULL) {
             drop_entry(link);
         } else {
             link = &(*link)->next;
         }
     }
-    const struct homes_stats stats = homes_stats(node_core_homes(core));
+    const struct homes_stats stats = homes_stats(node_homes_replication(core));
     metrics_set(METRIC_home_transactions_total, NULL, (int64_t)stats.joins);
     metrics_set(METRIC_home_keys_total, NULL, (int64_t)stats.keys);
     metrics_set(METRIC_home_scans_total, NULL, (int64_t)stats.scans);

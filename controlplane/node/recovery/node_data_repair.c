@@ -1,20 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // The new store looks as if a snapshot of every replica had been interrupted. Even a complete log
 // is not replayed, because its splits and merges involve other logs that may be gone.
-#include "controlplane/node/node_data_repair.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_last_copy.h"
-#include "controlplane/node/node_operations.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
 
 // A heartbeat names one fault, so a wrong clock may hide corruption.
 static bool is_healthy_peer(const struct node_core *core, struct node_id node) {
-    if (node_id_equal(node, core->config.self.id)) { return false; }
+    if (node_id_equal(node, node_host(core)->id)) { return false; }
     const struct operations_health health = node_core_health_of(core, node);
     return health.boot != 0 && !operations_is_impaired(&health) &&
            health.sickness != OPERATIONS_SICK_CLOCK;
@@ -43,37 +39,38 @@ static bool has_other_quorum(struct peers *peers, const struct shard_descriptor 
 
 // An outdated replica lists members that may have given up its keys long ago.
 static bool may_be_last_copy(struct peers *peers, const struct replica *replica) {
-    const struct node_core *core = peers->core;
+    const struct node_host *host = node_host(peers->core);
     if (shard_id_equal(replica_shard(replica), SHARD_CATALOG) || !replica_has_copy(replica) ||
         MUTANT(REPAIR_DROPS_LAST_COPY)) {
         return false;
     }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));
-    const struct shard_descriptor *at = catalog_shard(core->catalog, replica_shard(replica));
-    if (at != NULL && at->epoch == held.epoch && !catalog_has_gap(core->catalog)) {
+    const struct shard_descriptor *at = catalog_shard(host->catalog, replica_shard(replica));
+    if (at != NULL && at->epoch == held.epoch && !catalog_has_gap(host->catalog)) {
         return !has_other_quorum(peers, at);  // the same keys, without a search
     }
-    for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
+    for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
-         it = catalog_right_neighbor(core->catalog, it)) {
+         it = catalog_right_neighbor(host->catalog, it)) {
         if (!has_other_quorum(peers, it)) { return true; }
     }
     return false;
 }
 
 const char *node_data_repair_obstacle(struct node_core *core) {
-    if (!env_has_version(core->config.env, CLUSTER_VERSION_DATA_REPAIR)) {
+    const struct node_host *host = node_host(core);
+    if (!env_has_version(host->env, CLUSTER_VERSION_DATA_REPAIR)) {
         return "the cluster version is below 12";
     }
     // Only the catalog in its store shows that the recovery has finished.
-    if (node_id_equal(core->config.rebuild.recovery.survivor, core->config.self.id)) {
+    if (node_id_equal(host->recovery->order.recovery.survivor, host->id)) {
         return "the cluster was recovered from this node";
     }
-    if (!node_core_was_confirmed(core)) { return "the catalog may be out of date"; }
+    if (!node_host_was_confirmed(core)) { return "the catalog may be out of date"; }
     struct peers peers = {.core = core};
     bool has_last_copy = node_last_copy_remnant_count(core) > 0;
-    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        const struct replica *replica = replica_table_at(core->table, i);
+    for (uint32_t i = 0; i < replica_table_count(host->table); i++) {
+        const struct replica *replica = replica_table_at(host->table, i);
         if (!has_other_quorum(&peers, replica_descriptor(replica))) {
             return "a shard has no healthy quorum without this node";
         }
@@ -111,16 +108,15 @@ enum status node_data_repair_begin(struct engine *data, struct raftlog *log) {
 }
 
 bool node_data_repair_is_done(struct node_core *core) {
-    if (!core->registered || catalog_has_gap(core->catalog) ||
-        !node_core_is_confirmed_current(core)) {
+    const struct node_host *host = node_host(core);
+    if (!node_host_is_registered(core) || catalog_has_gap(host->catalog) ||
+        !node_host_is_confirmed_current(core)) {
         return false;
     }
-    for (uint32_t i = 0; i < catalog_shard_count(core->catalog); i++) {
-        const struct shard_descriptor *shard = catalog_shard_at(core->catalog, i);
-        const struct replica *replica = replica_table_find(core->table, shard->id);
-        if (replica == NULL && !shard_descriptor_has_node(shard, core->config.self.id)) {
-            continue;
-        }
+    for (uint32_t i = 0; i < catalog_shard_count(host->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(host->catalog, i);
+        const struct replica *replica = replica_table_find(host->table, shard->id);
+        if (replica == NULL && !shard_descriptor_has_node(shard, host->id)) { continue; }
         // Another epoch means a split or a merge, whose other shard may be missing here.
         const bool is_complete = replica != NULL && replica_health(replica) == RAFT_WHOLE &&
                                  replica_descriptor(replica)->epoch == shard->epoch;

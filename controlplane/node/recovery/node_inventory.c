@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A recovery commits a whole log, which may split its shard or absorb a neighbor. So each log is
 // read to its end, along with the logs of the shards that it creates or absorbs.
-#include "controlplane/node/node_inventory.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -85,7 +83,7 @@ static void begin_open(const struct replica *replica, struct walk *out) {
 // Takes the position and the latest members from a log that is not open.
 static void take_log(const struct node_core *core, const struct log_bounds *bounds,
                      struct node_copy *copy) {
-    const struct log_store *log = raftlog_store(core->config.log);
+    const struct log_store *log = raftlog_store(node_host(core)->log);
     struct log_membership found[LOG_MEMBERSHIPS_MAX];
     uint32_t count = 0;
     copy->incarnation = max_u64(bounds->hard_state.incarnation, 1);
@@ -105,14 +103,14 @@ static void take_log(const struct node_core *core, const struct log_bounds *boun
 
 // After a crash, a node may have the log of a shard that its own catalog does not show yet.
 static bool begin_closed(const struct reader *self, struct walk *out) {
-    struct apply *apply = self->core->apply;
+    struct apply *apply = node_host(self->core)->apply;
     const struct state_machine *machine = apply_machine(apply);
     const struct shard_id id = out->copy.shard;
     const struct log_bounds bounds = node_core__bounds(self->core, id);
     const struct shard_descriptor *at = catalog_shard(self->catalog, id);
     if (at == NULL) { at = catalog_absorbed(self->catalog, id); }
     if (at == NULL || shard_id_equal(id, SHARD_CATALOG) || bounds.last_index == 0 ||
-        bounds.damaged_from != 0 || replica_table_is_retiring(self->core->table, id) ||
+        bounds.damaged_from != 0 || replica_table_is_retiring(node_host(self->core)->table, id) ||
         (at->split_off && !apply_is_ranged(apply, id)) || machine->hollow(machine->ctx, id) ||
         machine->applied(machine->ctx, id) < bounds.trim_index) {
         return false;
@@ -129,13 +127,14 @@ static bool begin_closed(const struct reader *self, struct walk *out) {
 
 static bool begin(const struct reader *self, struct shard_id shard, struct shard_id source,
                   struct walk *out) {
-    const struct replica *replica = replica_table_find(self->core->table, shard);
-    *out = (struct walk){.copy = {self->core->config.self.id, shard, source}};
+    const struct node_host *host = node_host(self->core);
+    const struct replica *replica = replica_table_find(host->table, shard);
+    *out = (struct walk){.copy = {host->id, shard, source}};
     if (replica == NULL && !begin_closed(self, out)) { return false; }
     if (replica != NULL) { begin_open(replica, out); }
     // After a restart, the committed ceiling is unknown if the log has no committed entry left.
     if (!shard_id_equal(shard, SHARD_CATALOG)) {
-        out->ceiling = hlc_larger(out->ceiling, apply_latest(self->core->apply, shard));
+        out->ceiling = hlc_larger(out->ceiling, apply_latest(host->apply, shard));
     }
     return true;
 }
@@ -156,7 +155,7 @@ static void split(const struct reader *self, struct walk *left, const struct sha
     set_end(&left->copy, entry->key, half.epoch);
     const struct log_bounds bounds = node_core__bounds(core, half.id);
     if (shard_descriptor_has_node(&half, left->copy.node) && bounds.removed_incarnation == 0 &&
-        bounds.damaged_from == 0 && !apply_is_ranged(core->apply, half.id)) {
+        bounds.damaged_from == 0 && !apply_is_ranged(node_host(core)->apply, half.id)) {
         struct walk right = {{left->copy.node, half.id, left->copy.source,
                               .last_term = REPLICA_RIGHT_TERM, .last_index = REPLICA_RIGHT_INDEX,
                               .closed = closed_of(left)},
@@ -186,7 +185,7 @@ static const struct node_copy *find_created(const struct reader *self, const str
 
 static bool has_entry(const struct node_core *core, const struct shard_absorb *absorb) {
     struct log_entry entry;
-    if (!node_core__read_entry(core, absorb->right, absorb->index, &entry)) { return false; }
+    if (!node_recovery__read_entry(core, absorb->right, absorb->index, &entry)) { return false; }
     const bool matches = entry.term == absorb->term;
     log_entry_unref(&entry);
     return matches;
@@ -219,7 +218,7 @@ static bool absorb(const struct reader *self, struct walk *left, const struct sh
 // same epoch, the entry had no effect.
 static bool was_refused(const struct reader *self, const struct node_copy *copy, uint64_t index) {
     struct log_entry next;
-    while (node_core__read_entry(self->core, copy->shard, ++index, &next)) {
+    while (node_recovery__read_entry(self->core, copy->shard, ++index, &next)) {
         const bool found = next.kind == LOG_ENTRY_COMMAND;
         const bool refused = next.shard_epoch == copy->epoch &&
                              !shard_reshape_decode(next.payload, &(struct shard_reshape){0});
@@ -262,20 +261,21 @@ static void walk_until(const struct reader *self, struct walk *walk, uint64_t la
     const bool has_range = !shard_id_equal(copy->shard, SHARD_CATALOG);
     struct log_entry entry;
     struct hlc_ts applied_by_leader = HLC_ZERO;  // see replica_infer_commit
-    if (node_core__read_entry(self->core, copy->shard, copy->last_index, &entry)) {
+    if (node_recovery__read_entry(self->core, copy->shard, copy->last_index, &entry)) {
         applied_by_leader = entry.closed;
         copy->last_term = entry.term;
         log_entry_unref(&entry);
     }
     uint64_t term = copy->last_term;
-    if (node_core__read_entry(self->core, copy->shard, walk->applied, &entry)) {
+    if (node_recovery__read_entry(self->core, copy->shard, walk->applied, &entry)) {
         term = entry.term;
         walk->promised = entry.closed;
         walk->ceiling = hlc_larger(walk->ceiling, entry.ceiling);
         log_entry_unref(&entry);
     }
     for (uint64_t index = walk->applied + 1;
-         index <= last && node_core__read_entry(self->core, copy->shard, index, &entry); index++) {
+         index <= last && node_recovery__read_entry(self->core, copy->shard, index, &entry);
+         index++) {
         if (index <= copy->commit ||
             (entry.timestamp.v != 0 && !hlc_before(applied_by_leader, entry.timestamp))) {
             walk->ceiling = hlc_larger(walk->ceiling, entry.ceiling);
@@ -300,7 +300,7 @@ static bool is_wanted(const struct reader *self, const struct bytes *start) {
 }
 
 static struct hlc_ts restored_of(const struct reader *self, struct shard_id shard) {
-    const struct command_fence *fence = apply_fence(self->core->apply, shard);
+    const struct command_fence *fence = apply_fence(node_host(self->core)->apply, shard);
     return hlc_larger(fence->since, fence->reopened);
 }
 
@@ -321,13 +321,15 @@ static void take_shard(const struct reader *self, struct shard_id shard) {
 static void take_if_closed(void *ctx, struct shard_id shard, const struct log_bounds *bounds) {
     const struct reader *self = ctx;
     (void)bounds;
-    if (replica_table_find(self->core->table, shard) == NULL) { take_shard(self, shard); }
+    if (replica_table_find(node_host(self->core)->table, shard) == NULL) {
+        take_shard(self, shard);
+    }
 }
 
 static void take_remnants(const struct reader *self) {
     struct apply_remnant it;
-    for (uint32_t position = 0; apply_remnant_next(self->core->apply, &position, &it);) {
-        struct node_copy copy = {self->core->config.self.id, it.id, it.id, .closed = it.complete,
+    for (uint32_t position = 0; apply_remnant_next(node_host(self->core)->apply, &position, &it);) {
+        struct node_copy copy = {node_host(self->core)->id, it.id, it.id, .closed = it.complete,
                                  .restored = restored_of(self, it.id)};
         set_range(&copy, it.range);
         if (it.range.epoch != 0 && is_wanted(self, copy.start)) {
@@ -340,18 +342,18 @@ static void take_remnants(const struct reader *self) {
 
 static void add_bare(const struct reader *self, const struct shard_descriptor *shard,
                      enum node_copy_kind kind, uint64_t incarnation) {
-    struct node_copy copy = {self->core->config.self.id, shard->id, shard->id, kind,
+    struct node_copy copy = {node_host(self->core)->id, shard->id, shard->id, kind,
                              .incarnation = incarnation};
     set_range(&copy, shard_range_of(shard));
     add(self->out, &copy);
 }
 
 static void take_tombstones_and_routes(const struct reader *self) {
-    const struct shard_map *map = catalog_shard_map(self->core->catalog);
+    const struct shard_map *map = catalog_shard_map(node_host(self->core)->catalog);
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         if (!is_wanted(self, shard->start)) { continue; }
-        const uint64_t removed = replica_table_is_retiring(self->core->table, shard->id)
+        const uint64_t removed = replica_table_is_retiring(node_host(self->core)->table, shard->id)
                                      ? UINT64_MAX
                                      : node_core__bounds(self->core, shard->id).removed_incarnation;
         if (removed != 0) { add_bare(self, shard, NODE_COPY_REMOVED, removed); }
@@ -367,18 +369,19 @@ static void take_tombstones_and_routes(const struct reader *self) {
 
 void node_inventory_take(struct node_inventory *self, struct node_core *core,
                          const struct catalog *catalog, uint32_t keyspace) {
+    const struct node_host *host = node_host(core);
     struct reader reader = {self, core, catalog, keyspace};
-    for (uint32_t i = 0; i < replica_table_count(core->table); i++) {
-        take_shard(&reader, replica_shard(replica_table_at(core->table, i)));
+    for (uint32_t i = 0; i < replica_table_count(host->table); i++) {
+        take_shard(&reader, replica_shard(replica_table_at(host->table, i)));
     }
-    raftlog_each(core->config.log, take_if_closed, &reader);
+    raftlog_each(host->log, take_if_closed, &reader);
     take_remnants(&reader);
     take_tombstones_and_routes(&reader);
 }
 
 const struct node_copy *node_inventory_take_one(struct node_inventory *self, struct node_core *core,
                                                 struct shard_id shard) {
-    take_shard(&(struct reader){self, core, core->catalog, 0}, shard);
+    take_shard(&(struct reader){self, core, node_host(core)->catalog, 0}, shard);
     return &self->copies[self->count - 1];
 }
 

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "controlplane/node/node_last_copy.h"
-
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_recover.h"
 #include "txn/apply/apply_remnant.h"
@@ -29,9 +26,10 @@ static bool needs_this_node(const struct node_hearing *hearing, const struct sha
 
 // Merged shards stay as long as their left neighbor does, so it blocks their keys too.
 static struct slice end_of_merged_neighbors(const struct node_core *core, struct slice end) {
-    for (uint32_t i = 0; i < replica_table_count(core->table);) {
-        const struct shard_descriptor *it = replica_descriptor(replica_table_at(core->table, i++));
-        if (shard_descriptor_contains(it, end) && catalog_shard(core->catalog, it->id) == NULL) {
+    const struct node_host *host = node_host(core);
+    for (uint32_t i = 0; i < replica_table_count(host->table);) {
+        const struct shard_descriptor *it = replica_descriptor(replica_table_at(host->table, i++));
+        if (shard_descriptor_contains(it, end) && catalog_shard(host->catalog, it->id) == NULL) {
             end = bytes_slice(it->end);
             i = 0;
         }
@@ -41,7 +39,7 @@ static struct slice end_of_merged_neighbors(const struct node_core *core, struct
 
 // Returns NULL unless the shard has a complete replica with rows here.
 static struct replica *copy_of(const struct node_core *core, struct shard_id shard) {
-    struct replica *replica = replica_table_find(core->table, shard);
+    struct replica *replica = replica_table_find(node_host(core)->table, shard);
     return replica != NULL && replica_has_copy(replica) && !shard_id_equal(shard, SHARD_CATALOG) &&
                    !MUTANT(RETIRES_UNCONFIRMED)
                ? replica
@@ -49,19 +47,20 @@ static struct replica *copy_of(const struct node_core *core, struct shard_id sha
 }
 
 bool node_last_copy_must_stay(const struct node_core *core, struct shard_id shard) {
+    const struct node_host *host = node_host(core);
     const struct replica *replica = copy_of(core, shard);
     if (replica == NULL || MUTANT(LAST_COPY_REMOVED)) { return false; }
     const struct shard_range held = shard_range_of(replica_descriptor(replica));
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
     // In its own epoch it blocks no other shard, and a message to its successor replaces it.
-    const struct shard_descriptor *at = catalog_shard(core->catalog, shard);
+    const struct shard_descriptor *at = catalog_shard(host->catalog, shard);
     if (at != NULL && at->epoch == held.epoch) { return !node_hearing_has_majority(&hearing, at); }
     const struct slice end = end_of_merged_neighbors(core, held.end);
     bool is_lost = false;
-    for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
+    for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), end) < 0;
-         it = catalog_right_neighbor(core->catalog, it)) {
+         it = catalog_right_neighbor(host->catalog, it)) {
         if (needs_this_node(&hearing, it)) { return false; }
         is_lost |= slice_compare(bytes_slice(it->start), held.end) < 0 &&
                    !node_hearing_has_majority(&hearing, it);
@@ -76,12 +75,13 @@ struct successors {
 };
 
 static struct successors successors_of(const struct node_core *core, struct shard_range held) {
+    const struct node_host *host = node_host(core);
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
-    struct successors out = {.is_unknown = catalog_has_gap(core->catalog)};
-    for (const struct shard_descriptor *it = catalog_shard_holding(core->catalog, held.start);
+    struct successors out = {.is_unknown = catalog_has_gap(host->catalog)};
+    for (const struct shard_descriptor *it = catalog_shard_holding(host->catalog, held.start);
          it != NULL && slice_compare(bytes_slice(it->start), held.end) < 0;
-         it = catalog_right_neighbor(core->catalog, it)) {
+         it = catalog_right_neighbor(host->catalog, it)) {
         out.is_unknown |= it->epoch <= held.epoch;
         out.is_lost |=
             it->epoch > held.epoch && (!node_hearing_has_majority(&hearing, it) ||
@@ -92,19 +92,19 @@ static struct successors successors_of(const struct node_core *core, struct shar
 
 bool node_last_copy_save(struct node_core *core, struct shard_id shard) {
     struct replica *replica = copy_of(core, shard);
-    if (replica == NULL || !env_has_version(core->config.env, CLUSTER_VERSION_RANGE_RECOVERY) ||
+    if (replica == NULL || !env_has_version(node_host(core)->env, CLUSTER_VERSION_RANGE_RECOVERY) ||
         !successors_of(core, shard_range_of(replica_descriptor(replica))).is_lost) {
         return true;
     }
     if (replica_set_aside(replica) != STATUS_OK) { return false; }
-    participant_on_split(core->participant, shard);
+    participant_on_split(node_host(core)->participant, shard);
     return true;
 }
 
 uint32_t node_last_copy_remnant_count(const struct node_core *core) {
     struct apply_remnant it;
     uint32_t count = 0;
-    for (uint32_t position = 0; apply_remnant_next(core->apply, &position, &it);) {
+    for (uint32_t position = 0; apply_remnant_next(node_host(core)->apply, &position, &it);) {
         count++;
     }
     return count;
@@ -113,17 +113,17 @@ uint32_t node_last_copy_remnant_count(const struct node_core *core) {
 static bool may_be_needed(struct node_core *core, struct shard_range held) {
     if (held.epoch == 0) { return false; }
     const struct successors successors = successors_of(core, held);
-    return successors.is_unknown || successors.is_lost || !node_core_was_confirmed(core) ||
+    return successors.is_unknown || successors.is_lost || !node_host_was_confirmed(core) ||
            node_core_is_rebuilding(core);
 }
 
 void node_last_copy_drop_remnants(struct node_core *core) {
-    const struct state_machine *machine = apply_machine(core->apply);
+    const struct state_machine *machine = apply_machine(node_host(core)->apply);
     struct apply_remnant it;
-    for (uint32_t position = 0; apply_remnant_next(core->apply, &position, &it);) {
+    for (uint32_t position = 0; apply_remnant_next(node_host(core)->apply, &position, &it);) {
         if (may_be_needed(core, it.range)) { continue; }
         machine->remove(machine->ctx, it.id);
-        core->wants_flush = true;
+        node_host_request_flush(core);
         position--;  // the last shard has taken its place
     }
 }

@@ -11,7 +11,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_tiling.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -31,7 +31,7 @@ struct group {
 };
 
 struct work {
-    struct node_tiling *tiling;
+    struct node_layout *layout;
     bool *usable;  // by position in the inventory
     struct node_range *candidates;
     uint32_t count;
@@ -46,7 +46,7 @@ static uint32_t keyspace_of(const struct bytes *start) {
     return start->size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(bytes_slice(start)) : 0;
 }
 
-static bool is_included(const struct node_tiling *self, const struct bytes *start) {
+static bool is_included(const struct node_layout *self, const struct bytes *start) {
     const uint32_t keyspace = keyspace_of(start);
     return catalog_keyspace_by_id(self->catalog, keyspace) != NULL &&
            (self->keyspace == 0 || keyspace == self->keyspace);
@@ -73,7 +73,7 @@ static void sort(struct node_inventory *inventory) {
     qsort(inventory->copies, inventory->count, sizeof(*inventory->copies), compare_copies);
 }
 
-static struct group group_of(const struct node_tiling *self, struct shard_id shard) {
+static struct group group_of(const struct node_layout *self, struct shard_id shard) {
     const struct node_copy *copies = self->inventory->copies;
     if (copies == NULL) { return (struct group){0}; }
     uint32_t low = 0;
@@ -83,7 +83,7 @@ static struct group group_of(const struct node_tiling *self, struct shard_id sha
     return (struct group){copies + low, copies + high};
 }
 
-const struct node_copy *node_tiling_best(struct node_tiling *self, struct shard_id shard) {
+const struct node_copy *node_layout_best(struct node_layout *self, struct shard_id shard) {
     sort(self->inventory);
     const struct group group = group_of(self, shard);
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
@@ -92,7 +92,7 @@ const struct node_copy *node_tiling_best(struct node_tiling *self, struct shard_
     return NULL;
 }
 
-static bool has_answered(const struct node_tiling *self, struct node_id node) {
+static bool has_answered(const struct node_layout *self, struct node_id node) {
     for (uint32_t i = 0; i < self->answered->count; i++) {
         if (node_id_equal(self->answered->nodes[i], node)) { return true; }
     }
@@ -100,7 +100,7 @@ static bool has_answered(const struct node_tiling *self, struct node_id node) {
 }
 
 // A node without a replica opens one when it is asked, unless it or the catalog knows better.
-static bool votes(const struct node_tiling *self, struct shard_id shard,
+static bool votes(const struct node_layout *self, struct shard_id shard,
                   const struct raft_member *member) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, shard);
     const struct shard_replica *listed =
@@ -122,7 +122,7 @@ static bool votes(const struct node_tiling *self, struct shard_id shard,
     return true;
 }
 
-bool node_tiling_has_quorum(const struct node_tiling *self, const struct node_copy *copy) {
+bool node_layout_has_quorum(const struct node_layout *self, const struct node_copy *copy) {
     struct shard_quorum quorum = {0};
     for (uint32_t i = 0; i < copy->members.count; i++) {
         const struct raft_member *member = &copy->members.members[i];
@@ -134,7 +134,7 @@ bool node_tiling_has_quorum(const struct node_tiling *self, const struct node_co
 
 // A leader is about to step down, or a voter has changed since it answered: it may have carried out
 // an earlier recovery, and lead the shard by now.
-static bool is_unsettled(const struct node_tiling *self, const struct node_copy *best) {
+static bool is_unsettled(const struct node_layout *self, const struct node_copy *best) {
     // Replicas that missed the ABSORB may keep a leader forever.
     if (best->cedes && catalog_absorbed(self->catalog, best->shard) != NULL) { return false; }
     const struct group group = group_of(self, best->shard);
@@ -152,18 +152,18 @@ static bool is_unsettled(const struct node_tiling *self, const struct node_copy 
 // --- Candidates ---
 
 static bool *usable(const struct work *self, const struct node_copy *copy) {
-    return &self->usable[copy - self->tiling->inventory->copies];
+    return &self->usable[copy - self->layout->inventory->copies];
 }
 
 static const struct node_copy *best_usable(const struct work *self, struct shard_id shard) {
-    const struct group group = group_of(self->tiling, shard);
+    const struct group group = group_of(self->layout, shard);
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
         if (*usable(self, it)) { return it; }
     }
     return NULL;
 }
 
-static bool is_usable(const struct node_tiling *self, const struct node_copy *copy) {
+static bool is_usable(const struct node_layout *self, const struct node_copy *copy) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, copy->shard);
     const bool accepted = copy->kind == NODE_COPY_BLANK && self->accepts_blank && at != NULL &&
                           at->epoch == 1 && at->config_epoch == 1;
@@ -172,7 +172,7 @@ static bool is_usable(const struct node_tiling *self, const struct node_copy *co
 }
 
 // The catalog's descriptor stands unless a replica has applied a later range.
-static struct node_range intact_range(const struct node_tiling *self,
+static struct node_range intact_range(const struct node_layout *self,
                                       const struct node_copy *best) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, best->shard);
     struct node_range range = {best->shard, best->start, best->end, .copy = best};
@@ -190,7 +190,7 @@ static struct node_range intact_range(const struct node_tiling *self,
     return range;
 }
 
-static bool is_being_recovered(const struct node_tiling *self, const struct shard_descriptor *at) {
+static bool is_being_recovered(const struct node_layout *self, const struct shard_descriptor *at) {
     struct shard_recovery order;
     if (at == NULL || !shard_recovery_is_pending(at, &order) ||
         !has_answered(self, order.survivor)) {
@@ -222,7 +222,7 @@ static int compare_candidates(const void *left, const void *right) {
 }
 
 // A remnant has no log to compare. A log has all the commits of those that are less up to date.
-static struct hlc_ts recency_of(const struct node_tiling *self, const struct node_copy *copy) {
+static struct hlc_ts recency_of(const struct node_layout *self, const struct node_copy *copy) {
     struct hlc_ts closed = copy->closed;
     const struct node_copy *end =
         shard_is_remnant(copy->shard) ? copy : group_of(self, copy->shard).end;
@@ -233,7 +233,7 @@ static struct hlc_ts recency_of(const struct node_tiling *self, const struct nod
 }
 
 // Returns the copy whose log has to be committed before this one exists.
-static const struct node_copy *source_of(const struct node_tiling *self,
+static const struct node_copy *source_of(const struct node_layout *self,
                                          const struct node_copy *copy) {
     const struct group group = group_of(self, copy->source);
     for (const struct node_copy *it = group.begin; it != group.end; it++) {
@@ -248,48 +248,48 @@ static const struct node_copy *source_of(const struct node_tiling *self,
 // A donor commits its whole log, so it must not be a member of a working group. A range beyond
 // that of the shard's best log comes from entries that were overruled.
 static bool may_donate(const struct work *self, const struct node_copy *copy) {
-    const struct node_tiling *tiling = self->tiling;
-    if (copy->kind != NODE_COPY_COMPLETE || !is_usable(tiling, copy)) { return false; }
-    const struct node_copy *source = source_of(tiling, copy);
+    const struct node_layout *layout = self->layout;
+    if (copy->kind != NODE_COPY_COMPLETE || !is_usable(layout, copy)) { return false; }
+    const struct node_copy *source = source_of(layout, copy);
     const struct node_copy *best = best_usable(self, source->shard);
-    const struct shard_descriptor *at = catalog_shard(tiling->catalog, source->shard);
+    const struct shard_descriptor *at = catalog_shard(layout->catalog, source->shard);
     struct shard_recovery order;
-    if (is_being_recovered(tiling, at) && shard_recovery_of(at, &order)) {
+    if (is_being_recovered(layout, at) && shard_recovery_of(at, &order)) {
         return !node_id_equal(order.survivor, copy->node) && source->epoch <= at->epoch;
     }
     if (best == NULL) { return true; }
-    if (!node_tiling_has_quorum(tiling, best)) { return source->epoch <= best->epoch; }
+    if (!node_layout_has_quorum(layout, best)) { return source->epoch <= best->epoch; }
     const struct raft_member *member = raft_membership_find(&best->members, copy->node);
     return (member == NULL || member->incarnation != source->incarnation) &&
-           source->epoch <= intact_range(tiling, best).epoch;
+           source->epoch <= intact_range(layout, best).epoch;
 }
 
 static void find_candidates(struct work *self) {
-    const struct node_tiling *tiling = self->tiling;
+    const struct node_layout *layout = self->layout;
     self->count = 0;
-    for (uint32_t i = 0; i < catalog_shard_count(tiling->catalog); i++) {
-        const struct shard_descriptor *at = catalog_shard_at(tiling->catalog, i);
-        if (is_included(tiling, at->start) && is_being_recovered(tiling, at)) {
+    for (uint32_t i = 0; i < catalog_shard_count(layout->catalog); i++) {
+        const struct shard_descriptor *at = catalog_shard_at(layout->catalog, i);
+        if (is_included(layout, at->start) && is_being_recovered(layout, at)) {
             add_candidate(self,
                           (struct node_range){at->id, at->start, at->end, .epoch = at->epoch});
         }
     }
-    for (uint32_t i = 0; i < tiling->inventory->count; i++) {
-        const struct node_copy *copy = &tiling->inventory->copies[i];
+    for (uint32_t i = 0; i < layout->inventory->count; i++) {
+        const struct node_copy *copy = &layout->inventory->copies[i];
         if (best_usable(self, copy->shard) != copy ||
-            is_being_recovered(tiling, catalog_shard(tiling->catalog, copy->shard))) {
+            is_being_recovered(layout, catalog_shard(layout->catalog, copy->shard))) {
             if (!may_donate(self, copy)) { continue; }
             add_candidate(self,
                           (struct node_range){copy->shard, copy->start, copy->end, copy->epoch,
                                               NODE_FATE_RECOVERED, copy, .is_donated = true,
-                                              .recency = recency_of(tiling, copy)});
+                                              .recency = recency_of(layout, copy)});
             continue;
         }
-        add_candidate(self, node_tiling_has_quorum(tiling, copy)
-                                ? intact_range(tiling, copy)
+        add_candidate(self, node_layout_has_quorum(layout, copy)
+                                ? intact_range(layout, copy)
                                 : (struct node_range){copy->shard, copy->start, copy->end,
                                                       copy->epoch, NODE_FATE_RECOVERED, copy,
-                                                      .unsettled = is_unsettled(tiling, copy)});
+                                                      .unsettled = is_unsettled(layout, copy)});
     }
     if (self->count > 0) {
         qsort(self->candidates, self->count, sizeof(*self->candidates), compare_candidates);
@@ -299,19 +299,19 @@ static void find_candidates(struct work *self) {
 // --- Claims ---
 
 // Returns the position of the first range that ends after the key.
-static uint32_t position_after(const struct node_tiling *self, const struct bytes *key) {
+static uint32_t position_after(const struct node_layout *self, const struct bytes *key) {
     uint32_t at = 0;
     ARRAY_LOWER_BOUND(at, self->count, compare(self->ranges[at].end, key) <= 0);
     return at;
 }
 
-static struct node_range *range_holding(const struct node_tiling *self, const struct bytes *key) {
+static struct node_range *range_holding(const struct node_layout *self, const struct bytes *key) {
     const uint32_t at = position_after(self, key);
     return at < self->count && compare(self->ranges[at].start, key) <= 0 ? &self->ranges[at] : NULL;
 }
 
 // Inserts each part of the range that is still free.
-static void claim(struct node_tiling *self, struct node_range range) {
+static void claim(struct node_layout *self, struct node_range range) {
     struct bytes *key = range.start;
     for (uint32_t at = position_after(self, key); compare(key, range.end) < 0; at++) {
         const bool meets = at < self->count && compare(self->ranges[at].start, range.end) < 0;
@@ -334,20 +334,20 @@ static void claim(struct node_tiling *self, struct node_range range) {
 
 // A right half appears if its source is recovered, or has a quorum that committed the SPLIT.
 static bool will_exist(const struct work *self, const struct node_copy *copy) {
-    const struct node_tiling *tiling = self->tiling;
-    const struct node_copy *source = source_of(tiling, copy);
+    const struct node_layout *layout = self->layout;
+    const struct node_copy *source = source_of(layout, copy);
     const struct node_copy *best = best_usable(self, source->shard);
-    const struct shard_descriptor *at = catalog_shard(tiling->catalog, source->shard);
+    const struct shard_descriptor *at = catalog_shard(layout->catalog, source->shard);
     if (source == copy) { return true; }
-    if (best != NULL && (node_tiling_has_quorum(tiling, best) || is_being_recovered(tiling, at))) {
-        return catalog_shard(tiling->catalog, copy->shard) != NULL ||
-               intact_range(tiling, best).epoch >= copy->epoch;
+    if (best != NULL && (node_layout_has_quorum(layout, best) || is_being_recovered(layout, at))) {
+        return catalog_shard(layout->catalog, copy->shard) != NULL ||
+               intact_range(layout, best).epoch >= copy->epoch;
     }
     return best == source;
 }
 
 // Remnants sort last in the inventory.
-static bool is_behind_remnant(const struct node_tiling *self, const struct node_range *range) {
+static bool is_behind_remnant(const struct node_layout *self, const struct node_range *range) {
     if (range->fate != NODE_FATE_RECOVERED) { return false; }
     const struct node_copy *copies = self->inventory->copies;
     for (uint32_t i = self->inventory->count; i > 0 && shard_is_remnant(copies[i - 1].shard); i--) {
@@ -363,21 +363,21 @@ static bool is_behind_remnant(const struct node_tiling *self, const struct node_
 
 // Returns false if a copy has turned out to be unusable, which may affect others.
 static bool claim_all(struct work *self) {
-    struct node_tiling *tiling = self->tiling;
+    struct node_layout *layout = self->layout;
     bool settled = true;
-    for (uint32_t i = 0; i < tiling->inventory->count; i++) {
-        self->usable[i] = self->usable[i] && will_exist(self, &tiling->inventory->copies[i]);
+    for (uint32_t i = 0; i < layout->inventory->count; i++) {
+        self->usable[i] = self->usable[i] && will_exist(self, &layout->inventory->copies[i]);
     }
     find_candidates(self);
-    tiling->count = 0;
+    layout->count = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_range *it = &self->candidates[i];
         if (it->is_donated ||
-            (range_holding(tiling, it->start) == NULL && !is_behind_remnant(tiling, it))) {
-            claim(tiling, *it);
+            (range_holding(layout, it->start) == NULL && !is_behind_remnant(layout, it))) {
+            claim(layout, *it);
             continue;
         }
-        const struct group group = group_of(tiling, it->shard);
+        const struct group group = group_of(layout, it->shard);
         for (const struct node_copy *copy = group.begin; copy != group.end; copy++) {
             settled = settled && !*usable(self, copy);
             *usable(self, copy) = false;
@@ -388,7 +388,7 @@ static bool claim_all(struct work *self) {
 
 // --- Epochs ---
 
-static void mark_stale(struct node_tiling *self, struct shard_id id, struct shard_range seen,
+static void mark_stale(struct node_layout *self, struct shard_id id, struct shard_range seen,
                        bool *stale) {
     uint32_t at = 0;
     ARRAY_LOWER_BOUND(at, self->count,
@@ -403,7 +403,7 @@ static void mark_stale(struct node_tiling *self, struct shard_id id, struct shar
 }
 
 // A ceded shard serves again unless a working neighbor is about to absorb it.
-static void settle_merge(struct node_tiling *self, uint32_t at, bool *stale) {
+static void settle_merge(struct node_layout *self, uint32_t at, bool *stale) {
     struct node_range *it = &self->ranges[at];
     const struct node_range *left = at > 0 ? &self->ranges[at - 1] : NULL;
     if (it->copy == NULL || left == NULL) { return; }
@@ -417,7 +417,7 @@ static void settle_merge(struct node_tiling *self, uint32_t at, bool *stale) {
 
 // A node that has absorbed a shard never opens it again, so such a shard continues under a new id.
 // Nodes report their tombstones only for the shards that the catalog lists.
-static bool may_have_tombstone(const struct node_tiling *self, const struct node_range *range) {
+static bool may_have_tombstone(const struct node_layout *self, const struct node_range *range) {
     if (range->is_new || range->copy == NULL || range->copy->kind != NODE_COPY_COMPLETE) {
         return false;
     }
@@ -435,7 +435,7 @@ static bool may_have_tombstone(const struct node_tiling *self, const struct node
 
 // Every shard map keeps the highest epoch that it has seen for a key. So a range that differs from
 // one that any node has seen with its epoch or a later one gets an epoch above all of them.
-static void raise_epochs(struct node_tiling *self) {
+static void raise_epochs(struct node_layout *self) {
     bool *stale = mem_alloc_array(self->count + 1, sizeof(*stale));
     uint64_t epoch = 0;
     uint64_t next_id = catalog_shard_next(self->catalog);
@@ -476,9 +476,9 @@ static void raise_epochs(struct node_tiling *self) {
     mem_free(stale);
 }
 
-// --- The tiling ---
+// --- The layout ---
 
-static void claim_lost(struct node_tiling *self) {
+static void claim_lost(struct node_layout *self) {
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
         if (!is_included(self, at->start)) { continue; }
@@ -487,7 +487,7 @@ static void claim_lost(struct node_tiling *self) {
     }
 }
 
-static void note_unused(struct node_tiling *self) {
+static void note_unused(struct node_layout *self) {
     for (uint32_t i = 0; i < self->inventory->count; i++) {
         const struct node_copy *copy = &self->inventory->copies[i];
         if (copy->kind != NODE_COPY_COMPLETE || copy->applied_epoch == 0) { continue; }
@@ -499,7 +499,7 @@ static void note_unused(struct node_tiling *self) {
     }
 }
 
-void node_tiling_compute(struct node_tiling *self) {
+void node_layout_compute(struct node_layout *self) {
     sort(self->inventory);
     struct work work = {self, .usable = mem_alloc_array(self->inventory->count + 1, sizeof(bool))};
     for (uint32_t i = 0; i < self->inventory->count; i++) {
@@ -517,7 +517,7 @@ void node_tiling_compute(struct node_tiling *self) {
     }
 }
 
-void node_tiling_deinit(struct node_tiling *self) {
+void node_layout_deinit(struct node_layout *self) {
     mem_free(self->ranges);
     self->ranges = NULL;
     self->count = self->capacity = 0;
@@ -534,7 +534,7 @@ static void widen(struct span *self, const struct bytes *start, const struct byt
 }
 
 // Returns the keys that change together with the range.
-static struct span reach_of(const struct node_tiling *self, const struct node_range *range) {
+static struct span reach_of(const struct node_layout *self, const struct node_range *range) {
     struct span span = {range->start, range->end};
     const struct shard_descriptor *first =
         catalog_shard_holding(self->catalog, bytes_slice(range->start));
@@ -549,7 +549,7 @@ static struct span reach_of(const struct node_tiling *self, const struct node_ra
     return span;
 }
 
-void node_tiling_narrow(struct node_tiling *self, const struct shard_descriptor *shard) {
+void node_layout_narrow(struct node_layout *self, const struct shard_descriptor *shard) {
     struct span span = {shard->start, shard->end};
     for (struct span before = {0}; before.start != span.start || before.end != span.end;) {
         before = span;
@@ -565,8 +565,8 @@ void node_tiling_narrow(struct node_tiling *self, const struct shard_descriptor 
     memmove(self->ranges, self->ranges + first, self->count * sizeof(*self->ranges));
 }
 
-void node_tiling_abandon(struct node_tiling *self, uint32_t keyspace) {
-    struct node_tiling before = *self;
+void node_layout_abandon(struct node_layout *self, uint32_t keyspace) {
+    struct node_layout before = *self;
     self->ranges = mem_alloc_array(self->capacity, sizeof(*self->ranges));
     self->count = 0;
     for (uint32_t i = 0; i < before.count; i++) {
@@ -581,14 +581,14 @@ void node_tiling_abandon(struct node_tiling *self, uint32_t keyspace) {
         claim(self, (struct node_range){at->id, at->start, at->end, at->epoch,
                                         .fate = intact ? NODE_FATE_INTACT : NODE_FATE_LOST});
     }
-    node_tiling_deinit(&before);
+    node_layout_deinit(&before);
     note_unused(self);
 }
 
 // --- Descriptors ---
 
 // A descriptor that the catalog knows keeps its members until the shard reports others.
-static struct shard_descriptor describe(const struct node_tiling *self,
+static struct shard_descriptor describe(const struct node_layout *self,
                                         const struct node_range *range) {
     const struct shard_descriptor *at =
         range->fate == NODE_FATE_LOST
@@ -612,13 +612,13 @@ static struct shard_descriptor describe(const struct node_tiling *self,
     return shard;
 }
 
-static bool is_unchanged(const struct node_tiling *self, const struct node_range *range) {
+static bool is_unchanged(const struct node_layout *self, const struct node_range *range) {
     const struct shard_descriptor *at = catalog_shard(self->catalog, range->shard);
     return range->fate != NODE_FATE_RECOVERED && at != NULL && at->epoch == range->epoch &&
            compare(at->end, range->end) == 0;
 }
 
-void node_tiling_describe(const struct node_tiling *self, const struct shard_recovery *order,
+void node_layout_describe(const struct node_layout *self, const struct shard_recovery *order,
                           struct shard_map *out) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_range *it = &self->ranges[i];

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The data store holds all shards as of one moment, so what is lost is the end of the node's
 // history. Transactions that were in progress then are resolved as after any crash.
-#include "controlplane/node/node_log_rebuild.h"
-
 #include "controlplane/catalog/catalog.h"
+#include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_members.h"

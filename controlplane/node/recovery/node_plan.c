@@ -1,14 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides a recovery once the nodes have answered (node_plan_query.c). Both kinds choose their ranges
-// alike (node_tiling.h). The recovery of the cluster also chooses a catalog, and takes all ranges.
-#include "controlplane/node/node_plan.h"
-
+// alike (node_recovery.h). The recovery of the cluster also chooses a catalog, and takes all ranges.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
@@ -43,8 +40,8 @@ static uint32_t keyspace_of(const struct node_range *range) {
 }
 
 static bool is_intact(const struct node_plan *self, uint32_t keyspace) {
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        const struct node_range *it = &self->tiling.ranges[i];
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        const struct node_range *it = &self->layout.ranges[i];
         if (keyspace_of(it) == keyspace && it->fate != NODE_FATE_INTACT) { return false; }
     }
     return true;
@@ -72,8 +69,8 @@ static uint64_t token_of(const struct node_plan *self) {
     for (uint32_t i = 0; i < self->gone.count; i++) {
         token += hash64_u64(self->gone.nodes[i].v);
     }
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        const struct node_range *it = &self->tiling.ranges[i];
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        const struct node_range *it = &self->layout.ranges[i];
         if (it->fate == NODE_FATE_INTACT) { continue; }
         token = hash64(bytes_slice(it->end), hash64(bytes_slice(it->start), token));
         if (it->fate == NODE_FATE_LOST) { continue; }
@@ -88,11 +85,11 @@ static uint64_t token_of(const struct node_plan *self) {
 }
 
 static enum status check_settled(const struct node_plan *self, struct err *err) {
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        if (!self->tiling.ranges[i].unsettled) { continue; }
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        if (!self->layout.ranges[i].unsettled) { continue; }
         return REFUSE("the range, members or leader of shard %" PRIu64
                       " have just changed; try again",
-                      self->tiling.ranges[i].shard.v);
+                      self->layout.ranges[i].shard.v);
     }
     return STATUS_OK;
 }
@@ -102,7 +99,7 @@ static struct shard_map *changed_shards(const struct node_plan *self) {
     struct shard_map *shards = shard_map_create();
     struct shard_recovery order = self->signature;
     order.epoch = self->epoch;
-    node_tiling_describe(&self->tiling, &order, shards);
+    node_layout_describe(&self->layout, &order, shards);
     return shards;
 }
 
@@ -128,8 +125,8 @@ static struct node_id missing_member(const struct node_plan *self,
 
 // A silent member may hold a longer log. One of the left neighbor may have absorbed the shard.
 static enum status check_members(const struct node_plan *self, struct err *err) {
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        const struct node_range *it = &self->tiling.ranges[i];
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        const struct node_range *it = &self->layout.ranges[i];
         if (it->fate == NODE_FATE_INTACT) { continue; }
         const struct shard_descriptor *at =
             catalog_shard_holding(self->catalog, bytes_slice(it->start));
@@ -163,8 +160,8 @@ enum status node_plan__check_fresh(const struct shard_descriptor *shard, uint64_
 
 // Includes intact ranges, since only the left half of a split keeps the record of a recovery.
 static enum status check_ranges_fresh(const struct node_plan *self, struct err *err) {
-    const struct slice start = bytes_slice(self->tiling.ranges[0].start);
-    const struct slice end = bytes_slice(self->tiling.ranges[self->tiling.count - 1].end);
+    const struct slice start = bytes_slice(self->layout.ranges[0].start);
+    const struct slice end = bytes_slice(self->layout.ranges[self->layout.count - 1].end);
     for (const struct shard_descriptor *at = catalog_shard_holding(self->catalog, start);
          at != NULL && slice_compare(bytes_slice(at->start), end) < 0;
          at = catalog_right_neighbor(self->catalog, at)) {
@@ -177,10 +174,10 @@ static enum status check_ranges_fresh(const struct node_plan *self, struct err *
 static enum status check_need(const struct node_plan *self, struct err *err) {
     const struct node_copy *unused = NULL;
     bool lost = false;
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        if (self->tiling.ranges[i].fate == NODE_FATE_RECOVERED) { return STATUS_OK; }
-        lost |= self->tiling.ranges[i].fate == NODE_FATE_LOST;
-        if (unused == NULL) { unused = self->tiling.ranges[i].unused; }
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        if (self->layout.ranges[i].fate == NODE_FATE_RECOVERED) { return STATUS_OK; }
+        lost |= self->layout.ranges[i].fate == NODE_FATE_LOST;
+        if (unused == NULL) { unused = self->layout.ranges[i].unused; }
     }
     if (unused != NULL) {
         return REFUSE("no live node has a replica that the shard can continue from; save the older "
@@ -195,9 +192,9 @@ static enum status check_need(const struct node_plan *self, struct err *err) {
 static enum status decide_shard(struct node_plan *self, struct err *err) {
     const struct shard_descriptor *shard = catalog_shard(self->catalog, self->shard);
     if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such shard"); }
-    self->tiling.accepts_blank = true;
-    node_tiling_compute(&self->tiling);
-    node_tiling_narrow(&self->tiling, shard);
+    self->layout.accepts_blank = true;
+    node_layout_compute(&self->layout);
+    node_layout_narrow(&self->layout, shard);
     enum status st = check_members(self, err);
     if (st == STATUS_OK) { st = check_need(self, err); }
     if (st == STATUS_OK) { st = check_ranges_fresh(self, err); }
@@ -224,7 +221,7 @@ static enum status refuse_quarantined(struct node_id node, struct err *err) {
 
 static enum status check_nodes(const struct node_plan *self, struct err *err) {
     const struct catalog *catalog = self->catalog;
-    const struct node_id own = self->core->config.self.id;
+    const struct node_id own = node_host(self->core)->id;
     char silent[CATALOG_NODES_MAX * ID_TEXT_SIZE] = "";
     struct node_id missing = {0};
     size_t size = 0;
@@ -265,10 +262,10 @@ static enum status check_nodes(const struct node_plan *self, struct err *err) {
 }
 
 static enum status check_catalog(struct node_plan *self, struct err *err) {
-    const struct node_copy *best = node_tiling_best(&self->tiling, SHARD_CATALOG);
+    const struct node_copy *best = node_layout_best(&self->layout, SHARD_CATALOG);
     if (best == NULL) { return STATUS_OK; }
     self->catalog_closed = best->closed;
-    if (node_core_is_rebuilding(self->core) || !node_tiling_has_quorum(&self->tiling, best)) {
+    if (node_core_is_rebuilding(self->core) || !node_layout_has_quorum(&self->layout, best)) {
         return STATUS_OK;
     }
     return REFUSE("the catalog has its quorum: use `lightcone shard unsafe-recover` for shards "
@@ -277,10 +274,10 @@ static enum status check_catalog(struct node_plan *self, struct err *err) {
 
 static void make_order(struct node_plan *self) {
     const struct node_core *core = self->core;
-    const struct replica *group = replica_table_find(core->table, SHARD_CATALOG);
+    const struct replica *group = replica_table_find(node_host(core)->table, SHARD_CATALOG);
     struct catalog_rebuild *order = &self->order;
     *order = (struct catalog_rebuild){.recovery = self->signature};
-    order->recovery.survivor = core->config.self.id;
+    order->recovery.survivor = node_host(core)->id;
     order->recovery.incarnation = group != NULL ? replica_incarnation(group) : 1;
     order->recovery.epoch = next_epoch(self);
     order->recovery.last_term = self->newest.log_term;
@@ -306,14 +303,14 @@ static void spare_intact_homes(struct node_plan *self) {
         const struct catalog_keyspace *home = catalog_keyspace_at(self->catalog, i);
         if (shard_is_home(home->id) && !home->homes.detached && !is_intact(self, home->id) &&
             (catalog_home_is_removed(home) || has_intact_sibling(self, home->id))) {
-            node_tiling_abandon(&self->tiling, home->id);
+            node_layout_abandon(&self->layout, home->id);
         }
     }
 }
 
 static enum status check_quarantines(const struct node_plan *self, struct err *err) {
-    for (uint32_t i = 0; i < self->tiling.count; i++) {
-        const struct node_range *it = &self->tiling.ranges[i];
+    for (uint32_t i = 0; i < self->layout.count; i++) {
+        const struct node_range *it = &self->layout.ranges[i];
         const struct shard_descriptor *at =
             catalog_shard_holding(self->catalog, bytes_slice(it->start));
         for (uint32_t k = 0; it->fate == NODE_FATE_LOST && k < self->answered.count; k++) {
@@ -343,7 +340,8 @@ static enum status encode_catalog(struct node_plan *self, struct err *err) {
 // The token covers the boot, since a restart may change the clock that the operator has checked.
 static enum status decide_cluster(struct node_plan *self, struct err *err) {
     const struct node_core *core = self->core;
-    enum status st = self->resumes || node_core__may_order_rebuild(core)
+    const struct node_host *host = node_host(core);
+    enum status st = self->resumes || node_recovery__may_order_rebuild(core)
                          ? check_nodes(self, err)
                          : REFUSE("a recovery is already in progress");
     if (st == STATUS_OK) { st = check_catalog(self, err); }
@@ -356,14 +354,12 @@ static enum status decide_cluster(struct node_plan *self, struct err *err) {
     }
     make_order(self);
     self->epoch = self->order.recovery.epoch;
-    if (self->resumes) { self->order = core->config.rebuild; }
+    if (self->resumes) { self->order = host->recovery->order; }
     self->cluster_version = catalog_cluster_version(self->catalog);
     catalog_begin_generation(self->catalog, &self->order, largest);
-    node_tiling_compute(&self->tiling);
+    node_layout_compute(&self->layout);
     spare_intact_homes(self);
-    self->token =
-        (token_of(self) ^ digest ^ hash64_u64(core->config.self.incarnation + core->config.boot)) |
-        1;
+    self->token = (token_of(self) ^ digest ^ hash64_u64(host->incarnation + host->boot)) | 1;
     if (!self->resumes) { self->order.token = self->token; }
     st = self->resumes ? STATUS_OK : check_quarantines(self, err);
     if (st == STATUS_OK) { st = check_settled(self, err); }
@@ -372,7 +368,7 @@ static enum status decide_cluster(struct node_plan *self, struct err *err) {
 
 enum status node_plan__decide(struct node_plan *self, struct err *err) {
     const enum status st = check_answers(self, err);
-    self->tiling = (struct node_tiling){self->catalog, &self->inventory, &self->answered,
+    self->layout = (struct node_layout){self->catalog, &self->inventory, &self->answered,
                                         .keyspace = self->keyspace};
     if (st != STATUS_OK) { return st; }
     return self->keyspace != 0 ? decide_shard(self, err) : decide_cluster(self, err);
@@ -381,7 +377,7 @@ enum status node_plan__decide(struct node_plan *self, struct err *err) {
 // --- Before anybody is asked ---
 
 static enum status check_shard(struct node_plan *self, struct err *err) {
-    const struct catalog *catalog = self->core->catalog;
+    const struct catalog *catalog = node_host(self->core)->catalog;
     const struct shard_descriptor *shard = catalog_shard(catalog, self->shard);
     const enum status st = catalog_gone_check(catalog, &self->gone, err);
     if (st != STATUS_OK) { return st; }
@@ -394,21 +390,23 @@ static enum status check_shard(struct node_plan *self, struct err *err) {
 
 static enum status check_self(const struct node_plan *self, struct err *err) {
     struct node_core *core = self->core;
-    if (catalog_gone_has(core->catalog, &self->gone, core->config.self.id)) {
-        return REFUSE("node %u cannot be both gone and the survivor: check --address",
-                      core->config.self.id.v);
+    const struct node_host *host = node_host(core);
+    if (catalog_gone_has(host->catalog, &self->gone, host->id)) {
+        return REFUSE("node %u cannot be both gone and the survivor: check --address", host->id.v);
     }
-    if (!node_core_is_current(core) || !(core->skew.settled || self->resumes)) {
+    if (!node_host_is_current(core) || !(node_host_clock_is_settled(core) || self->resumes)) {
         return REFUSE("the node has just started and may still reach its peers; try again shortly");
     }
     if (self->resumes) { return STATUS_OK; }
-    if (!node_core__may_order_rebuild(core)) { return REFUSE("a recovery is already in progress"); }
-    if (core->config.spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
+    if (!node_recovery__may_order_rebuild(core)) {
+        return REFUSE("a recovery is already in progress");
+    }
+    if (host->spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
         return REFUSE("a recovery upgrades the cluster to version %d: "
                       "restart the node without dev_max_cluster_version",
                       CLUSTER_VERSION_RANGE_RECOVERY);
     }
-    if (core->skew_state == HLC_SKEW_QUARANTINED) {
+    if (node_host_clock_is_quarantined(core)) {
         return REFUSE("this node's clock is quarantined and would set the cluster time: correct it "
                       "and restart the node");
     }
@@ -429,7 +427,7 @@ void node_core_plan(struct node_core *self, struct node_plan *plan) {
 }
 
 void node_plan_deinit(struct node_plan *self) {
-    node_tiling_deinit(&self->tiling);
+    node_layout_deinit(&self->layout);
     node_inventory_deinit(&self->inventory);
     catalog_destroy(self->catalog);
     catalog_destroy(self->newest_copy);

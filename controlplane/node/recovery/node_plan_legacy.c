@@ -4,18 +4,18 @@
 //
 //   PEER_RECOVER  u8 0 | varint call | varint shard | the gone nodes
 //                 u8 1 | varint call | what the node holds
-#include "controlplane/node/node_recover.h"
-
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_forecast.h"
-#include "controlplane/node/node_health.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
+#include "dataplane/replica/replica_merge.h"
 #include "dataplane/replica/replica_recover.h"
+#include "dataplane/shard/shard_merge.h"
 #include "dataplane/shard/shard_quorum.h"
 
 #include <inttypes.h>
@@ -26,37 +26,112 @@ enum { ROUND_NS = 250000000, ROUNDS_MAX = 8 };
 // All flags but the first arise only from CLUSTER_VERSION_SHARD_MERGES on.
 enum { LEADS = 1, CEDES = 2, ABSORBED = 4, ABSORB_LOGGED = 8, BLOCKED = 16 };
 
+// --- The unapplied part of a log ---
+// What would become of a shard's range if this node committed its whole log. A forecast changes
+// nothing, and also works for a replica that is not open yet.
+
+struct node_forecast {
+    uint64_t epoch;           // after the splits and merges that the catalog shows
+    bool splits;              // the log has an unapplied SPLIT
+    bool cedes;               // the shard has ceded, or the log has an unapplied CEDE
+    struct shard_id absorbs;  // by its last unapplied ABSORB; 0 = none
+    struct node_blocked_absorb blocked;
+};
+
+static struct node_forecast forecast_of(const struct node_core *self, struct shard_id shard);
+
+// The right shard may have to absorb its own neighbor first.
+static bool can_absorb(const struct node_core *self, const struct shard_absorb *absorb) {
+    const struct replica *right = replica_table_find(node_host(self)->table, absorb->right);
+    if (right != NULL && replica_is_ceded(right)) { return true; }
+    struct log_entry entry;
+    if ((right != NULL && !replica_has_copy(right)) ||
+        !node_recovery__read_entry(self, absorb->right, absorb->index, &entry)) {
+        return false;
+    }
+    const bool matches = entry.term == absorb->term;
+    log_entry_unref(&entry);
+    return matches && forecast_of(self, absorb->right).blocked.right.v == 0;
+}
+
+static void add_command(const struct node_core *self, const struct log_entry *entry,
+                        struct node_forecast *out) {
+    const struct node_host *host = node_host(self);
+    struct shard_split split;
+    struct shard_absorb absorb;
+    if (shard_is_split(entry->payload) && shard_split_decode(entry->payload, &split) == STATUS_OK) {
+        out->splits = true;
+        out->epoch += catalog_shard(host->catalog, split.right) != NULL ||
+                      catalog_absorbed(host->catalog, split.right) != NULL;
+    } else if (shard_absorb_decode(entry->payload, &absorb)) {
+        const struct shard_descriptor *right = catalog_absorbed(host->catalog, absorb.right);
+        if (right != NULL) { out->epoch = max_u64(out->epoch, right->epoch) + 1; }
+        out->absorbs = absorb.right;
+        if (out->blocked.right.v == 0 && !can_absorb(self, &absorb)) {
+            out->blocked = (struct node_blocked_absorb){absorb.right, entry->term, entry->index};
+        }
+    } else if (shard_is_merge(entry->payload)) {
+        out->cedes = true;
+    }
+}
+
+static struct node_forecast forecast_of(const struct node_core *self, struct shard_id shard) {
+    const struct log_store *log = raftlog_store(node_host(self)->log);
+    const struct replica *replica = replica_table_find(node_host(self)->table, shard);
+    struct node_forecast forecast = {0};
+    struct replica_frontiers f = {0};
+    struct log_bounds bounds = {0};
+    if (replica != NULL) {
+        replica_frontiers(replica, &f);
+        forecast.epoch = replica_descriptor(replica)->epoch;
+        forecast.cedes = replica_is_ceded(replica);
+    }
+    if (shard_id_equal(shard, SHARD_CATALOG) ||
+        log->bounds(log->ctx, shard, &bounds) != STATUS_OK) {
+        return forecast;
+    }
+    struct log_entry entry;
+    for (uint64_t index = max_u64(f.applied, bounds.trim_index) + 1;
+         index <= bounds.last_index && node_recovery__read_entry(self, shard, index, &entry);
+         index++) {
+        if (entry.kind == LOG_ENTRY_COMMAND) { add_command(self, &entry, &forecast); }
+        log_entry_unref(&entry);
+    }
+    return forecast;
+}
+
 // --- What a node holds ---
 
 static void describe_left(const struct node_core *self, struct shard_id id,
                           struct node_remains *out) {
-    if (!env_has_version(self->config.env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
-    out->absorbed = catalog_absorbed(self->catalog, id) != NULL;
-    const struct shard_descriptor *shard = catalog_shard(self->catalog, id);
+    const struct node_host *host = node_host(self);
+    if (!env_has_version(host->env, CLUSTER_VERSION_SHARD_MERGES)) { return; }
+    out->absorbed = catalog_absorbed(host->catalog, id) != NULL;
+    const struct shard_descriptor *shard = catalog_shard(host->catalog, id);
     if (shard == NULL) { return; }
     const struct slice start = bytes_slice(shard->start);
-    const struct shard_descriptor *left = catalog_shard_before(self->catalog, start);
-    const struct replica *replica = left != NULL ? replica_table_find(self->table, left->id) : NULL;
+    const struct shard_descriptor *left = catalog_shard_before(host->catalog, start);
+    const struct replica *replica = left != NULL ? replica_table_find(host->table, left->id) : NULL;
     if (replica == NULL) { return; }
     const struct shard_descriptor *here = replica_descriptor(replica);
     out->absorbed = here->epoch > shard->epoch && shard_descriptor_contains(here, start);
-    out->absorb_logged = shard_id_equal(node_core__forecast(self, left->id).absorbs, id);
+    out->absorb_logged = shard_id_equal(forecast_of(self, left->id).absorbs, id);
 }
 
 static void describe(const struct node_core *self, struct shard_id shard,
                      const struct catalog_gone *gone, struct node_remains *out) {
-    *out = (struct node_remains){.node = self->config.self.id};
+    *out = (struct node_remains){.node = node_host(self)->id};
     for (uint32_t i = 0; i < gone->count; i++) {
         if (node_health_hears(self, gone->nodes[i])) { out->hears = gone->nodes[i]; }
     }
     describe_left(self, shard, out);
-    const struct replica *replica = replica_table_find(self->table, shard);
+    const struct replica *replica = replica_table_find(node_host(self)->table, shard);
     if (replica == NULL) { return; }
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
     const struct node_forecast forecast =
         replica_has_copy(replica)
-            ? node_core__forecast(self, shard)
+            ? forecast_of(self, shard)
             : (struct node_forecast){.epoch = replica_descriptor(replica)->epoch};
     out->incarnation = f.incarnation;
     out->health = f.health;
@@ -126,7 +201,7 @@ static const struct node_remains *remains_of(const struct node_recover_call *sel
 
 static bool is_missing(const struct node_recover_call *self, struct node_id node) {
     return remains_of(self, node) == NULL &&
-           !catalog_gone_has(self->core->catalog, &self->order.gone, node);
+           !catalog_gone_has(node_host(self->core)->catalog, &self->order.gone, node);
 }
 
 // A silent node may hold a longer log. The logs may name members that the catalogue lacks.
@@ -152,7 +227,7 @@ static enum status check_answers(const struct node_recover_call *self,
     // Any member of the left neighbor may have absorbed the shard.
     if (missing.v == 0 && shard->merge != SHARD_MERGE_NONE) {
         missing = missing_member(
-            self, catalog_shard_before(self->core->catalog, bytes_slice(shard->start)));
+            self, catalog_shard_before(node_host(self->core)->catalog, bytes_slice(shard->start)));
     }
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_remains *remains = &self->remains[i];
@@ -303,7 +378,8 @@ static uint64_t token_of(const struct catalog_recover *order) {
 }
 
 static enum status decide(struct node_recover_call *self, struct err *err) {
-    const struct shard_descriptor *shard = catalog_shard(self->core->catalog, self->order.shard);
+    const struct shard_descriptor *shard =
+        catalog_shard(node_host(self->core)->catalog, self->order.shard);
     if (shard == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such shard"); }
     const struct node_remains *best = find_survivor(self, shard);
     enum status st = check_answers(self, shard, err);
@@ -327,13 +403,13 @@ static enum status decide(struct node_recover_call *self, struct err *err) {
 // --- Asking ---
 
 static void end(struct node_recover_call *self, enum status st, const char *text) {
-    LL_DELETE(self->core->recoveries, self);
-    timer_stop(&self->core->timers, &self->timer);
+    LL_DELETE(node_host(self->core)->recovery->legacy_plans, self);
+    timer_stop(node_host(self->core)->timers, &self->timer);
     self->done(self, st, text);
 }
 
 static struct codec_writer begin_message(struct node_core *self, bool answer, uint64_t id) {
-    struct codec_writer w = codec_rewrite(&self->scratch);
+    struct codec_writer w = codec_rewrite(node_host(self)->scratch);
     codec_put_u8(&w, answer);
     codec_put_varint(&w, id);
     return w;
@@ -342,16 +418,17 @@ static struct codec_writer begin_message(struct node_core *self, bool answer, ui
 // Returns how many nodes that are heard have not answered. Asks them again with `send`.
 static uint32_t ask_missing(struct node_recover_call *self, bool send) {
     struct node_core *core = self->core;
+    const struct node_host *host = node_host(core);
     struct codec_writer w = begin_message(core, false, self->id);
     codec_put_varint(&w, self->order.shard.v);
     catalog_gone_encode(&w, &self->order.gone);
     ASSERT(w.status == STATUS_OK);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
-        const struct node_id node = catalog_node_at(core->catalog, i)->id;
+    for (uint32_t i = 0; i < catalog_node_count(host->catalog); i++) {
+        const struct node_id node = catalog_node_at(host->catalog, i)->id;
         if (!is_missing(self, node)) { continue; }
         count += node_health_hears(core, node);
-        if (send) { env_send(core->config.env, node, PEER_RECOVER, buf_slice(&core->scratch)); }
+        if (send) { env_send(host->env, node, PEER_RECOVER, buf_slice(host->scratch)); }
     }
     return count;
 }
@@ -359,7 +436,8 @@ static uint32_t ask_missing(struct node_recover_call *self, bool send) {
 static void on_round(void *ctx) {
     struct node_recover_call *self = ctx;
     if (self->rounds++ < ROUNDS_MAX && ask_missing(self, true) > 0) {
-        timer_by(&self->core->timers, &self->timer, env_now(self->core->config.env) + ROUND_NS);
+        timer_by(node_host(self->core)->timers, &self->timer,
+                 env_now(node_host(self->core)->env) + ROUND_NS);
         return;
     }
     struct err err = {STATUS_OK, ""};
@@ -368,34 +446,35 @@ static void on_round(void *ctx) {
 }
 
 void node_core_plan_recovery(struct node_core *self, struct node_recover_call *call) {
+    const struct node_host *host = node_host(self);
     struct err err;
-    enum status st = catalog_gone_check(self->catalog, &call->order.gone, &err);
+    enum status st = catalog_gone_check(host->catalog, &call->order.gone, &err);
     if (st == STATUS_OK && shard_id_equal(call->order.shard, SHARD_CATALOG)) {
         st = err_set(&err, STATUS_FAILED_PRECONDITION,
                      "this is the catalog: see `lightcone help cluster unsafe-recover`");
     }
     if (st == STATUS_OK) {
-        st = catalog_home_recovery_check(self->catalog,
-                                         catalog_shard(self->catalog, call->order.shard), &err);
+        st = catalog_home_recovery_check(host->catalog,
+                                         catalog_shard(host->catalog, call->order.shard), &err);
     }
     if (st != STATUS_OK) {
         call->done(call, st, err.message);
         return;
     }
     call->core = self;
-    call->id = env_random(self->config.env);
-    call->asked_version = catalog_version(self->catalog);
+    call->id = env_random(host->env);
+    call->asked_version = catalog_version(host->catalog);
     call->rounds = 0;
     call->count = 1;
     call->timer = (struct timer){.fire = on_round, .ctx = call};
-    call->next = self->recoveries;
-    self->recoveries = call;
+    call->next = host->recovery->legacy_plans;
+    host->recovery->legacy_plans = call;
     describe(self, call->order.shard, &call->order.gone, &call->remains[0]);
     on_round(call);
 }
 
 static void take_answer(struct node_core *self, uint64_t id, const struct node_remains *remains) {
-    struct node_recover_call *call = self->recoveries;
+    struct node_recover_call *call = node_host(self)->recovery->legacy_plans;
     while (call != NULL && call->id != id) {
         call = call->next;
     }
@@ -403,12 +482,14 @@ static void take_answer(struct node_core *self, uint64_t id, const struct node_r
         return;
     }
     call->remains[call->count++] = *remains;
-    if (ask_missing(call, false) == 0) { timer_by(&self->timers, &call->timer, TIMER_AT_ONCE); }
+    if (ask_missing(call, false) == 0) {
+        timer_by(node_host(self)->timers, &call->timer, TIMER_AT_ONCE);
+    }
 }
 
 enum status node_core__on_recover(struct node_core *self, struct node_id from, struct slice body) {
     if (body.size > 0 && body.data[0] >= NODE_PLAN_QUESTION) {
-        return node_core__on_plan(self, from, body);
+        return node_recovery__on_plan(self, from, body);
     }
     struct codec_reader r;
     codec_reader_init(&r, body);
@@ -426,21 +507,24 @@ enum status node_core__on_recover(struct node_core *self, struct node_id from, s
     const enum status st = codec_finish(&r);
     if (st == STATUS_OK && answer) { take_answer(self, id, &remains); }
     // A node that has just started has not opened its replicas yet, nor heard all that live.
-    if (st != STATUS_OK || answer || self->catalog_dirty || !node_core_is_current(self)) {
+    if (st != STATUS_OK || answer || node_host_catalog_is_dirty(self) ||
+        !node_host_is_current(self)) {
         return st;
     }
     describe(self, shard, &gone, &remains);
     struct codec_writer w = begin_message(self, true, id);
     put_remains(&w, &remains);
     ASSERT(w.status == STATUS_OK);
-    env_send(self->config.env, from, PEER_RECOVER, buf_slice(&self->scratch));
+    env_send(node_host(self)->env, from, PEER_RECOVER, buf_slice(node_host(self)->scratch));
     return STATUS_OK;
 }
 
 void node_core__recoveries_end(struct node_core *self) {
-    timer_stop(&self->timers, &self->recover_timer);
-    node_core__plans_end(self);
-    while (self->recoveries != NULL) {
-        end(self->recoveries, STATUS_UNAVAILABLE, "the node is stopping");
+    const struct node_host *host = node_host(self);
+    timer_stop(host->timers, &host->recovery->place_timer);
+    node_recovery__plans_end(self);
+    while (host->recovery->legacy_plans != NULL) {
+        end(host->recovery->legacy_plans, STATUS_UNAVAILABLE, "the node is stopping");
     }
+    timer_stop(host->timers, &host->recovery->rebuild.timer);
 }

@@ -5,9 +5,8 @@
 //                 u8 3 | varint plan | u32 a lost node that is heard | u8 flags | varint term
 //                      | varint index | slice catalog, empty for a keyspace | inventory
 #include "controlplane/catalog/catalog_removal.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_rebuild.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_recover.h"
@@ -19,16 +18,18 @@ enum { REBUILDS = 1, QUARANTINED = 2 };
 
 // After a crash the store holds only its last flush, so the rest of the log is applied to a copy.
 static struct catalog *newest_catalog(struct node_core *self, struct node_answer *out) {
-    const struct replica *group = replica_table_find(self->table, SHARD_CATALOG);
-    if (group == NULL || !replica_has_copy(group)) { return catalog_copy(self->catalog); }
-    struct catalog *catalog = catalog_machine_copy(self->catalog_machine);
+    const struct node_host *host = node_host(self);
+    const struct replica *group = replica_table_find(host->table, SHARD_CATALOG);
+    if (group == NULL || !replica_has_copy(group)) { return catalog_copy(host->catalog); }
+    struct catalog *catalog = catalog_machine_copy(node_host_catalog_machine(self));
     struct replica_frontiers f;
     struct log_entry entry;
     struct buf result;
     replica_frontiers(group, &f);
     buf_init(&result, RESULT_SIZE_MAX);
     for (uint64_t index = f.applied + 1;
-         index <= f.last && node_core__read_entry(self, SHARD_CATALOG, index, &entry); index++) {
+         index <= f.last && node_recovery__read_entry(self, SHARD_CATALOG, index, &entry);
+         index++) {
         // A refused command changes nothing.
         if (entry.kind == LOG_ENTRY_COMMAND) {
             (void)!catalog_apply_entry(catalog, &entry, &result);
@@ -36,9 +37,9 @@ static struct catalog *newest_catalog(struct node_core *self, struct node_answer
         log_entry_unref(&entry);
     }
     buf_deinit(&result);
-    if (catalog_version(catalog) < catalog_version(self->catalog)) {
+    if (catalog_version(catalog) < catalog_version(host->catalog)) {
         catalog_destroy(catalog);
-        return catalog_copy(self->catalog);
+        return catalog_copy(host->catalog);
     }
     out->log_term = replica_last_term(group);
     out->log_index = f.last;
@@ -49,28 +50,30 @@ static struct catalog *newest_catalog(struct node_core *self, struct node_answer
 static struct catalog *describe(struct node_core *self, uint32_t keyspace,
                                 const struct catalog_gone *gone, struct node_answer *answer,
                                 struct node_inventory *inventory) {
-    *answer = (struct node_answer){self->config.self.id, .rebuilds = node_core_is_rebuilding(self),
-                                   .quarantined = self->corruption.is_rebuilding};
-    for (const struct node_plan *it = self->plans; it != NULL; it = it->next) {
+    const struct node_host *host = node_host(self);
+    *answer = (struct node_answer){host->id, .rebuilds = node_core_is_rebuilding(self),
+                                   .quarantined = node_corruption_is_rebuilding(self)};
+    for (const struct node_plan *it = host->recovery->plans; it != NULL; it = it->next) {
         answer->rebuilds |= it->confirms && it->keyspace == 0;
     }
     for (uint32_t i = 0; i < gone->count; i++) {
         if (node_health_hears(self, gone->nodes[i])) { answer->hears = gone->nodes[i]; }
     }
     struct catalog *catalog = keyspace == 0 ? newest_catalog(self, answer) : NULL;
-    node_inventory_take(inventory, self, catalog != NULL ? catalog : self->catalog, keyspace);
+    node_inventory_take(inventory, self, catalog != NULL ? catalog : host->catalog, keyspace);
     return catalog;
 }
 
 static enum status answer(struct node_core *self, struct node_id to, uint64_t id,
                           struct codec_reader *r) {
+    const struct node_host *host = node_host(self);
     const uint32_t keyspace = codec_get_u32(r);
     struct catalog_gone gone = {.count = 0};
     catalog_gone_decode(r, &gone);
     const enum status st = codec_finish(r);
     // A node that has just started has not opened its replicas yet, nor heard all that live.
-    if (st != STATUS_OK || self->catalog_dirty || !node_core_is_current(self) ||
-        self->config.spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
+    if (st != STATUS_OK || node_host_catalog_is_dirty(self) || !node_host_is_current(self) ||
+        host->spoken_version < CLUSTER_VERSION_RANGE_RECOVERY) {
         return st;
     }
     struct node_answer head;
@@ -80,7 +83,7 @@ static enum status answer(struct node_core *self, struct node_id to, uint64_t id
     buf_init(&delta, CATALOG_SIZE_MAX);
     struct codec_writer inner = codec_rewrite(&delta);
     if (catalog != NULL) { catalog_encode_delta(catalog, 0, &inner); }
-    struct codec_writer w = codec_rewrite(&self->scratch);
+    struct codec_writer w = codec_rewrite(host->scratch);
     codec_put_u8(&w, NODE_PLAN_ANSWER);
     codec_put_varint(&w, id);
     codec_put_u32(&w, head.hears.v);
@@ -90,7 +93,7 @@ static enum status answer(struct node_core *self, struct node_id to, uint64_t id
     codec_put_slice(&w, buf_slice(&delta));
     node_inventory_encode(&w, &inventory);
     if (w.status == STATUS_OK && inner.status == STATUS_OK) {
-        env_send(self->config.env, to, PEER_RECOVER, buf_slice(&self->scratch));
+        env_send(host->env, to, PEER_RECOVER, buf_slice(host->scratch));
     }
     buf_deinit(&delta);
     catalog_destroy(catalog);
@@ -136,15 +139,16 @@ bool node_plan__is_missing(const struct node_plan *self, const struct catalog *c
     }
     return !catalog_gone_has(catalog, &self->gone, node) &&
            (known == NULL || known->state != CATALOG_NODE_DECOMMISSIONED) &&
-           !catalog_rebuild_is_former(&self->core->config.rebuild, node);
+           !catalog_rebuild_is_former(&node_host(self->core)->recovery->order, node);
 }
 
 // Returns how many nodes that are heard have not answered. Asks them again with `send`.
 static uint32_t ask_missing(struct node_plan *self, bool send) {
     struct node_core *core = self->core;
+    const struct node_host *host = node_host(core);
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
-    struct codec_writer w = codec_rewrite(&core->scratch);
+    struct codec_writer w = codec_rewrite(host->scratch);
     codec_put_u8(&w, NODE_PLAN_QUESTION);
     codec_put_varint(&w, self->id);
     codec_put_u32(&w, self->keyspace);
@@ -152,25 +156,26 @@ static uint32_t ask_missing(struct node_plan *self, bool send) {
     ASSERT(w.status == STATUS_OK);
     uint32_t count = 0;
     for (uint32_t i = 0; i < hearing.count; i++) {
-        if (!node_plan__is_missing(self, core->catalog, hearing.others[i])) { continue; }
+        if (!node_plan__is_missing(self, host->catalog, hearing.others[i])) { continue; }
         count++;
         if (send) {
-            env_send(core->config.env, hearing.others[i], PEER_RECOVER, buf_slice(&core->scratch));
+            env_send(host->env, hearing.others[i], PEER_RECOVER, buf_slice(host->scratch));
         }
     }
     return count;
 }
 
 static void end(struct node_plan *self, enum status st, const char *text) {
-    LL_DELETE(self->core->plans, self);
-    timer_stop(&self->core->timers, &self->timer);
+    LL_DELETE(node_host(self->core)->recovery->plans, self);
+    timer_stop(node_host(self->core)->timers, &self->timer);
     self->done(self, st, text);
 }
 
 static void on_round(void *ctx) {
     struct node_plan *self = ctx;
+    const struct node_host *host = node_host(self->core);
     if (self->rounds++ < ROUNDS_MAX && ask_missing(self, true) > 0) {
-        timer_by(&self->core->timers, &self->timer, env_now(self->core->config.env) + ROUND_NS);
+        timer_by(host->timers, &self->timer, env_now(host->env) + ROUND_NS);
         return;
     }
     if (self->newest_copy != NULL &&
@@ -180,7 +185,7 @@ static void on_round(void *ctx) {
         self->catalog = self->newest_copy;
         self->newest_copy = NULL;
     }
-    if (self->catalog == NULL) { self->catalog = catalog_copy(self->core->catalog); }
+    if (self->catalog == NULL) { self->catalog = catalog_copy(host->catalog); }
     struct err err = {STATUS_OK, ""};
     const enum status st = node_plan__decide(self, &err);
     end(self, st, err.message);
@@ -188,25 +193,27 @@ static void on_round(void *ctx) {
 
 void node_plan__ask(struct node_plan *self) {
     struct node_core *core = self->core;
+    const struct node_host *host = node_host(core);
     struct node_answer own;
     struct catalog *catalog = describe(core, self->keyspace, &self->gone, &own, &self->inventory);
     own.rebuilds = own.rebuilds && !node_core_is_rebuilding(core);  // it may replace its own order
     add_answer(self, &own, catalog);
-    self->asked_version = catalog_version(core->catalog);
-    self->id = env_random(core->config.env);
+    self->asked_version = catalog_version(host->catalog);
+    self->id = env_random(host->env);
     self->timer = (struct timer){.fire = on_round, .ctx = self};
-    LL_PREPEND(core->plans, self);
+    LL_PREPEND(host->recovery->plans, self);
     on_round(self);
 }
 
 static enum status take_answer(struct node_core *core, struct node_id from, uint64_t id,
                                struct codec_reader *r) {
-    struct node_plan *plan = core->plans;
+    const struct node_host *host = node_host(core);
+    struct node_plan *plan = host->recovery->plans;
     while (plan != NULL && plan->id != id) {
         plan = plan->next;
     }
     if (plan == NULL || plan->answered.count == CATALOG_NODES_MAX ||
-        !node_plan__is_missing(plan, core->catalog, from)) {
+        !node_plan__is_missing(plan, host->catalog, from)) {
         return STATUS_OK;
     }
     struct node_answer head = {from, .hears = {codec_get_u32(r)}};
@@ -224,11 +231,11 @@ static enum status take_answer(struct node_core *core, struct node_id from, uint
         return r->status;
     }
     add_answer(plan, &head, catalog);
-    if (ask_missing(plan, false) == 0) { timer_by(&core->timers, &plan->timer, TIMER_AT_ONCE); }
+    if (ask_missing(plan, false) == 0) { timer_by(host->timers, &plan->timer, TIMER_AT_ONCE); }
     return STATUS_OK;
 }
 
-enum status node_core__on_plan(struct node_core *self, struct node_id from, struct slice body) {
+enum status node_recovery__on_plan(struct node_core *self, struct node_id from, struct slice body) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const uint8_t kind = codec_get_u8(&r);
@@ -238,8 +245,8 @@ enum status node_core__on_plan(struct node_core *self, struct node_id from, stru
                                       : take_answer(self, from, id, &r);
 }
 
-void node_core__plans_end(struct node_core *self) {
-    while (self->plans != NULL) {
-        end(self->plans, STATUS_UNAVAILABLE, "the node is stopping");
+void node_recovery__plans_end(struct node_core *self) {
+    while (node_host(self)->recovery->plans != NULL) {
+        end(node_host(self)->recovery->plans, STATUS_UNAVAILABLE, "the node is stopping");
     }
 }

@@ -8,9 +8,8 @@
 // A shard that has no replica yet first gets one from the donor that its order names.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
-#include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_health.h"
-#include "controlplane/node/node_inventory.h"
+#include "controlplane/node/health/node_health.h"
+#include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
@@ -29,7 +28,7 @@ struct commands {
 static bool is_ordered_here(const struct node_core *self, const struct shard_descriptor *at,
                             struct shard_recovery *order) {
     return shard_recovery_is_pending(at, order) &&
-           node_id_equal(order->survivor, self->config.self.id);
+           node_id_equal(order->survivor, node_host(self)->id);
 }
 
 // Returns the last shard below `end` that is to be cut off the replica of `at`, or NULL.
@@ -38,9 +37,9 @@ static const struct shard_descriptor *cut_before(const struct node_core *self,
                                                  const struct bytes *end) {
     struct shard_recovery order;
     const struct shard_descriptor *last = NULL;
-    for (const struct shard_descriptor *it = catalog_right_neighbor(self->catalog, at);
+    for (const struct shard_descriptor *it = catalog_right_neighbor(node_host(self)->catalog, at);
          it != NULL && slice_compare(bytes_slice(it->start), bytes_slice(end)) < 0;
-         it = catalog_right_neighbor(self->catalog, it)) {
+         it = catalog_right_neighbor(node_host(self)->catalog, it)) {
         if (is_ordered_here(self, it, &order)) { last = it; }
     }
     return last;
@@ -54,7 +53,7 @@ static struct codec_writer add_command(struct commands *self, uint64_t shard_epo
 
 static void reshape(const struct node_core *self, const struct shard_descriptor *at,
                     const struct node_copy *copy, struct commands *out) {
-    const struct node_id node = self->config.self.id;
+    const struct node_id node = node_host(self)->id;
     const struct shard_descriptor *last = cut_before(self, at, copy->end);
     uint32_t cuts = 0;
     for (const struct shard_descriptor *it = last; it != NULL;
@@ -88,12 +87,12 @@ static enum status take_over(struct node_core *self, const struct shard_descript
     struct commands commands = {0};
     struct replica_takeover takeover = {.epoch = epoch};
     const struct node_copy *copy = node_inventory_take_one(&inventory, self, at->id);
-    if (env_has_version(self->config.env, CLUSTER_VERSION_RANGE_RECOVERY)) {
+    if (env_has_version(node_host(self)->env, CLUSTER_VERSION_RANGE_RECOVERY)) {
         if (copy->epoch < at->epoch) { reshape(self, at, copy, &commands); }
         takeover =
             (struct replica_takeover){epoch, copy->blocked_at, commands.count, commands.items};
     }
-    const enum status st = replica_table_go_alone(self->table, at, &takeover);
+    const enum status st = replica_table_go_alone(node_host(self)->table, at, &takeover);
     for (uint32_t i = 0; i < commands.count; i++) {
         buf_deinit(&commands.payloads[i]);
     }
@@ -110,25 +109,27 @@ bool node_core__predates_recovery(const struct shard_descriptor *at, uint64_t co
 // --- Donors ---
 
 bool node_core__owes_donation(const struct node_core *self) {
+    const struct node_host *host = node_host(self);
     struct shard_recovery order;
-    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
-        const struct shard_descriptor *at = catalog_shard_at(self->catalog, i);
+    for (uint32_t i = 0; i < catalog_shard_count(host->catalog); i++) {
+        const struct shard_descriptor *at = catalog_shard_at(host->catalog, i);
         if (is_ordered_here(self, at, &order) && order.donor.v != 0 &&
-            replica_table_find(self->table, at->id) == NULL) {
+            replica_table_find(host->table, at->id) == NULL) {
             return true;
         }
     }
-    return catalog_has_gap(self->catalog);  // the order may be in the gap
+    return catalog_has_gap(host->catalog);  // the order may be in the gap
 }
 
 bool node_core__awaits_remnant(const struct node_core *self, const struct shard_descriptor *at) {
     return is_ordered_here(self, at, &(struct shard_recovery){0}) &&
-           apply_remnant_holding(self->apply, bytes_slice(at->start), &(struct apply_remnant){0});
+           apply_remnant_holding(node_host(self)->apply, bytes_slice(at->start),
+                                 &(struct apply_remnant){0});
 }
 
 static struct replica *find_holder(const struct node_core *self, struct slice key) {
-    for (uint32_t i = 0; i < replica_table_count(self->table); i++) {
-        struct replica *it = replica_table_at(self->table, i);
+    for (uint32_t i = 0; i < replica_table_count(node_host(self)->table); i++) {
+        struct replica *it = replica_table_at(node_host(self)->table, i);
         if (replica_has_copy(it) && shard_descriptor_contains(replica_descriptor(it), key)) {
             return it;
         }
@@ -139,7 +140,8 @@ static struct replica *find_holder(const struct node_core *self, struct slice ke
 // Such a replica commits its log by its own takeover.
 static bool is_survivor(const struct node_core *self, const struct replica *replica,
                         uint64_t epoch) {
-    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
+    const struct shard_descriptor *at =
+        catalog_shard(node_host(self)->catalog, replica_shard(replica));
     return replica_incarnation(replica) >= epoch ||
            (at != NULL && is_ordered_here(self, at, &(struct shard_recovery){0}));
 }
@@ -162,24 +164,25 @@ static bool finish_log(struct node_core *self, struct replica *replica, uint64_t
 // The donor's log may split the keys off, either as the shard itself or as another holder.
 static void take_donation(struct node_core *self, const struct shard_descriptor *at,
                           const struct shard_recovery *order) {
+    const struct node_host *host = node_host(self);
     struct apply_remnant remnant;
     // Snapshots may have divided a remnant since the plan, so its id does not matter.
-    if (apply_remnant_holding(self->apply, bytes_slice(at->start), &remnant)) {
-        (void)!replica_table_revive(self->table, remnant.id, apply_latest(self->apply, remnant.id),
+    if (apply_remnant_holding(host->apply, bytes_slice(at->start), &remnant)) {
+        (void)!replica_table_revive(host->table, remnant.id, apply_latest(host->apply, remnant.id),
                                     remnant.complete, at);
         return;
     }
     if (order->donor.v == 0 || shard_is_remnant(order->donor)) { return; }
-    struct replica *donor = replica_table_find(self->table, order->donor);
+    struct replica *donor = replica_table_find(host->table, order->donor);
     struct replica *holder = find_holder(self, bytes_slice(at->start));
     if (holder == NULL ||
         !(donor != NULL ? finish_log(self, donor, order->epoch)
-                        : apply_is_ranged(self->apply, order->donor)) ||
+                        : apply_is_ranged(host->apply, order->donor)) ||
         is_survivor(self, holder, order->epoch) || !finish_log(self, holder, order->epoch)) {
         return;
     }
     if (replica_donate(holder, at) == STATUS_OK) {
-        participant_on_split(self->participant, replica_shard(holder));
+        participant_on_split(host->participant, replica_shard(holder));
     }
 }
 
@@ -190,15 +193,17 @@ static void on_again(void *ctx) {
 }
 
 void node_core__place_within(struct node_core *self, uint64_t delay_ns) {
-    self->recover_timer.fire = on_again;
-    self->recover_timer.ctx = self;
-    timer_by(&self->timers, &self->recover_timer, env_now(self->config.env) + delay_ns);
+    const struct node_host *host = node_host(self);
+    host->recovery->place_timer.fire = on_again;
+    host->recovery->place_timer.ctx = self;
+    timer_by(host->timers, &host->recovery->place_timer, env_now(host->env) + delay_ns);
 }
 
 void node_core__recover_here(struct node_core *self, const struct shard_descriptor *at) {
+    const struct node_host *host = node_host(self);
     struct shard_recovery order;
     if (!is_ordered_here(self, at, &order)) { return; }
-    const struct replica *replica = replica_table_find(self->table, at->id);
+    const struct replica *replica = replica_table_find(host->table, at->id);
     // It may have gone alone already, by this order or by one that this one has replaced.
     if (replica != NULL &&
         (replica_incarnation(replica) < order.incarnation ||
@@ -208,8 +213,9 @@ void node_core__recover_here(struct node_core *self, const struct shard_descript
     }
     // A right half may have yet to be split off. The order may come with a new cluster version.
     // A catalog with a gap may lack a cut, whose keys the takeover would erase.
-    const bool may_start = catalog_cluster_version(self->catalog) <= self->cluster_version &&
-                           !catalog_has_gap(self->catalog);
+    const bool may_start =
+        catalog_cluster_version(host->catalog) <= node_host_cluster_version(self) &&
+        !catalog_has_gap(host->catalog);
     if (may_start && replica == NULL) { take_donation(self, at, &order); }
     if (may_start && replica != NULL) {
         const enum status st = take_over(self, at, order.epoch);
@@ -233,9 +239,10 @@ static void infer_commit(void *ctx, struct replica *replica) {
 
 // Only a restart sets a commit index back. It takes several passes, since one may open replicas.
 void node_core__infer_commits(struct node_core *self) {
-    const uint64_t now_ns = env_now(self->config.env);
-    if (now_ns < self->infer_due_ns) { return; }
-    const bool again = now_ns - self->started_ns < INFER_PASSES * INFER_NS;
-    self->infer_due_ns = again ? now_ns + INFER_NS : UINT64_MAX;
-    replica_table_each(self->table, infer_commit, self);
+    const struct node_host *host = node_host(self);
+    const uint64_t now_ns = env_now(host->env);
+    if (now_ns < host->recovery->infer_due_ns) { return; }
+    const bool again = now_ns - host->started_ns < INFER_PASSES * INFER_NS;
+    host->recovery->infer_due_ns = again ? now_ns + INFER_NS : UINT64_MAX;
+    replica_table_each(host->table, infer_commit, self);
 }
