@@ -73,7 +73,7 @@ uint32_t catalog_node_next(const struct catalog *self);
 // Invariants: no topic ever has a placeholder id, and even a stale catalog considers it deleted.
 // Ownership:  the keyspace is borrowed.
 // Thread:     pure.
-// See:        docs/internals/protocols/outbox.md; tests/e2e/queue_test.py
+// See:        docs/internals/protocols/outbox.md; tests/cluster/streams/queue_test.py
 
 // Prefers the first vacated slot. Returns 0 if the keyspace has never deleted a topic.
 uint32_t catalog_topic_placeholder(const struct catalog_keyspace *keyspace);

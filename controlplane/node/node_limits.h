@@ -20,7 +20,7 @@ void node_memory_publish(struct node_core *core);
 // Tracks how much of its storage quota each keyspace uses.
 // Invariants: usage is an estimate from heartbeats. It affects only what a leader proposes.
 // Ownership:  the core owns one entry per keyspace with a quota.
-// See:        docs/how-to/quotas.md; tests/e2e/quota_test.py
+// See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 
 // Returns the bytes that count toward the keyspace's quota.
 uint64_t node_quota_used(const struct node_core *self, uint32_t keyspace);

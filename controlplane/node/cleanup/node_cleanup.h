@@ -13,7 +13,7 @@
 // Invariants: it only asks for what could happen anyway: retention, pins and the needs of lagging
 //             replicas are respected.
 // Ownership:  the caller owns the struct, and leaves its private fields zero at first.
-// See:        docs/internals/protocols/retention.md; tests/e2e/erasure_test.py
+// See:        docs/internals/protocols/retention.md; tests/cluster/admin/erasure_test.py
 
 struct node_purge {
     struct apply_purge_scope scope;

@@ -10,7 +10,7 @@
 // Which nodes and shards this node can reach now, and what it can serve.
 // Invariants: these verdicts inform operators and load balancers; no safety rule depends on them.
 // Ownership:  reads the core and keeps nothing.
-// See:        docs/how-to/monitoring.md "gRPC health checks"; tests/e2e/health_test.py
+// See:        docs/how-to/monitoring.md "gRPC health checks"; tests/cluster/monitoring/health_test.py
 
 // Returns the time since the node's last message, or since this node's start; 0 for this node.
 uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node);
@@ -56,7 +56,7 @@ enum node_health node_health(const struct node_core *self);
 // Invariants: once ready, it stays so; without a catalog quorum, a node becomes ready only if it
 //             can serve a home.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
-// See:        docs/how-to/monitoring.md "Probes"; tests/e2e/probes_test.py
+// See:        docs/how-to/monitoring.md "Probes"; tests/cluster/monitoring/probes_test.py
 
 // What the node waits for, in this order.
 enum node_ready_step {
@@ -80,7 +80,7 @@ void node_ready_advance(struct node_ready *self, struct node_core *core);
 // Invariants: a step looks at 1000 shards at most; no protocol depends on what it finds.
 // Ownership:  reads the core; the caller owns the structs, which begin zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 
 enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
 
@@ -137,7 +137,7 @@ const char *node_survey_catalog_region(const struct catalog *catalog);
 // Invariants: a step examines at most 1000 shards; no protocol depends on the result.
 // Ownership:  reads the core; the caller owns the struct, which starts zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/logs.md "Conditions"; tests/e2e/report_test.py
+// See:        docs/reference/logs.md "Conditions"; tests/cluster/monitoring/report_test.py
 
 struct node_convergence {
     // Read-only results of the latest pass.
@@ -161,7 +161,7 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
 // Invariants: it takes about a hundredth of the loop's time, so a large backlog is counted late.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop, between turns of the core.
-// See:        docs/reference/metrics.md "Metrics"; tests/e2e/metrics_test.py
+// See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 
 struct metric;
 

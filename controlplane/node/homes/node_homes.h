@@ -12,7 +12,7 @@
 // The replication lag of homes, for any node that can reach them.
 // Invariants: only the leader of a home's first shard reports it. No catalog quorum is needed.
 // Ownership:  reports are copied.
-// See:        docs/internals/protocols/active-active.md; tests/e2e/homes_admin_test.py
+// See:        docs/internals/protocols/active-active.md; tests/cluster/regions/homes_admin_test.py
 
 struct node_home_report {
     struct homes_status status;
