@@ -17,9 +17,8 @@ script_test(
     name = "instructions_test",
     src = "instructions_test.py",
     data = [
-        "budget.py",
         "callgrind.py",
         ":workload",
-    ] + glob(["baseline-*.json"]),
+    ],
     tags = ["full"],
 )

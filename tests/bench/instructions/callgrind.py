@@ -1,11 +1,14 @@
+#!/usr/bin/python3 -B
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the workload under callgrind, and separates the product's instructions from the rest."""
+"""Runs the workload under callgrind, and prints the product's instructions per operation."""
+import argparse
 import collections
 import dataclasses
 import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -77,3 +80,25 @@ def measure(*arguments: str, workload: pathlib.Path = WORKLOAD, env: dict[str, s
 
 def totals(profiles: dict[str, Profile]) -> dict[str, int]:
     return {name: round(sum(profile.values())) for name, profile in profiles.items()}
+
+
+def report(profiles: dict[str, Profile], top: int = 0) -> None:
+    for name, total in totals(profiles).items():
+        print(f"{name:18}{total:8}")
+        for function, count in list(profiles[name].items())[:top]:
+            print(f"{count:26.0f}  {function}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--top", type=int, default=0, metavar="N", help="print the N most expensive functions of each operation")
+    options = parser.parse_args()
+    try:
+        subprocess.run(["bazel", "build", "//tests/bench/instructions:workload"], cwd=ROOT, check=True)
+        report(measure(), options.top)
+    except (OSError, ValueError, subprocess.CalledProcessError) as error:
+        sys.exit(f"callgrind.py: {error}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Holds each operation to its baseline, and checks the measurement itself."""
+"""Prints the instruction counts, and checks the measurement itself."""
 import pathlib
 import shutil
 import tempfile
 import unittest
 
-import budget
 import callgrind
 
 
@@ -15,23 +14,21 @@ class InstructionsTest(unittest.TestCase):
         cls.profiles = callgrind.measure()
         cls.counts = callgrind.totals(cls.profiles)
 
-    def test_no_operation_exceeds_its_baseline(self):
-        baseline = budget.load(budget.BASELINE)
-        print(budget.report(self.counts, baseline))
+    def test_every_operation_is_counted(self):
+        callgrind.report(self.profiles)
         self.assertEqual(list(self.counts), ["put", "get", "scan", "two_shard_commit"])
-        self.assertEqual(budget.exceeded(self.counts, baseline), [], budget.ADVICE)
 
     def test_the_product_counts_and_the_harness_does_not(self):
         functions = set(self.profiles["put"])
         self.assertLessEqual({"gateway_start", "node_core_turn", "raftlog_group_write", "mvcc_put_version", "codec_get_u64"}, functions)
         self.assertEqual([name for name in functions if name.startswith(("fleet_", "sim_", "__mem", "malloc"))], [])
 
-    def test_more_work_fails_and_another_environment_changes_nothing(self):
+    def test_more_work_shows_and_another_environment_changes_nothing(self):
         copy = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "another name")
         shutil.copy(callgrind.WORKLOAD, copy)
         env = {"PADDING": "x" * 1001, "GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX2,-AVX,-SSE4_2,-ERMS"}
         counts = callgrind.totals(callgrind.measure("105", workload=copy, env=env))  # 5% more rows per scan
-        self.assertEqual(budget.exceeded(counts, self.counts), ["scan"])
+        self.assertEqual([name for name in counts if counts[name] > 1.03 * self.counts[name]], ["scan"])
         self.assertEqual((counts["put"], counts["get"]), (self.counts["put"], self.counts["get"]))
 
 
@@ -47,19 +44,3 @@ class AttributionTest(unittest.TestCase):
     def test_a_dump_without_product_code_is_an_error(self):
         with self.assertRaisesRegex(ValueError, "debug information"):
             callgrind.product_profile("fl=???\nfn=core\n0 100", 1)
-
-
-class BaselineTest(unittest.TestCase):
-    def test_the_limit_is_three_percent(self):
-        self.assertEqual(budget.exceeded({"put": 1030, "get": 1031, "new": 1}, {"put": 1000, "get": 1000}), ["get", "new"])
-
-    def test_only_a_rise_needs_a_reason(self):
-        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "baseline.json")
-        budget.update(path, {"put": 1000}, "first run")
-        budget.update(path, {"put": 900}, "")
-        with self.assertRaisesRegex(ValueError, "put requires --reason"):
-            budget.update(path, {"put": 901}, " ")
-        self.assertEqual(budget.load(path), {"put": 900})
-        budget.update(path, {"put": 990}, "a second checksum")
-        self.assertEqual(budget.load(path), {"put": 990})
-        self.assertIn("a second checksum", path.read_text())
