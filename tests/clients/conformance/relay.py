@@ -1,14 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A gRPC proxy that shows each message to a rule, which can pass it on, lose it, delay it or answer it with an error."""
-import concurrent.futures
 import queue
 import threading
 
 import grpc
 
+from grpc_proxy import Proxy
 from stubs import pb
 
-SIZES = [("grpc.max_receive_message_length", 20 << 20)]
 METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}
 CODES = {"OVERLOADED": "RESOURCE_EXHAUSTED", "ABORTED_RETRY": "ABORTED", "UNKNOWN_OUTCOME": "UNKNOWN"}
 
@@ -118,33 +117,27 @@ class Call:
         self.end(self._responses.code(), self._responses.details() or "", self._responses.trailing_metadata() or ())
 
 
-class Relay(grpc.GenericRpcHandler):
+class Relay(Proxy):
     def __init__(self, target, rule=Message.forward):
         self.rule, self.messages, self._held, self._errors = rule, [], [], []
         self.thawed = threading.Event()
         self.thawed.set()
-        self.node = grpc.insecure_channel(target, options=SIZES)
-        self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), handlers=[self], options=SIZES)
-        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
-        self._server.start()
+        super().__init__(target)
 
     def close(self):
         self.thawed.set()
-        self._server.stop(0).wait()
-        self.node.close()
+        super().close()
         if self._errors:
             raise self._errors[0]
 
-    def service(self, details):
-        def serve(requests, context):
-            call = Call(self, details.method, requests, context)
-            while isinstance(item := call.to_client.get(), bytes):
-                yield item
-            code, text, trailers = item
-            context.set_trailing_metadata(trailers)
-            context.set_code(code)
-            context.set_details(text)
-        return grpc.stream_stream_rpc_method_handler(serve)
+    def serve(self, path, requests, context):
+        call = Call(self, path, requests, context)
+        while isinstance(item := call.to_client.get(), bytes):
+            yield item
+        code, text, trailers = item
+        context.set_trailing_metadata(trailers)
+        context.set_code(code)
+        context.set_details(text)
 
     def handle(self, message):
         self.thawed.wait()

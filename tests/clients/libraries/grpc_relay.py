@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A relay on loopback in front of a node. It passes gRPC messages on, but for those that a test wants lost, late or refused."""
 import collections
-import concurrent.futures
 import queue
 import threading
 import time
@@ -10,9 +9,8 @@ from typing import Any, NamedTuple
 
 import grpc
 
+from grpc_proxy import Proxy, forwarding_errors
 from stubs import pb
-
-SIZES = [("grpc.max_receive_message_length", 20 << 20)]
 
 Forward = Callable[[], bytes]  # Sends the request to the node and returns its answer. Of a stream of answers: returns the next one.
 Rule = Callable[[Forward, Any], bytes]
@@ -24,7 +22,7 @@ class Step(NamedTuple):
     metadata: dict[str, str]
 
 
-class Relay(grpc.GenericRpcHandler):
+class Relay(Proxy):
     def __init__(self, target: str) -> None:
         self.rules: dict[str, Iterator[Rule]] = collections.defaultdict(lambda: iter(()))  # by step; when they run out, it is passed on
         self.steps: list[Step] = []
@@ -32,14 +30,7 @@ class Relay(grpc.GenericRpcHandler):
         self.begins: list[Any] = []  # of transactions
         self.held: list[Forward] = []
         self.harms = 0
-        self._node = grpc.insecure_channel(target, options=SIZES)
-        self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(32), handlers=[self], options=SIZES)
-        self.address = f"127.0.0.1:{self._server.add_insecure_port('127.0.0.1:0')}"
-        self._server.start()
-
-    def close(self) -> None:
-        self._server.stop(0).wait()
-        self._node.close()
+        super().__init__(target)
 
     def service(self, details: Any) -> Any:
         path, name = details.method, details.method.rpartition("/")[2]
@@ -49,20 +40,17 @@ class Relay(grpc.GenericRpcHandler):
         if name in ("Batch", "Scan", "Watch", "Subscribe", "Observe"):
             return grpc.stream_stream_rpc_method_handler(lambda requests, context: self._answers(path, name, requests, context))
         return grpc.unary_unary_rpc_method_handler(
-            lambda request, context: self._step(name, lambda: self._node.unary_unary(path)(request, timeout=60), context))
+            lambda request, context: self._step(name, lambda: self.node.unary_unary(path)(request, timeout=60), context))
 
     def _step(self, name: str, forward: Forward, context: Any) -> bytes:
         self.steps.append(Step(name, time.monotonic(), dict(context.invocation_metadata())))
-        try:
+        with forwarding_errors(context):
             return next(self.rules[name], self.passes)(forward, context)
-        except grpc.RpcError as error:
-            context.set_trailing_metadata(error.trailing_metadata())
-            return context.abort(error.code(), error.details())
 
     def _transact(self, path: str, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
         """Leaves the node's stream open when the client's ends, so that a commit can come late."""
         onward: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
-        answers = self._node.stream_stream(path)(iter(onward.get, None))
+        answers = self.node.stream_stream(path)(iter(onward.get, None))
         for request in requests:
             def forward(request: bytes = request) -> bytes:
                 onward.put(request)
@@ -73,7 +61,7 @@ class Relay(grpc.GenericRpcHandler):
             yield self._step("Transact." + decoded.WhichOneof("request"), forward, context)
 
     def _answers(self, path: str, name: str, requests: Iterator[bytes], context: Any) -> Iterator[bytes]:
-        answers = self._node.stream_stream(path)(requests)
+        answers = self.node.stream_stream(path)(requests)
         context.add_callback(answers.cancel)
         for answer in answers:
             yield self._step(name, lambda: answer, context)

@@ -9,9 +9,9 @@ from typing import Any
 
 import grpc
 
-from breakpoint import Breakpoint
 from cluster import LIGHTCONE, Cluster, cli, put
 from command_case import NUMBERS, CommandCase
+from grpc_proxy import Breakpoint
 from secure import SecureCluster
 from stubs import pb
 

@@ -9,8 +9,8 @@ import shutil
 import signal
 import subprocess
 
-from breakpoint import Breakpoint
 from cluster import LIGHTCONE, Cluster, wait
+from grpc_proxy import Breakpoint
 from stubs import pb
 from topic_case import TopicCase, consume, emit, put
 

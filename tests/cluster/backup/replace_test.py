@@ -17,8 +17,8 @@ import unittest
 
 import grpc
 
-from breakpoint import Breakpoint
 from cluster import LIGHTCONE, Cluster, channel, cli, get, put, transfer, wait
+from grpc_proxy import Breakpoint
 from secure import SecureCluster
 from stubs import pb, rpc
 

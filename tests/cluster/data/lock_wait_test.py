@@ -2,9 +2,9 @@
 """A C program that has lost a race for a lock, and therefore waits in the node."""
 import subprocess
 
-from breakpoint import Breakpoint
 from cluster import ROOT, put
 from command_case import CommandCase
+from grpc_proxy import Breakpoint
 from stubs import pb
 
 

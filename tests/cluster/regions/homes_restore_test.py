@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import grpc
 import lightcone
 from active_case import ActiveCase, place
-from breakpoint import Breakpoint
 from cluster import LIGHTCONE, Cluster, Node, cli, wait
+from grpc_proxy import Breakpoint
 from stubs import pb, rpc
 
 ROWS = {b"k": b"v", b"n": b"-3", b"seats": b"80", b"set": b"\1a\1b", b"sold-out": b"0"}

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import resharding
-from breakpoint import Breakpoint
 from cluster import LIGHTCONE, wait
+from grpc_proxy import Breakpoint
 from merge_case import KEYS, MergeCase
 from resharding import DEADLINE
 from stubs import pb
