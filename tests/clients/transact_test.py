@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Interactive transactions through Python's grpcio, against real processes: own writes over one snapshot, conflicts
 that are refused at the commit, and streams and gateways that go away in the middle."""
+import concurrent.futures
 import contextlib
 import itertools
 import os
@@ -15,6 +16,7 @@ import grpc
 
 from bank_fixture import BankFixture
 from cluster import ROOT, Cluster, channel, wait
+from scrape import series
 from stubs import pb, rpc
 from transaction import Failed, Transaction
 
@@ -57,7 +59,7 @@ def shown(rows):
 class TransactTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(3)
+        cls.cluster = Cluster(3, http=True)
         cls.cluster.__enter__()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.cluster.found().create("t", shards=SHARDS)
@@ -335,7 +337,12 @@ class TransactTest(unittest.TestCase):
     def test_for_update_keeps_others_waiting_for_a_while(self):
         name, far = SPREAD[3] + b"wait", SPREAD[6] + b"wait"
         self.store((name, b"1"), (far, b"1"))
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
         for end in ("commit", "rollback", "cancel"):
+            # If ending a transaction released nothing, the writer behind this earlier lock would go first.
+            control = self.begin(node=1)
+            control.ask(get=pb.TransactGet(keys=[name + b"-control"], for_update=True))
+            blocked = pool.submit(self.store, (name + b"-control", b"other"), node=2)
             txn = self.begin(node=1)
             txn.ask(get=pb.TransactGet(keys=[name, far], for_update=True))
             done = []
@@ -351,9 +358,9 @@ class TransactTest(unittest.TestCase):
                 txn.rollback()
             else:
                 txn.answers.cancel()
-            started = time.monotonic()
             writer.join()
-            self.assertLess(time.monotonic() - started, 1.5)
+            control.rollback()
+            self.assertLess(done[0].timestamp, blocked.result().timestamp)
             self.assertEqual(self.value(name), b"other")
             self.store((name, b"1"))
 
@@ -377,9 +384,12 @@ class TransactTest(unittest.TestCase):
         old, young = self.begin(node=0), self.begin(node=1)
         old.ask(get=pb.TransactGet(keys=[one], for_update=True))
         young.ask(get=pb.TransactGet(keys=[other], for_update=True))
-        started = time.monotonic()
+
+        def lock_waits():
+            return [series(node)["lock_wait_duration_seconds_count"] for node in self.cluster.nodes]
+        before = lock_waits()
         error = self.refused(ABORTED, "", lambda: young.ask(get=pb.TransactGet(keys=[one], for_update=True)))
-        self.assertLess(time.monotonic() - started, 2)
+        self.assertEqual(lock_waits(), before)
         self.assertEqual((error.key, error.holder), (one, old.txn_id))
         old.ask(get=pb.TransactGet(keys=[other], for_update=True))
         old.put(one, b"2")
@@ -461,9 +471,10 @@ class TransactTest(unittest.TestCase):
                 with self.assertRaises(grpc.RpcError) as caught:
                     next(txn.answers)
                 self.assertEqual(caught.exception.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
-            started = time.monotonic()
+            for node in self.cluster.nodes:
+                left = node.admin.TxnWhy(pb.TxnWhyRequest(txn_id=txn.txn_id), timeout=10)
+                self.assertEqual([*left.holders, *left.held, *left.waits], [])
             self.store(*((name, end.encode()) for name in names), node=1)  # in nobody's way
-            self.assertLess(time.monotonic() - started, 5)
             self.assertEqual({self.value(name) for name in names}, {end.encode()})
             txn.close()
 

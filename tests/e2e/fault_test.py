@@ -72,12 +72,13 @@ class FaultTest(unittest.TestCase):
                 leader.pause()
                 try:
                     time.sleep(3)  # longer than support and lease
+                    other = next(node for node in cluster.nodes if node is not leader)
+                    put(other, "t", b"%c-paused" % FIRST_BYTES[number], b"by its successor", timeout=30)
                 finally:
                     leader.resume()
                 cluster.wait_until_whole()
                 load.wait_for_progress(50)
         self.loaded(cluster, load, 0, 150)
-        self.assertLess(load.longest_gap, 15)
 
     def test_a_leader_that_is_cut_off_serves_nothing_stale(self):
         cluster = self.cluster()
@@ -106,15 +107,16 @@ class FaultTest(unittest.TestCase):
         for node in others:
             node.pause()
         try:
-            items = [pb.BatchItem(tag=7, timeout_ms=500, commit=request)]
-            began = time.monotonic()
-            replies = [reply for message in leader.data_service.Batch(iter([pb.BatchRequest(items=items)]), timeout=20)
-                       for reply in message.replies]
-            self.assertLess(time.monotonic() - began, 5)
+            # The earlier item has a longer timeout, so it is still waiting when the other one ends.
+            items = [pb.BatchItem(tag=6, timeout_ms=50000, commit=put_request("t", b"\x20-patient", b"v", txn_id=os.urandom(16))),
+                     pb.BatchItem(tag=7, timeout_ms=500, commit=request)]
+            stream = leader.data_service.Batch(iter([pb.BatchRequest(items=items)]), timeout=60)
+            replies = next(stream).replies
         finally:
             for node in others:
                 node.resume()
-        self.assertEqual(len(replies), 1)
+        self.assertEqual([reply.tag for reply in replies], [7], replies)
+        self.assertEqual([reply.tag for message in stream for reply in message.replies], [6])
         self.assertEqual(replies[0].error.status, "UNKNOWN_OUTCOME", replies)
         self.assertEqual(replies[0].error.txn_id, txn)
         cluster.wait_until_whole()

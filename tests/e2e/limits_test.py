@@ -203,8 +203,9 @@ class LimitsTest(unittest.TestCase):
                 with self.assertRaises(grpc.RpcError) as caught:
                     call(request, timeout=20)
                 self.assertEqual(detail(caught.exception).status, "CLOCK_AHEAD", caught.exception.details())
+        sent = time.time()
         after = put(self.node, "t", b"clock", b"3").timestamp
-        self.assertLess(abs((after >> 12) / 1e6 - time.time()), 2)
+        self.assertTrue(sent - 2 < (after >> 12) / 1e6 < time.time() + 2, after)
         self.assertEqual(put(self.node, "t", b"clock", b"4", hlc=1).result, pb.COMMIT_RESULT_COMMITTED)
 
     # --- operators' calls

@@ -11,6 +11,7 @@ import grpc
 
 from cluster import Cluster, cli, get, put, wait
 from load import FIRST_BYTES, Load
+from log_lines import lines
 from stubs import pb
 
 KEYS = 300
@@ -132,11 +133,15 @@ class MembersTest(unittest.TestCase):
                 before = self.voters(shard)
                 leader = self.ids[cluster.leader_of(shard, cluster.nodes[0])]
                 after = before - {leader} | {self.outsider(shard)}
+
+                def handovers():
+                    return sum(len(lines(node, "raft.election.started", shard=shard, reason="transfer", previous=leader)) for node in cluster.nodes)
+                earlier = handovers()
                 self.place(shard, after)
                 self.wait_for(shard, after)
+                wait(lambda: handovers() > earlier, 30, "an election that the leader asked for")
                 load.wait_for_progress()
         load.check(cluster, 0)
-        self.assertLess(load.longest_gap, 5)
 
     def test_a_dead_node_is_replaced_and_lets_go_when_it_returns(self):
         cluster = self.cluster(shards=4)

@@ -83,8 +83,9 @@ class SkewTest(unittest.TestCase):
                 self.assertLess(abs(peer.offset_us - offset_ms * 1000), peer.error_us + 5000)
                 self.assertGreater(peer.physics_violations, 0)
                 # The others' time is as it was: nobody was dragged along.
+                sent = time.time()
                 shown = node.admin.NodeShow(pb.NodeShowRequest(), timeout=5)
-                self.assertLess(abs((shown.hlc >> 12) / 1e6 - time.time()), 1.5)
+                self.assertTrue(sent - 1.5 < (shown.hlc >> 12) / 1e6 < time.time() + 1.5, shown.hlc)
             shift(odd, 0)
             wait(lambda: state(odd) == "SYNCED", 15, "a clock that agrees again")
             load.wait_for_progress(50)
