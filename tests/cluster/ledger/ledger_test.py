@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The `ledger` commands against real clusters. tests/cluster/ledger has power cuts and an independent verifier."""
+"""The `ledger` commands against real clusters. The other files here have power cuts and an independent verifier."""
 import base64
 import json
 import pathlib
