@@ -10,7 +10,7 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/tls/tls_revoked.h"
+#include "dataplane/tls/tls_keeper.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "api/rpc/peer.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
-#include "dataplane/tls/tls_revoked.h"
+#include "dataplane/tls/tls_keeper.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>

@@ -8,7 +8,7 @@
 
 #include "api/rpc/rpc.h"
 #include "dataplane/base/err.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 
 // A commit with a note gets a stamp even without `provenance`. `call` may be NULL, for no user.
 // INVALID_ARGUMENT for a bad note.

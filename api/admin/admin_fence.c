@@ -3,7 +3,7 @@
 #include "api/admin/admin_fence.h"
 
 #include "dataplane/loop/clock.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 

@@ -7,7 +7,7 @@
 #include "api/data/records.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_versions.h"
 
 #include <string.h>

@@ -10,7 +10,7 @@
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
-#include "dataplane/shard/shard_margin.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

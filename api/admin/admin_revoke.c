@@ -10,7 +10,6 @@
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/tls/tls_keeper.h"
-#include "dataplane/tls/tls_revoked.h"
 
 #include <openssl/err.h>
 #include <openssl/x509.h>

@@ -6,7 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
 #include "dataplane/loop/clock.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,7 +8,7 @@
 #include "api/cli/session/json_fields.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/plural.h"
-#include "dataplane/tls/tls_revoked.h"
+#include "dataplane/tls/tls_keeper.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <inttypes.h>

@@ -9,7 +9,7 @@
 #include "api/cli/session/lookup.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 #include <string.h>

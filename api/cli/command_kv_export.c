@@ -9,7 +9,7 @@
 #include "api/cli/session/range.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -10,7 +10,7 @@
 #include "api/cli/session/lifetime.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 

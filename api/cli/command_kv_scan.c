@@ -9,7 +9,7 @@
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/cli/session/session.h"
-#include "dataplane/shard/shard_options.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 // clang-format off
 #define KEYSPACE_LIMIT .kind = ARGS_NUMBER, .word = "none", .number_max = SHARD_LIMIT_MAX

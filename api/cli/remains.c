@@ -5,7 +5,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/json_fields.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include "api/client/client_internal.h"
 #include "api/client/warning.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 

@@ -7,7 +7,7 @@
 #include "api/diagnostics/retained_log.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
-#include "dataplane/obs/log_format.h"
+#include "dataplane/obs/log_output.h"
 
 #include <dlfcn.h>
 #include <execinfo.h>

@@ -13,9 +13,8 @@
 #include "api/data/slow.h"
 #include "api/homes/home_wire.h"
 #include "api/rpc/admission.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_stamp.h"
-#include "txn/command/command_trace.h"
 #include "txn/interactive/interactive.h"
 
 #include <stdatomic.h>

@@ -3,7 +3,7 @@
 #include "api/data/data_internal.h"
 #include "api/data/partial.h"
 #include "dataplane/shard/shard_home.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 struct data_scan_fields {
     struct data_common common;

@@ -5,7 +5,7 @@
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
-#include "txn/command/command_topic_use.h"
+#include "txn/command/command_reach.h"
 
 #include <stdio.h>
 

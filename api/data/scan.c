@@ -23,7 +23,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/gateway/gateway_partial.h"
 #include "txn/gateway/gateway_rate.h"
 

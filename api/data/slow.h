@@ -7,7 +7,7 @@
 #pragma once
 
 #include "api/data/data.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 
 struct data_timer {
     uint64_t began_ns;

@@ -8,7 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
-#include "dataplane/obs/log_format.h"
+#include "dataplane/obs/log_output.h"
 
 #include <errno.h>
 #include <fcntl.h>

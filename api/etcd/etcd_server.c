@@ -15,8 +15,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/shard/shard_mode.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/etcd/etcd_layout.h"
 
 #include <stdio.h>

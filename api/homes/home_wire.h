@@ -8,7 +8,7 @@
 
 #include "api/proto/wire.h"
 #include "dataplane/shard/shard_home.h"
-#include "txn/crdt/crdt_view.h"
+#include "txn/crdt/crdt.h"
 
 enum { HOME_NAME_SIZE = 64 };  // holds NAME@REGION
 

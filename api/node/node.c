@@ -23,7 +23,7 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/tls/tls_keeper.h"
 #include "storage/seglog/seglog_posix.h"
-#include "txn/heat/heat_load.h"
+#include "txn/heat/heat.h"
 
 #include <stdio.h>
 #include <string.h>

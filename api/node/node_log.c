@@ -8,7 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/thread.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_repair.h"
+#include "dataplane/replica/replica_recover.h"
 #include "storage/seglog/seglog_posix.h"
 
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/tls/tls_revoked.h"
+#include "dataplane/tls/tls_keeper.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -10,8 +10,8 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_meta.h"
-#include "txn/command/command_stamp.h"
 #include "txn/watch/watch_batch.h"
 
 #include <string.h>

@@ -13,8 +13,8 @@
 #include "dataplane/base/err.h"
 #include "dataplane/port/state_machine.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "dataplane/shard/shard_map.h"
-#include "dataplane/shard/shard_options.h"
 #include "storage/engine/engine.h"
 #include "txn/command/command_topic.h"
 

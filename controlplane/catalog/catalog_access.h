@@ -8,7 +8,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
-#include "dataplane/tls/tls_revocation.h"
+#include "dataplane/tls/tls_name.h"
 
 enum {
     CATALOG_GRANTS_MAX = 1024,

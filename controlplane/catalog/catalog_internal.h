@@ -17,7 +17,7 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
-#include "dataplane/shard/shard_split.h"
+#include "dataplane/shard/shard_range.h"
 
 struct catalog__settings {
     uint64_t version;          // of their last change; 0 = there was none, and nothing is encoded

@@ -4,7 +4,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "controlplane/catalog/catalog_options.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_expiry.h"
 
 #include <string.h>

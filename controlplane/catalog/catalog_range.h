@@ -10,7 +10,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
-#include "dataplane/shard/shard_split.h"
+#include "dataplane/shard/shard_range.h"
 
 // Beyond this no id is given out: the rest is kept for splits that are under way.
 enum { CATALOG_SPLIT_SHARDS_MAX = CATALOG_SHARDS_MAX / 10 * 9 };

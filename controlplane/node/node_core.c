@@ -22,7 +22,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/replica/replica_repair.h"
+#include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_room.h"
 #include "txn/apply/apply_remnant.h"
 #include "txn/apply/apply_sweep.h"

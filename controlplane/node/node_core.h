@@ -15,7 +15,7 @@
 #include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/node/node_watchdog.h"
 #include "dataplane/port/job.h"
-#include "dataplane/replica/replica_brake.h"
+#include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_table.h"
 #include "storage/raftlog/raftlog.h"

@@ -11,8 +11,8 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_split.h"
-#include "txn/heat/heat_load.h"
+#include "dataplane/replica/replica_range.h"
+#include "txn/heat/heat.h"
 
 #define MS                  UINT64_C(1000000)
 #define SECOND              (1000 * MS)

@@ -10,7 +10,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_resign.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_absorb.h"

@@ -10,7 +10,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/replica/replica_age.h"
+#include "dataplane/replica/replica_freshness.h"
 
 #include <string.h>
 

@@ -22,7 +22,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 
 enum { LAST_COPY_CHECK_NS = 500000000, STALE_CHECK_NS = 500000000 };
 

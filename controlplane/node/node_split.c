@@ -15,7 +15,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_split.h"
+#include "dataplane/replica/replica_range.h"
 
 #include <stdio.h>
 

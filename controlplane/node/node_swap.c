@@ -16,7 +16,7 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
-#include "txn/command/command_backup.h"
+#include "txn/command/command_retain.h"
 
 #include <string.h>
 

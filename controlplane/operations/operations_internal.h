@@ -9,7 +9,7 @@
 
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/operations/operations_explain.h"
-#include "dataplane/shard/shard_margin.h"
+#include "dataplane/shard/shard_quorum.h"
 
 #define OPERATIONS_SECOND INT64_C(1000000000)
 enum {

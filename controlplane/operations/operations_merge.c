@@ -6,7 +6,7 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 #include <stdio.h>

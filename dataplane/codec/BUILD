@@ -3,7 +3,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "codec",
-    srcs = ["codec.c"],
+    srcs = glob(["*.c"]),
     hdrs = ["codec.h"],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],

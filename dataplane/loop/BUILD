@@ -3,22 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "loop",
-    srcs = [
-        "clock.c",
-        "loop.c",
-        "mailbox.c",
-        "pool.c",
-        "thread.c",
-        "worker.c",
-    ],
-    hdrs = [
-        "clock.h",
-        "loop.h",
-        "mailbox.h",
-        "pool.h",
-        "thread.h",
-        "worker.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

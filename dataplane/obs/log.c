@@ -14,8 +14,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/civil.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/obs/log_format.h"
-#include "dataplane/obs/log_limit.h"
 #include "dataplane/obs/log_output.h"
 
 #include <assert.h>

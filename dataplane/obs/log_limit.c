@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first lines of a flood say what it is about, and more of them add little. So a flood that
 // lasts costs three lines a second: a thousand elections on a busy machine are still one page.
-#include "dataplane/obs/log_limit.h"
-
 #include "dataplane/base/assert.h"
+#include "dataplane/obs/log_output.h"
 
 #include <string.h>
 

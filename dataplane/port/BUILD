@@ -3,14 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "port",
-    srcs = ["log_entry.c"],
-    hdrs = [
-        "env.h",
-        "job.h",
-        "log_entry.h",
-        "log_store.h",
-        "state_machine.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

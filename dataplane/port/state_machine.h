@@ -9,7 +9,7 @@
 #pragma once
 
 #include "dataplane/port/log_entry.h"
-#include "dataplane/shard/shard_split.h"
+#include "dataplane/shard/shard_range.h"
 
 struct apply_result {
     enum status status;    // outcome of the command, the same on every replica

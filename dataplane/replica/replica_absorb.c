@@ -7,7 +7,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_proofs.h"
 #include "dataplane/replica/replica_split_internal.h"
 
 #define WAIT_NS UINT64_C(1000000000)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sampling keeps clock readings off the replication path, so shards without a maximum read age pay
 // nothing.
-#include "dataplane/replica/replica_age.h"
-
+#include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_internal.h"
 
 uint64_t replica_age_sample(struct replica *self) {

@@ -15,10 +15,9 @@
 // last seconds. Rejected: all that the followers left unused a second ago, which swings.
 //
 // Refused writes are told times one behind the other, so that they do not come back together.
-#include "dataplane/replica/replica_brake.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/replica/replica_debt.h"
 
 #define SECOND_NS  UINT64_C(1000000000)
 #define MS_NS      UINT64_C(1000000)

@@ -10,7 +10,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 void replica__mark_dirty(struct replica *self) {
     if (self->dirty) { return; }

@@ -7,6 +7,8 @@
 // no line for a change that a later leader cuts off. A leader that does not know whether its
 // predecessor committed a change tells it again.
 
+#include "dataplane/replica/replica_events.h"
+
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -128,4 +130,8 @@ void replica__tell_members(struct replica *self) {
              LOG_STR("leaving", nodes_text(members, RAFT_LEAVING, leaving)));
     events->config_epoch = members->config_epoch;
     events->joint = joint;
+}
+
+const struct raft_core *replica_raft(const struct replica *self) {
+    return self->raft;
 }

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_events.h - what a replica has told the log of its role and its members.
-// Invariants: nothing here decides anything; a leadership is told as won once, and as lost once
-//             at most.
+// Invariants: nothing here decides anything; a leadership is told as won once, and as lost once at
+//             most.
 // Ownership:  a part of the replica.
-// Thread:     confined to the shard loop.
-// See:        docs/reference/logs.md; tests/unit/dataplane/replica/replica_events_test.c
+// Thread:     the shard loop.
+// See:        docs/reference/logs.md; tests/unit/dataplane/replica/replica_events_test.c;
+//             tests/sim/recording.h
 #pragma once
 
 #include "dataplane/raft/raft.h"
@@ -38,3 +39,12 @@ void replica__tell_role(struct replica *self, enum raft_role role, uint64_t term
 void replica__tell_members(struct replica *self);
 // Ends the leadership of a replica that is about to be deleted.
 void replica__tell_removed(const struct replica *self);
+
+// --- Inspection ---
+// Read-only access to a replica's Raft state, for observers.
+// Invariants: unlike replica_frontiers, it reads no clock, so it cannot change a simulation.
+// Ownership:  the replica owns the result.
+
+struct raft_core;
+
+const struct raft_core *replica_raft(const struct replica *self);

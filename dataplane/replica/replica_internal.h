@@ -11,11 +11,10 @@
 #pragma once
 
 #include "dataplane/base/heap.h"
-#include "dataplane/replica/replica_age.h"
-#include "dataplane/replica/replica_budget_internal.h"
-#include "dataplane/replica/replica_debt_internal.h"
+#include "dataplane/replica/replica_admission_internal.h"
 #include "dataplane/replica/replica_digest_internal.h"
 #include "dataplane/replica/replica_events.h"
+#include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_merge_internal.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_table.h"
@@ -132,7 +131,7 @@ struct replica {
     struct hlc_ts closed;       // what this replica may rely on
     struct hlc_ts ceiling_log;  // largest ceiling in the log, committed or not
     struct hlc_ts ceiling_committed;
-    struct hlc_ts published;          // leader: the mark (replica_tick.h)
+    struct hlc_ts published;          // leader: the mark (replica_freshness.h)
     struct hlc_ts timestamp_applied;  // largest timestamp applied since the replica was opened
     struct hlc_ts timestamp_log;      // largest timestamp in the log
     struct hlc_ts untracked;          // of the last write proposed here that reads may not pass

@@ -21,7 +21,6 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_resign.h"
-#include "dataplane/shard/shard_margin.h"
 #include "dataplane/shard/shard_quorum.h"
 
 #include <assert.h>

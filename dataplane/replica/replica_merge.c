@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Proposes the entries of a merge, and tracks whether a shard has ceded.
-#include "dataplane/replica/replica_merge.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_members.h"
-#include "dataplane/replica/replica_tail.h"
+#include "dataplane/replica/replica_range.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 bool replica_is_ceded(const struct replica *self) {
     return self->ceded && !self->hollow;

@@ -6,8 +6,8 @@
 // See:        docs/internals/protocols/shard-merges.md
 #pragma once
 
-#include "dataplane/replica/replica_merge.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/replica/replica_range.h"
+#include "dataplane/shard/shard_range.h"
 
 // A committed ABSORB at which a replica has stopped.
 struct replica_absorbing {

@@ -4,14 +4,12 @@
 // sender's log no longer has the entry, so its offer has a proof, and the receiver splits first.
 // An offer has only the latest proofs. The catalog has the others, since a shard splits or merges
 // again only after the catalog has recorded its last split.
-#include "dataplane/replica/replica_proofs.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
-#include "dataplane/replica/replica_split.h"
-#include "dataplane/replica/replica_tail.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 enum { ENCODED_SIZE_MAX = 2 * sizeof(struct replica_proofs) };
 

@@ -13,8 +13,8 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_internal.h"
-#include "dataplane/replica/replica_tick.h"
 
 // Half of the ceiling's window is spent: the next turn appends an empty entry, so that readers
 // rarely meet a spent ceiling.

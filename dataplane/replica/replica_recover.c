@@ -11,7 +11,6 @@
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
-#include "dataplane/replica/replica_tail.h"
 
 enum { MEMBERSHIP_SIZE_MAX = 256 };
 

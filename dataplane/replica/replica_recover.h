@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// replica_recover.h - a replica that has lost its majority tells what it holds, and goes on alone.
-// Invariants: all of its log commits, whether it had been committed or not; it goes on under a new
-//             incarnation and a far later term, so no former member can speak to it.
-// Ownership:  as in replica_table.h.
-// Thread:     as in replica_table.h.
-// See:        docs/internals/protocols/recovery.md "Shard quorum loss";
-//             tests/sim/fleet_test.c
+// replica_recover.h - recovery from quorum loss and from log corruption.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/recovery.md "Shard quorum loss"; tests/sim/fleet_test.c;
+//             docs/internals/protocols/replication.md "Corruption"; tests/sim/corruption_test.c
 #pragma once
 
 #include "dataplane/replica/replica_table.h"
 #include "dataplane/shard/shard_recovery.h"
+
+// --- Quorum loss ---
+// A replica that has lost its majority tells what it holds, and goes on alone.
+// Invariants: all of its log commits, whether it had been committed or not; it goes on under a new
+//             incarnation and a far later term, so no former member can speak to it.
 
 uint64_t replica_last_term(const struct replica *self);
 
@@ -56,3 +58,21 @@ bool replica_has_copy(const struct replica *self);
 // Commits the entries that a later entry shows to have been applied by its leader. The stored
 // commit index may be far behind them, and no leader may be left to raise it.
 void replica_infer_commit(struct replica *self);
+
+// --- Log repair ---
+// Removes unreadable log entries whose effects the data store has flushed.
+// Invariants: a repair is a trim. The log's last index, last term, ceiling and vote do not change.
+// Ownership:  the table, see replica_table.h.
+
+enum replica_repair {
+    REPLICA_REPAIR_NONE,
+    REPLICA_REPAIR_WAITING,  // an unreadable entry has yet to be applied or replaced by a snapshot
+    REPLICA_REPAIR_NEEDS_FLUSH,
+};
+
+// Takes time linear in the number of replicas.
+enum replica_repair replica_table_repair_state(const struct replica_table *self);
+// Records in each log what the latest flush covers. Precedes replica_table_flush_done.
+void replica_table_checkpoint(struct replica_table *self);
+// Trims the unreadable entries that those checkpoints cover.
+void replica_table_repair(struct replica_table *self);

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lagging peers do not delay a repair, since the entry could not be sent to them anyway.
-#include "dataplane/replica/replica_repair.h"
-
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
+#include "dataplane/replica/replica_recover.h"
 
 static uint64_t unreadable_index(const struct replica *self) {
     const struct log_store *log = self->table->config.log;

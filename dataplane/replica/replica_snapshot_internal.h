@@ -11,7 +11,7 @@
 #pragma once
 
 #include "dataplane/replica/replica_internal.h"
-#include "dataplane/replica/replica_proofs.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 enum {
     REPLICA_SNAPSHOTS_MAX = 2,          // each way, a node

@@ -8,18 +8,16 @@
 // The state of the right half is durable only with the next flush. Until then the left half's log
 // stands in for it: its commit index is written down, so a restart applies the SPLIT again, and the
 // replica is not removed.
-#include "dataplane/replica/replica_split.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
-#include "dataplane/replica/replica_tail.h"
 
 enum { LAG_MAX = 4096, MEMBERSHIP_SIZE_MAX = 4096 };
 

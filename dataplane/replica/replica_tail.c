@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dataplane/replica/replica_tail.h"
+#include "dataplane/replica/replica_split_internal.h"
 
 enum status replica__read_entry(const struct replica *self, uint64_t index, struct log_entry *out) {
     const struct log_store *log = self->table->config.log;

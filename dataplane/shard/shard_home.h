@@ -8,7 +8,7 @@
 #pragma once
 
 #include "dataplane/shard/shard.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 // An id is: u8 SHARD_HOME_TAG | 20 bits serial number | 4 bits home number.
 enum {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //   CEDE    0x33 | u64 GC threshold of the left shard
 //   ABSORB  0x34 | u64 right shard | u64 index | u64 term
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 
 enum { CEDE_FORMAT = 0x33, ABSORB_FORMAT = 0x34, CEDE_SIZE = 1 + 8, ABSORB_SIZE = 1 + 3 * 8 };
 

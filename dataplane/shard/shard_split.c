@@ -3,7 +3,7 @@
 //
 //   u8 0x30 | varint right | slice key | varint first leader | varint count | (varint node, u8
 //   role)*
-#include "dataplane/shard/shard_split.h"
+#include "dataplane/shard/shard_range.h"
 
 enum { SPLIT_FORMAT = 0x30, MEMBER_SIZE_MIN = 2 };
 

@@ -3,14 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "support",
-    srcs = [
-        "distance.c",
-        "support.c",
-    ],
-    hdrs = [
-        "distance.h",
-        "support.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -7,29 +7,24 @@ lightcone_cc_library(
         "tls_name.c",
         "tls_revocation.c",
     ],
-    hdrs = [
-        "tls_name.h",
-        "tls_revocation.h",
-    ],
+    hdrs = ["tls_name.h"],
     visibility = ["//visibility:public"],
     deps = ["//dataplane/base"],
 )
 
 lightcone_cc_library(
     name = "tls",
-    srcs = [
-        "tls_anchors.c",
-        "tls_handshake.c",
-        "tls_internal.h",
-        "tls_keeper.c",
-        "tls_revoked.c",
-        "tls_set.c",
-    ],
-    hdrs = [
-        "tls_keeper.h",
-        "tls_revoked.h",
-        "tls_set.h",
-    ],
+    srcs = glob(
+        ["*.c"],
+        exclude = [
+            "tls_name.c",
+            "tls_revocation.c",
+        ],
+    ),
+    hdrs = glob(
+        ["*.h"],
+        exclude = ["tls_name.h"],
+    ),
     visibility = ["//visibility:public"],
     deps = [
         ":name",

@@ -2,7 +2,6 @@
 #include "dataplane/tls/tls_keeper.h"
 
 #include "dataplane/base/mem.h"
-#include "dataplane/tls/tls_revoked.h"
 
 #include <pthread.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "dataplane/tls/tls_revocation.h"
+#include "dataplane/tls/tls_name.h"
 
 #include <string.h>
 

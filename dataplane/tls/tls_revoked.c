@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // gRPC offers a client's certificate only as PEM, and has no state per connection. Parsing costs
 // more than a call, so the result is cached under the hash of the text.
-#include "dataplane/tls/tls_revoked.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/tls/tls_keeper.h"
 #include "dataplane/tls/tls_set.h"
 
 #include <openssl/err.h>

@@ -5,10 +5,10 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/tls/tls_internal.h"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
 #include <errno.h>
@@ -35,6 +35,115 @@ const struct tls_files tls_files[TLS_USER + 1] = {
     [TLS_NODE] = {"node.crt", "node.key"},
     [TLS_USER] = {"client.crt", "client.key"},
 };
+
+// --- Trial handshake ---
+// A certificate can verify and still be unusable, for example because TLS 1.3 has no signature
+// scheme for its curve. A handshake finds out without a list of algorithms to maintain. Client
+// certificates take the server's role too, since both sides sign with the same schemes.
+
+enum { ROUNDS_MAX = 128 };  // each moves up to 17 KiB, and a chain has at most 1 MiB
+
+static SSL_CTX *create_context(void) {
+    SSL_CTX *context = SSL_CTX_new(TLS_method());
+    ASSERT(context != NULL);
+    return context;
+}
+
+// Returns the security level that this system's OpenSSL applies to handshakes.
+static int security_level(void) {
+    SSL_CTX *context = create_context();
+    const int level = SSL_CTX_get_security_level(context);
+    SSL_CTX_free(context);
+    return level;
+}
+
+static bool use_certificate(SSL *ssl, const struct tls_set *set) {
+    bool used = SSL_use_cert_and_key(ssl, sk_X509_value(set->chain, 0), set->key, NULL, 1) == 1;
+    for (int i = 1; used && i < sk_X509_num(set->chain); i++) {
+        used = SSL_add1_chain_cert(ssl, sk_X509_value(set->chain, i)) == 1;
+    }
+    return used;
+}
+
+static bool handshake_step(SSL *ssl) {
+    const int error = SSL_get_error(ssl, SSL_do_handshake(ssl));
+    return error == SSL_ERROR_NONE || error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
+}
+
+static bool handshake(SSL *client, SSL *server) {
+    BIO *ends[2];
+    if (BIO_new_bio_pair(&ends[0], 0, &ends[1], 0) != 1) { return false; }
+    SSL_set_bio(client, ends[0], ends[0]);
+    SSL_set_bio(server, ends[1], ends[1]);
+    SSL_set_connect_state(client);
+    SSL_set_accept_state(server);
+    for (int i = 0; i < ROUNDS_MAX && handshake_step(client) && handshake_step(server); i++) {
+        if (SSL_is_init_finished(server)) { return true; }
+    }
+    return false;
+}
+
+// Performs a TLS 1.3 handshake in memory with the set's certificate, whose file is `name`.
+static enum status try_handshake(const struct tls_set *set, const char *name, struct err *err) {
+    SSL_CTX *context = create_context();
+    (void)SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+    (void)SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION);
+    (void)SSL_CTX_set_num_tickets(context, 0);
+    SSL_CTX_set1_cert_store(context, set->cas);  // completes the chain, as it does in gRPC
+    SSL *client = SSL_new(context);
+    SSL *server = SSL_new(context);
+    ERR_clear_error();
+    const bool works = client != NULL && server != NULL && use_certificate(server, set) &&
+                       handshake(client, server);
+    const char *reason = ERR_reason_error_string(ERR_peek_error());
+    SSL_free(client);
+    SSL_free(server);
+    SSL_CTX_free(context);
+    if (works) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "%s cannot be used with TLS 1.3 (%s); use P-256, P-384, Ed25519 or RSA 2048",
+                   name, reason != NULL ? reason : "the handshake failed");
+}
+
+// --- Trust anchors ---
+// By default OpenSSL accepts only chains that end in a self-signed root. gRPC has no option for
+// partial chains, but it reads OpenSSL's TRUSTED CERTIFICATE format, in which any CA can be a trust
+// anchor. The marked copies come first, because a store keeps the first of two duplicates.
+
+static void write_trusted(BIO *out, const X509 *ca) {
+    X509 *copy = X509_dup(ca);
+    const bool written = copy != NULL &&
+                         X509_add1_trust_object(copy, OBJ_nid2obj(NID_server_auth)) == 1 &&
+                         X509_add1_trust_object(copy, OBJ_nid2obj(NID_client_auth)) == 1 &&
+                         PEM_write_bio_X509_AUX(out, copy) == 1;
+    ASSERT(written);
+    X509_free(copy);
+}
+
+// Fills `cas`, and extends `ca_pem`, so that every CA of ca.crt is trusted even without its root.
+static void trust_cas(struct tls_set *set, STACK_OF(X509) * cas, int64_t now_s) {
+    BIO *pem = BIO_new(BIO_s_mem());
+    set->cas = X509_STORE_new();
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        X509 *ca = sk_X509_value(cas, i);
+        (void)X509_STORE_add_cert(set->cas, ca);
+        if (X509_check_ca(ca) != 1 || X509_find_by_subject(cas, X509_get_issuer_name(ca)) != NULL) {
+            continue;
+        }
+        (void)X509_STORE_set_flags(set->cas, X509_V_FLAG_PARTIAL_CHAIN);
+        // Without that flag, OpenSSL does not check the dates of such an anchor.
+        if (now_s < tls_time_seconds(X509_get0_notAfter(ca))) { write_trusted(pem, ca); }
+    }
+    const int size = BIO_write(pem, set->ca_pem, (int)strlen(set->ca_pem) + 1);
+    ASSERT(size > 0);
+    char *text = NULL;
+    (void)BIO_get_mem_data(pem, &text);
+    mem_free(set->ca_pem);
+    set->ca_pem = mem_strdup(text);
+    BIO_free(pem);
+}
+
+// --- Certificate sets ---
 
 // By default OpenSSL frees its locks at exit, while gRPC's threads may still be in a handshake.
 // Only the first call into OpenSSL can turn that off, so this runs before main.
@@ -156,7 +265,7 @@ static enum status parse_certificates(const char *pem, const char *name, STACK_O
 static enum status parse_cas(struct tls_set *self, int64_t now_s, struct err *err) {
     STACK_OF(X509) *cas = NULL;
     const enum status st = parse_certificates(self->ca_pem, "ca.crt", &cas, err);
-    if (st == STATUS_OK) { tls__trust(self, cas, now_s); }
+    if (st == STATUS_OK) { trust_cas(self, cas, now_s); }
     sk_X509_pop_free(cas, X509_free);
     return st;
 }
@@ -229,7 +338,7 @@ static enum status verify(struct tls_set *self, struct loading *loading, int pur
     (void)X509_STORE_CTX_init(check, self->cas, sk_X509_value(self->chain, 0), self->chain);
     (void)X509_STORE_CTX_set_purpose(check, purpose);
     X509_STORE_CTX_set_time(check, 0, (time_t)loading->now_s);
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), tls__security_level());
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), security_level());
     const enum status st = X509_verify_cert(check) == 1 ? STATUS_OK : explain(check, loading, err);
     const STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
     self->ca_expires_s = INT64_MAX;
@@ -248,7 +357,7 @@ const char *tls_set_verify_client(const struct tls_set *self, STACK_OF(X509) * c
     X509_STORE_CTX *check = X509_STORE_CTX_new();
     (void)X509_STORE_CTX_init(check, self->cas, sk_X509_value(chain, 0), chain);
     (void)X509_STORE_CTX_set_purpose(check, X509_PURPOSE_SSL_CLIENT);
-    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), tls__security_level());
+    X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(check), security_level());
     const bool is_valid = X509_verify_cert(check) == 1;
     const int code = X509_STORE_CTX_get_error(check);
     X509_STORE_CTX_free(check);
@@ -304,7 +413,7 @@ static enum status load_own(struct tls_set *self, int dir, struct loading *loadi
     if (st == STATUS_OK && must_be_node(self, loading)) {
         st = verify(self, loading, X509_PURPOSE_SSL_SERVER, err);
     }
-    if (st == STATUS_OK && self->key != NULL) { st = tls__try_handshake(self, name, err); }
+    if (st == STATUS_OK && self->key != NULL) { st = try_handshake(self, name, err); }
     if (st != STATUS_OK) { return st; }
     self->expires_s = tls_time_seconds(X509_get0_notAfter(sk_X509_value(self->chain, 0)));
     self->lifetime_s = lifetime_of(sk_X509_value(self->chain, 0));

@@ -9,7 +9,6 @@
 #pragma once
 
 #include "dataplane/tls/tls_keeper.h"
-#include "dataplane/tls/tls_revoked.h"
 #include "dataplane/transport/transport_frame.h"
 
 enum { TRANSPORT_TLS_TEXT_SIZE = 200 };

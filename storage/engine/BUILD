@@ -4,16 +4,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 # The interface alone: what mvcc, raftlog and everything above them depend on.
 lightcone_cc_library(
     name = "engine",
-    srcs = [
-        "engine.c",
-        "engine_fault.c",
-        "engine_view.c",
-    ],
-    hdrs = [
-        "engine.h",
-        "engine_fault.h",
-        "engine_view.h",
-    ],
+    srcs = glob(["engine*.c"]),
+    hdrs = glob(["engine*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",
@@ -31,11 +23,7 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "skip_cache",
-    srcs = [
-        "skip_cache.c",
-        "skip_cache_cursor.c",
-        "skip_cache_internal.h",
-    ],
+    srcs = glob(["skip_cache*.c"]) + ["skip_cache_internal.h"],
     hdrs = ["skip_cache.h"],
     visibility = ["//visibility:public"],
     deps = [
@@ -48,16 +36,9 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "write_buffer",
-    srcs = [
+    srcs = glob(["write_*.c"]) + [
         "id_bounds.c",
-        "id_bounds.h",
-        "write_buffer.c",
-        "write_buffer_batch.c",
-        "write_buffer_cursor.c",
         "write_buffer_internal.h",
-        "write_buffer_invariants.c",
-        "write_table.c",
-        "write_table.h",
     ],
     hdrs = ["write_buffer.h"],
     visibility = ["//visibility:public"],
@@ -69,20 +50,9 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "rocksdb_engine",
-    srcs = [
-        "rocksdb_batch.c",
-        "rocksdb_cursor.c",
-        "rocksdb_engine.c",
-        "rocksdb_filter.c",
+    srcs = glob(["rocksdb_*.c"]) + [
         "rocksdb_internal.h",
-        "rocksdb_io.c",
-        "rocksdb_io.h",
-        "rocksdb_open.c",
-        "rocksdb_ranges.c",
-        "rocksdb_rewrite.c",
-        "rocksdb_space.c",
         "rocksdb_space.h",
-        "rocksdb_wal.c",
     ],
     hdrs = [
         "rocksdb_engine.h",

@@ -4,11 +4,10 @@
 //
 // A window takes its slot before it seeks. A concurrent write is therefore either visible to the
 // seek, or reported to the slot afterwards.
-#include "storage/engine/id_bounds.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "storage/engine/write_buffer_internal.h"
 
 #include <pthread.h>
 #include <string.h>

@@ -58,5 +58,5 @@ struct rocksdb_engine_blocks {
 };
 struct rocksdb_engine_blocks rocksdb_engine_blocks(void);
 
-// Returns whether the handling of full disks (rocksdb_io.h) is in effect. Open a store first.
+// Returns whether the handling of full disks (rocksdb_space.h) is in effect. Open a store first.
 bool rocksdb_engine_is_hooked(void);

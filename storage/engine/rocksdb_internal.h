@@ -8,7 +8,6 @@
 #pragma once
 
 #include "storage/engine/rocksdb_engine.h"
-#include "storage/engine/rocksdb_io.h"
 #include "storage/engine/rocksdb_space.h"
 
 #include <rocksdb/c.h>

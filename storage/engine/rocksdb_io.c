@@ -2,9 +2,8 @@
 // After a failed flush or MANIFEST write, RocksDB refuses all batches; after EDQUOT, permanently.
 // Its C API can neither resume a store nor replace the file system, so errors are handled here,
 // before RocksDB sees them.
-#include "storage/engine/rocksdb_io.h"
-
 #include "storage/engine/rocksdb_engine.h"
+#include "storage/engine/rocksdb_space.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>

@@ -4,12 +4,11 @@
 // Nothing is ever unlinked. The writer fills an entry or value and then links it with a release
 // store, and readers follow links with acquire loads. The Bloom filter can be relaxed, because a
 // reader only needs the records up to a sequence number that it has acquired.
-#include "storage/engine/write_table.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "storage/engine/write_buffer_internal.h"
 
 #include <endian.h>
 #include <string.h>

@@ -54,7 +54,7 @@ struct mvcc_version {
     struct hlc_ts expires;  // zero = never; else above ts, and the version is no delete
     struct slice meta;      // in a home: its CRDT state (txn/crdt), which is opaque here
     bool retained;          // a delete that GC keeps like a value, for its metadata
-    struct slice writers;   // opaque here (txn/command/command_stamp.h); empty = unknown
+    struct slice writers;   // opaque here (txn/command/command_context.h); empty = unknown
 };
 
 // Returns the earlier of two expiries, where zero is "never".

@@ -6,7 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "storage/mvcc/mvcc.h"
 #include "storage/mvcc/mvcc_internal.h"
-#include "storage/mvcc/mvcc_skip_internal.h"
+#include "storage/mvcc/mvcc_skip.h"
 
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "storage/mvcc/mvcc_internal.h"
-#include "storage/mvcc/mvcc_skip_internal.h"
 
 #include <string.h>
 

@@ -2,10 +2,9 @@
 // A sorted array of runs, each a gap buffer of slots, so an entry costs neither an allocation nor a
 // pointer. The gap is normally at the end. Recovery moves it, when it meets entries that were
 // copied forward after their successors were written.
-#include "storage/seglog/seglog_index.h"
-
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "storage/seglog/seglog_internal.h"
 
 #include <string.h>
 

@@ -7,7 +7,7 @@
 #pragma once
 
 #include "storage/engine/ballast.h"
-#include "storage/seglog/seglog_dir.h"
+#include "storage/seglog/seglog.h"
 
 // Does not access the directory, which need not exist yet.
 struct seglog_dir *seglog_posix_create(const char *path);

@@ -3,13 +3,10 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "snapshot",
-    srcs = [
-        "snapshot_export.c",
-        "snapshot_ingest.c",
-        "snapshot_internal.h",
-        "snapshot_stage.c",
-        "snapshot_stock.c",
-    ],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
     hdrs = ["snapshot.h"],
     visibility = ["//visibility:public"],
     deps = [

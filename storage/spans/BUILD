@@ -3,16 +3,11 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "spans",
-    srcs = [
-        "span_set.c",
-        "spans.c",
-        "spans_engine.c",
-        "spans_internal.h",
-    ],
-    hdrs = [
-        "span_set.h",
-        "spans.h",
-    ],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
+    hdrs = ["spans.h"],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -2,11 +2,10 @@
 // Adjacent spans form a chain. Merging them at once would raise the timestamp of a queue's whole
 // history with every delete, and a reader whose snapshot is one delete old would walk all of it. So
 // only a long chain merges, and its spans grow geometrically with their age.
-#include "storage/spans/span_set.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "storage/engine/engine.h"
+#include "storage/spans/spans.h"
 
 #include <string.h>
 

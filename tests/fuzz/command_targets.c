@@ -5,17 +5,16 @@
 #include "txn/command/command.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_claim.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_outbox.h"
 #include "txn/command/command_retain.h"
-#include "txn/command/command_stamp.h"
 #include "txn/command/command_take.h"
 #include "txn/command/command_topic.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 #include "txn/crdt/crdt.h"
-#include "txn/crdt/crdt_progress.h"
-#include "txn/homes/homes_wire.h"
+#include "txn/homes/homes_internal.h"
 
 enum { BUF_MAX = 64 << 20 };
 

@@ -4,7 +4,7 @@
 
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/replica/replica_inspect.h"
+#include "dataplane/replica/replica_events.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_inspect.h"
+#include "dataplane/replica/replica_events.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"

@@ -7,7 +7,7 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/invariants.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checks at the end of a run: replicas are equal, and where the catalog places them.
 #include "controlplane/catalog/catalog_merge.h"
-#include "dataplane/replica/replica_inspect.h"
+#include "dataplane/replica/replica_events.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"

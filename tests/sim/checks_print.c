@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Prints the catalog and all replicas after a failure.
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"

@@ -5,8 +5,8 @@
 
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_trace.h"
 #include "txn/outbox/outbox.h"
 
 #include <stdio.h>

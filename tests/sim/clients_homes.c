@@ -8,8 +8,7 @@
 #include "dataplane/base/checksum.h"
 #include "tests/sim/world.h"
 #include "txn/command/command_merge.h"
-#include "txn/crdt/crdt_progress.h"
-#include "txn/crdt/crdt_view.h"
+#include "txn/crdt/crdt.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 #include "controlplane/node/node_skew.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
-#include "txn/homes/homes_wire.h"
+#include "txn/homes/homes_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

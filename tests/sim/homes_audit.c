@@ -5,7 +5,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 #include "txn/command/command_merge.h"
-#include "txn/homes/homes_status.h"
+#include "txn/homes/homes.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -16,7 +16,7 @@
 #include "tests/sim/fleet.h"
 #include "txn/command/command_merge.h"
 #include "txn/crdt/crdt.h"
-#include "txn/homes/homes_wire.h"
+#include "txn/homes/homes_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

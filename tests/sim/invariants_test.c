@@ -4,8 +4,7 @@
 #include "storage/seglog/seglog_internal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
-#include "txn/homes/homes_receiver.h"
-#include "txn/homes/homes_sender.h"
+#include "txn/homes/homes_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

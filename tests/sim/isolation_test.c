@@ -12,7 +12,7 @@
 #include "controlplane/node/node_skew.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_split.h"
 

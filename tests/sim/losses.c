@@ -6,7 +6,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/lasting.h"

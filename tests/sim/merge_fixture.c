@@ -6,7 +6,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

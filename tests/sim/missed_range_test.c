@@ -4,7 +4,7 @@
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/merge_fixture.h"
 
 #include <setjmp.h>

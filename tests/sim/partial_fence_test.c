@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A keyspace of which an interrupted restore has fenced only the first shard.
 #include "dataplane/obs/log.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "tests/sim/fleet.h"
 #include "txn/command/command_retain.h"
 #include "txn/watch/watch.h"

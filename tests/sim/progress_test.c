@@ -10,9 +10,8 @@
 #include "controlplane/operations/operations_explain.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_resign.h"
-#include "dataplane/replica/replica_split.h"
 #include "tests/sim/fleet.h"
 
 #include <setjmp.h>

@@ -5,7 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/replica/replica_inspect.h"
+#include "dataplane/replica/replica_events.h"
 #include "tests/sim/world.h"
 
 #include <errno.h>

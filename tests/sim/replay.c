@@ -6,7 +6,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/world.h"
 

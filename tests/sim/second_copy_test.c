@@ -11,7 +11,7 @@
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 

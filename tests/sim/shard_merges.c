@@ -4,7 +4,7 @@
 
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/checksum.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 

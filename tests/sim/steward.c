@@ -11,7 +11,7 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/world.h"
-#include "txn/heat/heat_load.h"
+#include "txn/heat/heat.h"
 
 #define STEP_NS   UINT64_C(250000000)
 #define BUDGET_NS UINT64_C(2000000000)

@@ -6,7 +6,7 @@
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "storage/mvcc/mvcc.h"
 
 #include <stdio.h>

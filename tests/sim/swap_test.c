@@ -3,7 +3,7 @@
 #include "controlplane/node/node_swap.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
-#include "txn/command/command_backup.h"
+#include "txn/command/command_retain.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

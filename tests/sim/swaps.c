@@ -6,7 +6,7 @@
 
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 

@@ -10,7 +10,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/lasting.h"
 #include "tests/sim/quorums.h"

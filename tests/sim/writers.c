@@ -6,8 +6,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
-#include "txn/command/command_stamp.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

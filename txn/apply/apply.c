@@ -14,11 +14,11 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "storage/spans/spans.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_range.h"
-#include "txn/apply/apply_warm.h"
+#include "txn/apply/apply_reads.h"
 
 #include <string.h>
 

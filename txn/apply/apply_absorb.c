@@ -8,10 +8,9 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
-#include "txn/apply/apply_fence.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_range.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 // Invariants: a ceded shard never changes again, so all nodes absorb the same state.
 // Ownership:  as in apply.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/shard-merges.md
+// See:        docs/internals/protocols/shard-merges.md; tests/unit/txn/apply/apply_flatten_test.c
 #pragma once
 
 #include "dataplane/base/err.h"
@@ -19,3 +19,18 @@ bool apply_may_absorb(struct apply *self, struct shard_id left, struct shard_id 
 uint64_t apply_epoch_before(const struct apply *self, struct slice key);
 // Drops the state and the keys of a closed replica. It stays in the store, hollow and without keys.
 void apply_vacate(struct apply *self, struct shard_id id);
+
+// --- Flattening ---
+// Replaces the spaces of merged shards with one copy of their results.
+// Invariants: it changes only where this store keeps outcomes and records, never their values. A
+//             store has at most one unfinished copy, which splits and merges do not interrupt.
+// Ownership:  the progress belongs to the apply, and a restart discards it.
+
+enum apply_flatten_step {
+    APPLY_FLATTEN_IDLE,
+    APPLY_FLATTEN_MORE,
+    APPLY_FLATTEN_FLUSH,  // there may be more, and a flush would free much space
+};
+
+// Copies up to `count_max` ids. Without room, it copies only merges whose results have expired.
+enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bool has_room);

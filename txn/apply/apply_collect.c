@@ -6,7 +6,7 @@
 // the end of a pass each shard drops the closed spaces from its list in which it needed nothing.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 

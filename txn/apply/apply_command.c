@@ -9,15 +9,14 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "storage/mvcc/mvcc_gc.h"
-#include "txn/apply/apply_fence.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
-#include "txn/apply/apply_reshape.h"
+#include "txn/apply/apply_range.h"
 #include "txn/command/command_act.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 
 static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
                          struct hlc_ts expires) {

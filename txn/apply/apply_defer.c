@@ -5,8 +5,6 @@
 //
 // A read that gives up returns an empty result, and evaluation continues. One job thus usually gets
 // all reads of the entry. If it does not, the entry is deferred again and keeps its results.
-#include "txn/apply/apply_defer.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -14,6 +12,7 @@
 #include "dataplane/base/tables.h"
 #include "storage/mvcc/mvcc_skip.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_reads.h"
 
 #include <string.h>
 

@@ -16,7 +16,7 @@
 #include "dataplane/base/mutant.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_export.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 
 enum {

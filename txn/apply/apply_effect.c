@@ -2,8 +2,8 @@
 // Effects come and go in the batch that holds their transaction's versions.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/outbox/outbox.h"
 
 static struct command_effect consumed_by(const struct command_mutation *mutation) {

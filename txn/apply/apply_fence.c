@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies orders to the fence of a shard, by the rules of docs/internals/protocols/restore.md. Any
 // order may arrive late or twice.
-#include "txn/apply/apply_fence.h"
-
 #include "dataplane/shard/shard_home.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>

@@ -2,14 +2,13 @@
 // Under a lineage, deleting any one record can change which other one wins. So nothing is deleted
 // there. Instead the store copies the results of a merge to a new space, which then replaces that
 // merge in every lineage. It waits until most results have expired, unless merges pile up.
-#include "txn/apply/apply_flatten.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_recovery.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_absorb.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 

@@ -3,10 +3,9 @@
 // The log cannot tell such a jump from idleness. Any long gap therefore counts as one minute, until
 // the outcomes from before it have had their full lifetime. Two sums stand for all such gaps, so an
 // outcome lives for up to two lifetimes.
-#include "txn/apply/apply_gaps.h"
-
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/apply/apply_internal.h"
 
 #define GAP_US_MAX UINT64_C(60000000)
 

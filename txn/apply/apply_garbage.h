@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// apply_garbage.h - what decides when a shard's frontier moves, and when it is swept.
-// Invariants: no entry is decided by it, so replicas may differ in it.
-// Ownership:  values, kept with the shard.
+// apply_garbage.h - a shard's garbage collection state.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c;
+//             docs/internals/protocols/isolated-regions.md; tests/sim/isolation_test.c
 #pragma once
 
 #include "txn/command/command_retain.h"
+
+// --- Thresholds ---
+// What decides when a shard's frontier moves, and when it is swept.
+// Invariants: no entry is decided by it, so replicas may differ in it.
+// Ownership:  values, kept with the shard.
 
 // How far a shard has got, for what it may forget.
 struct apply_horizon {
     struct hlc_ts gc;
     struct hlc_ts timestamp;
     bool has_closed;      // it lists closed spaces
-    struct hlc_ts aging;  // see apply_gaps.h
+    struct hlc_ts aging;  // see apply__aging
 };
 
 // What this store knows of a shard's garbage. No part of the state: replicas differ in it.
@@ -36,3 +40,21 @@ struct apply_garbage {
     bool effects_compacted;   // none has changed since an urgent sweep
     bool effects_swept;       // none has changed since any sweep of them
 };
+
+// --- The aging clock ---
+// The clock by which a shard's outcomes and transaction records age.
+// Invariants: it depends on the log alone, never goes back, and never leads the shard's timestamp.
+//             Outside homes, it is that timestamp.
+// Ownership:  its state is the shard's `held.gaps`.
+
+struct apply;
+struct apply_shard;
+
+// Returns the gaps as of an entry at `now`.
+struct command_gaps apply__gaps_at(const struct apply *self, const struct apply_shard *shard,
+                                   struct hlc_ts now);
+// Returns the aging clock as of an entry at `now`, which is not below the shard's timestamp.
+struct hlc_ts apply__aging(const struct apply *self, const struct apply_shard *shard,
+                           struct hlc_ts now);
+// Moves the shard's timestamp to an applied entry. Changed gaps go into the batch.
+void apply__advance(struct apply *self, struct apply_shard *shard, struct hlc_ts now);

@@ -5,7 +5,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 #include "txn/crdt/crdt.h"
 
 static struct crdt_write write_of(const struct command_mutation *mutation, struct hlc_ts ts) {

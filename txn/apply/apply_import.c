@@ -2,8 +2,8 @@
 // Adds the effects and outcomes of a backup to a shard. Records of other shards are skipped, and an
 // id that has an outcome keeps it.
 #include "dataplane/base/assert.h"
-#include "txn/apply/apply_gaps.h"
-#include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_garbage.h"
 
 #include <string.h>
 

@@ -3,9 +3,8 @@
 //
 // Entries are ordered by time, so an interval is read or trimmed without touching the rest. A split
 // leaves them all with the left half: exports visit every shard, and promise no order.
-#include "txn/apply/apply_journal.h"
-
 #include "dataplane/base/assert.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>

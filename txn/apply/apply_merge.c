@@ -16,8 +16,8 @@
 #include "dataplane/port/env.h"
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_stamp.h"
 
 #include <assert.h>
 

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A segment is compacted even if it looks clean: an old version looks current at `before` once GC
 // has dropped its successor from another file.
-#include "txn/apply/apply_purge.h"
-
 #include "dataplane/base/assert.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <string.h>
 

@@ -16,12 +16,11 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "txn/apply/apply_absorb.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_remnant.h"
-#include "txn/apply/apply_reshape.h"
 
 #include <string.h>
 

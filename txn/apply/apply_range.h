@@ -3,9 +3,11 @@
 // Invariants: no two shards of a store hold one key.
 // Ownership:  as in apply.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/splits.md
+// See:        docs/internals/protocols/splits.md;
+//             docs/internals/protocols/recovery.md "Choosing the ranges"
 #pragma once
 
+#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_internal.h"
 
 void apply__range_port(struct state_machine *port);
@@ -23,3 +25,12 @@ void apply__range_set(struct apply *self, struct apply_shard *shard,
 // Gives an unused shard the range, and all that `from` knows besides its open space, in the batch.
 void apply__inherit(struct apply *self, const struct apply_shard *from, struct apply_shard *to,
                     const struct shard_range *range);
+
+// --- Recovery ---
+// Applies RESHAPE, by which a recovered replica takes its place in the shard map.
+// Invariants: the epoch only grows, and the range only shrinks.
+
+// INVALID_ARGUMENT: the entry would break an invariant, and has no effect.
+NODISCARD enum status apply__reshape(struct apply *self, struct apply_shard *shard,
+                                     const struct shard_reshape *reshape, struct hlc_ts now);
+void apply__abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now);

@@ -2,11 +2,10 @@
 // One table per node holds the largest written timestamp for each key hash, so a collision only
 // costs a lookup. A shard starts to record at its first validated read, and blind writes pay
 // nothing until then.
-#include "txn/apply/apply_recent.h"
-
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/apply/apply_reads.h"
 
 static struct hlc_ts *slot_of(struct apply *self, struct slice key) {
     return &self->recent[hash64(key, 0) % APPLY_RECENT_SLOTS];

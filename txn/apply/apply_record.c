@@ -11,7 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>

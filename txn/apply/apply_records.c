@@ -2,7 +2,7 @@
 // One page of an export. An effect that was pending at T is either still there in the first pass,
 // or in some shard's journal by the second. One that goes in between is exported twice.
 // A merge can bring records in before the cursor, which then steps back and repeats others.
-#include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A prepared transaction may have keys in the part that is dropped, so all of them are aborted.
 // They lie above the closed timestamp, which the recovery reports as the limit of what is complete.
-#include "txn/apply/apply_reshape.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"

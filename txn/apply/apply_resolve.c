@@ -13,9 +13,9 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_preview.h"
 
 // One resolution on its way: what the shard holds of the transaction, and what is to be told.

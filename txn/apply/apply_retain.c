@@ -8,10 +8,9 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
-#include "txn/apply/apply_fence.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
-#include "txn/command/command_backup.h"
+#include "txn/command/command_retain.h"
 
 #include <string.h>
 

@@ -24,9 +24,9 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_export.h"
 #include "txn/apply/apply_internal.h"
-#include "txn/apply/apply_journal.h"
 #include "txn/apply/apply_range.h"
 #include "txn/outbox/outbox.h"
 

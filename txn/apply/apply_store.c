@@ -21,7 +21,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
-#include "txn/apply/apply_gaps.h"
+#include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// apply_sweep.h - finds the dead stretches of a shard and has them compacted. The store compacts
-// only where it is written to, so a queue or a silent shard would keep its garbage.
+// apply_sweep.h - compactions that reclaim garbage.
+// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c;
+//             tests/unit/txn/apply/apply_purge_test.c
+#pragma once
+
+#include "txn/apply/apply.h"
+
+// --- Background sweeps ---
+// Finds the dead stretches of a shard and has them compacted. The store compacts only where it is
+// written to, so a queue or a silent shard would keep its garbage.
 // Invariants: the store's filter judges each record. Read validation relies on the expiry bound
 //             that a complete sweep finds.
 // Ownership:  the caller owns a sweep from apply_sweep_begin to apply_sweep_end; one at a time.
 // Thread:     the shard loop; apply_sweep_step on any, while the loop leaves the sweep alone.
-// See:        docs/internals/protocols/retention.md; tests/unit/txn/apply/apply_retain_test.c
-#pragma once
-
-#include "txn/apply/apply.h"
 
 struct apply_sweep;
 
@@ -46,3 +50,38 @@ struct apply_sweep *apply_sweep_begin(struct apply *self);
 struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep);
 bool apply_sweep_is_over(const struct apply_sweep *sweep);
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep);
+
+// --- Purges ---
+// Makes the store drop all garbage up to a timestamp, however little there is.
+// Invariants: only the store's filter removes records. A walk passes a segment only after it has
+//             read it and found no such garbage.
+// Ownership:  the caller owns a walk, and sets only its segment size.
+// Thread:     functions of `struct apply` on the shard loop; a walk on any other thread.
+
+enum { APPLY_PURGE_KEYSPACES_MAX = 64 };
+
+struct apply_purge_scope {
+    struct hlc_ts before;  // inclusive
+    uint32_t count;
+    uint32_t keyspaces[APPLY_PURGE_KEYSPACES_MAX];
+};
+
+struct apply_purge_shard {
+    const struct command_held *held;  // valid in this turn
+    struct hlc_ts filter_gc;          // the threshold that compactions use
+    bool has_snapshot;                // it awaits one, or keeps a part of one
+};
+struct apply_purge_shard apply_purge_shard(struct apply *self, struct shard_id id);
+
+struct apply_purge_walk {
+    uint64_t segment_size;
+    uint32_t done_count;  // read-only: of the scope's keyspaces
+    // Private: the current segment.
+    struct bytes *start;
+    struct bytes *end;
+    uint32_t compactions;
+};
+// Reads and compacts one segment. After an error, the step may be repeated.
+NODISCARD enum status apply_purge_step(struct apply_purge_walk *self, struct engine *store,
+                                       const struct apply_purge_scope *scope, struct err *err);
+void apply_purge_walk_deinit(struct apply_purge_walk *self);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A result holds only what its entry needs, so its size does not depend on the garbage passed.
-#include "txn/apply/apply_walk.h"
-
 #include "dataplane/base/assert.h"
-#include "txn/apply/apply_journal.h"
+#include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_reads.h"
 
 struct visitor {
     struct apply_walk *walk;

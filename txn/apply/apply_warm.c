@@ -3,12 +3,11 @@
 // costs a wake-up: so after several that have missed nothing, most entries are passed over.
 //
 // LIMIT: the loop reads spans, range deletes, outcomes, and keys that a job reaches too late.
-#include "txn/apply/apply_warm.h"
-
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
 #include "storage/engine/engine_view.h"
 #include "storage/mvcc/mvcc.h"
+#include "txn/apply/apply_reads.h"
 #include "txn/command/command_txn.h"
 
 enum { KEYS_SIZE_MAX = 64 << 10, HITS_MAX = 8, PASSED_ENTRIES = 256 };

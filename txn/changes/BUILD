@@ -3,21 +3,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "changes",
-    srcs = [
-        "changes.c",
-        "changes_cache.c",
-        "changes_index.c",
-        "changes_internal.h",
-        "changes_reader.c",
-        "changes_set.c",
-        "changes_zones.c",
-    ],
-    hdrs = [
-        "changes.h",
-        "changes_index.h",
-        "changes_set.h",
-        "changes_zones.h",
-    ],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
+    hdrs = glob(
+        ["*.h"],
+        exclude = ["*_internal.h"],
+    ),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

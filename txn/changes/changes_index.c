@@ -7,11 +7,65 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/codec/codec.h"
 #include "storage/mvcc/mvcc.h"
 
 #include <string.h>
 
 enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000, ZONE_SHARE = 2 };
+
+// --- Zone maps ---
+// zone: u64 earliest | u64 latest | slice end
+
+enum { ENCODED_SIZE_MAX = 4 << 20 };
+
+static void changes_zones_init(struct changes_zones *self, struct hlc_ts until, size_t *total) {
+    *self = (struct changes_zones){.until = until};
+    self->total = total;
+    buf_init(&self->encoded, ENCODED_SIZE_MAX);
+}
+
+static void changes_zones_clear(struct changes_zones *self) {
+    if (self->total == NULL) { return; }
+    *self->total -= self->encoded.size;
+    buf_deinit(&self->encoded);
+    *self = (struct changes_zones){0};
+}
+
+// Appends the zone that ends before an encoded key. Does nothing to a complete or cleared map.
+static void changes_zones_add(struct changes_zones *self, struct changes_zone zone,
+                              struct slice end) {
+    if (self->until.v == 0 || self->is_complete) { return; }
+    const size_t before = self->encoded.size;
+    struct codec_writer w;
+    codec_writer_init(&w, &self->encoded);
+    codec_put_u64(&w, zone.earliest.v);
+    codec_put_u64(&w, zone.latest.v);
+    codec_put_slice(&w, end);
+    *self->total += self->encoded.size - before;
+    if (w.status != STATUS_OK) { changes_zones_clear(self); }
+}
+
+// Returns the first encoded key from `at` on that may have a version in the window.
+static struct slice changes_zones_skip(struct changes_zones *self, struct changes_zone window,
+                                       struct slice at) {
+    while (self->is_complete && self->offset < self->encoded.size) {
+        ASSERT(!hlc_before(self->until, window.latest));
+        struct codec_reader r;
+        codec_reader_init(
+            &r, slice_make(self->encoded.data + self->offset, self->encoded.size - self->offset));
+        const uint64_t earliest = codec_get_u64(&r);
+        const uint64_t latest = codec_get_u64(&r);
+        const struct slice end = codec_get_slice(&r, ENCODED_SIZE_MAX);
+        ASSERT(r.status == STATUS_OK);
+        if (slice_compare(at, end) < 0) {
+            if (earliest <= window.latest.v && window.earliest.v <= latest) { break; }
+            at = end;
+        }
+        self->offset = self->encoded.size - codec_remaining(&r);
+    }
+    return at;
+}
 
 // --- The window ---
 

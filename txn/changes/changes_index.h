@@ -4,12 +4,81 @@
 //             times that a later write has canceled.
 // Ownership:  owns its bounds and positions; holds no cursor between steps.
 // Thread:     the shard loop.
-// See:        txn/changes/README.md
+// See:        txn/changes/README.md; docs/internals/protocols/watch.md;
+//             tests/unit/txn/changes/changes_index_test.c
 #pragma once
 
+#include "dataplane/base/bytes.h"
+#include "dataplane/hlc/hlc.h"
 #include "storage/engine/engine.h"
-#include "txn/changes/changes_set.h"
-#include "txn/changes/changes_zones.h"
+#include "txn/command/command_watch.h"
+
+// --- Position sets ---
+// An ordered set of change positions.
+// Invariants: positions ascend within and across chunks, and no chunk is empty.
+// Ownership:  copies its keys. Any update invalidates iterators.
+
+// Initialize with only `total` set.
+struct changes_set {
+    size_t *total;  // the combined size of all sets that share a memory budget
+    size_t size;
+    uint32_t count;
+    // Private.
+    struct changes_chunk **chunks;
+    uint32_t chunk_count;
+    uint32_t chunk_capacity;
+};
+
+// A zeroed iterator is at its end.
+struct changes_iterator {
+    const struct changes_set *set;
+    uint32_t chunk;
+    uint32_t index;
+};
+
+// Returns one block with the position and its key, for mem_free.
+struct command_place *changes_place_copy(struct command_place place);
+
+void changes_set_clear(struct changes_set *self);
+// Ignores a duplicate.
+void changes_set_add(struct changes_set *self, struct command_place place);
+// Moves the positions with keys at or after `key` to an empty set, or drops them if it is NULL.
+void changes_set_split(struct changes_set *self, struct slice key, struct changes_set *right);
+
+// These need a nonempty set. The middle is approximate.
+struct command_place changes_set_first(const struct changes_set *self);
+struct command_place changes_set_middle(const struct changes_set *self);
+struct command_place changes_set_last(const struct changes_set *self);
+void changes_set_drop_first(struct changes_set *self);
+void changes_set_drop_last(struct changes_set *self);
+
+struct changes_iterator changes_set_after(const struct changes_set *self,
+                                          struct command_place place);
+// Returns NULL at the end.
+const struct command_place *changes_iterator_get(const struct changes_iterator *self);
+void changes_iterator_next(struct changes_iterator *self);
+
+// --- Zone maps ---
+// A zone map: the timestamps in each step of a scan, so that later scans of the same range can skip
+// steps.
+// Invariants: the zones are adjacent and in key order. Every version up to `until` lies within the
+//             timestamps of its zone.
+// Ownership:  owns its bytes, and counts them in `*total`.
+
+struct changes_zone {
+    struct hlc_ts earliest;  // both inclusive
+    struct hlc_ts latest;
+};
+
+struct changes_zones {
+    struct hlc_ts until;  // a closed timestamp; zero = there is no map
+    bool is_complete;
+    struct buf encoded;
+    size_t offset;  // of the zone that the current scan has reached
+    size_t *total;
+};
+
+// --- The index ---
 
 enum changes_kind { CHANGES_WRITES, CHANGES_EXPIRIES, CHANGES_KIND_COUNT };
 enum changes_index_state { CHANGES_QUEUED, CHANGES_SCANNING, CHANGES_LOADED, CHANGES_FAILED };

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A sorted array of small sorted chunks. Most writes arrive in order, and cost one comparison.
-#include "txn/changes/changes_set.h"
-
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "txn/changes/changes_index.h"
 
 #include <string.h>
 

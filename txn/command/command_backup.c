@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "txn/command/command_backup.h"
+#include "txn/command/command_retain.h"
 
 static void lower(struct hlc_ts *earliest, struct hlc_ts time) {
     if (time.v != 0 && (earliest->v == 0 || hlc_before(time, *earliest))) { *earliest = time; }

@@ -16,12 +16,11 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_stamp.h"
-#include "txn/command/command_topic_use.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_reach.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -9,7 +9,7 @@
 
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 enum {
     COMMAND_RECORD_VALUE_SIZE_MAX = 3 << 19,

@@ -8,10 +8,10 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_reach.h"
 #include "txn/command/command_topic.h"
-#include "txn/command/command_topic_use.h"
-#include "txn/command/command_trace.h"
 
 #include <assert.h>
 #include <string.h>

@@ -3,9 +3,9 @@
 // corrupt: a node that does not know an option must refuse it, not ignore it.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/units.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_internal.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_stamp.h"
 
 enum { SCAN_REVERSE = 1, SCAN_KEYS_ONLY = 2, SCAN_TYPES = 4, SCAN_TOMBSTONES = 8 };
 enum { SCAN_WRITERS = 16, SCAN_FLAGS = 31 };

@@ -7,7 +7,7 @@
 //             tests/unit/txn/participant/participant_split_test.c
 #pragma once
 
-#include "dataplane/shard/shard_split.h"
+#include "dataplane/shard/shard_range.h"
 
 struct command_split {
     // Request: an id that the catalogue has given out. Answer: the shard that begins at the key.

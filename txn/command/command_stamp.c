@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // stamp:  u8 format | u8 size, user | u8 size, note
 // writer: 16 bytes transaction id | u8 size, user | u8 size, note
-#include "txn/command/command_stamp.h"
-
 #include "dataplane/base/assert.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 
 #include <string.h>
 

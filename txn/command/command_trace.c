@@ -4,11 +4,9 @@
 // The trace stands in front, once, so the bytes behind it are those of the same request without a
 // trace. Rejected: a header that the gateway adds to each emit. No hash could tell it from one that
 // the caller wrote, which is a part of the request.
-#include "txn/command/command_trace.h"
-
 #include "dataplane/base/checksum.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_internal.h"
-#include "txn/command/command_stamp.h"
 
 #include <string.h>
 #include <strings.h>

@@ -5,8 +5,8 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_internal.h"
-#include "txn/command/command_stamp.h"
 
 enum { ROW_HAS_WRITERS = 0x20, ROW_HAS_HOMES = 0x40 };
 

@@ -3,7 +3,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "coordinator",
-    srcs = ["coordinator.c"],
+    srcs = glob(["*.c"]),
     hdrs = ["coordinator.h"],
     visibility = ["//visibility:public"],
     deps = [

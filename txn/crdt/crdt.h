@@ -7,8 +7,34 @@
 // See:        docs/internals/protocols/active-active.md; tests/unit/txn/crdt
 #pragma once
 
+#include "dataplane/codec/codec.h"
+#include "dataplane/hlc/hlc.h"
+#include "dataplane/shard/shard_home.h"
+#include "txn/command/command.h"
 #include "txn/command/command_merge.h"
-#include "txn/crdt/crdt_vector.h"
+
+// --- Version vectors ---
+// A timestamp for each home of an active-active keyspace.
+// Invariants: a vector has one encoding.
+
+enum { CRDT_VECTOR_SIZE_MAX = 3 + SHARD_HOME_NUMBERS * sizeof(uint64_t) };
+
+struct crdt_vector {
+    struct hlc_ts of[SHARD_HOME_NUMBERS];  // by home number
+};
+
+// Raises each timestamp to the other vector's.
+void crdt_vector_raise(struct crdt_vector *self, const struct crdt_vector *other);
+// Zeroes the timestamps that `known` has reached.
+void crdt_vector_drop_known(struct crdt_vector *self, const struct crdt_vector *known);
+// Returns a bit for each nonzero timestamp.
+uint32_t crdt_vector_homes(const struct crdt_vector *self);
+bool crdt_vector_equal(const struct crdt_vector *a, const struct crdt_vector *b);
+
+void crdt_vector_encode(struct codec_writer *w, const struct crdt_vector *self);
+void crdt_vector_decode(struct codec_reader *r, struct crdt_vector *out);
+
+// --- Key states ---
 
 enum {
     // An entry's type is a command_merge_type or one of these. By value on disk.
@@ -121,3 +147,70 @@ void crdt_join_encode(struct codec_writer *w, const struct crdt_join *self);
 // Applies an encoded join in home `own` at `ts`. STATUS_CORRUPT changes nothing.
 NODISCARD enum status crdt_apply_join(struct crdt *self, struct slice encoded, uint32_t own,
                                       struct hlc_ts ts);
+
+// --- Client views ---
+// What clients see of a key in a home, beyond its value.
+// Invariants: homes with the same entries report the same values in the same order.
+// Ownership:  a visited value is valid during the visit.
+
+struct crdt_value {
+    uint8_t type;      // as in command_row; a stock is a counter
+    uint32_t home;     // the home number of its newest entry
+    struct hlc_ts ts;  // that entry's commit timestamp
+    struct slice value;
+};
+
+// Visits the concurrent values other than the row's own, newest first. A row without metadata has
+// none. STATUS_CORRUPT.
+NODISCARD enum status crdt_each_other(const struct command_row *row,
+                                      void (*visit)(void *ctx, const struct crdt_value *other),
+                                      void *ctx);
+// Returns whether the row's value is a stock.
+bool crdt_is_stock(const struct command_row *row);
+// Returns a bit for each home whose writes a version brought to home `own`, or 0 if it came from a
+// scan.
+uint32_t crdt_writers(struct slice meta, uint32_t own);
+
+// --- Replication progress ---
+// How much of the other homes' history a home has, by key range.
+// Invariants: the spans cover all user keys in order; neighbors have different vectors; a floor is
+//             at most its vector.
+// Ownership:  a progress owns a copy of its encoding, which its spans point into.
+
+struct crdt_span {
+    struct slice end;  // a user key, exclusive; empty for the last span
+    struct crdt_vector vector;
+    struct crdt_vector floor;  // the home's history may lack writes up to these timestamps
+};
+
+struct crdt_progress {
+    struct bytes *encoded;  // without the home's own timestamp
+    uint32_t home;
+    uint32_t count;
+    struct crdt_span *spans;
+};
+// Replaces *self, which is zero at first. Empty bytes are the progress of a new home. `at` becomes
+// the home's own timestamp in each vector. STATUS_CORRUPT changes nothing.
+NODISCARD enum status crdt_progress_load(struct crdt_progress *self, struct slice encoded,
+                                         uint32_t home, struct hlc_ts at);
+void crdt_progress_deinit(struct crdt_progress *self);
+// Returns the first broken invariant, or NULL.
+const char *crdt_progress_violation(const struct crdt_progress *self);
+// Returns whether an encoded progress has one span.
+bool crdt_progress_is_uniform(struct slice encoded);
+
+const struct crdt_vector *crdt_progress_at(const struct crdt_progress *self, struct slice user_key);
+// Returns what all spans have reached.
+struct crdt_vector crdt_progress_min(const struct crdt_progress *self);
+// Returns a bit for each home for which `self` is below the sender's floor in some span.
+uint32_t crdt_progress_below_floor(const struct crdt_progress *self,
+                                   const struct crdt_progress *sender);
+// Returns whether any floor of `self` is above the earlier one's.
+bool crdt_progress_floor_rose(const struct crdt_progress *self,
+                              const struct crdt_progress *earlier);
+
+// Records the join of a streamed page.
+void crdt_progress_advance(struct crdt_progress *self, const struct crdt_progress *sender);
+// Records the join of the scanned user keys in [start, end). An empty end is unbounded.
+void crdt_progress_scanned(struct crdt_progress *self, const struct crdt_progress *sender,
+                           struct slice start, struct slice end);

@@ -7,7 +7,6 @@
 #pragma once
 
 #include "txn/crdt/crdt.h"
-#include "txn/crdt/crdt_view.h"
 
 static inline bool crdt__is_set(uint32_t type) {
     return type == COMMAND_MERGE_SET || type == COMMAND_MERGE_GROW_SET;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The invariants of states and of progress.
+#include "txn/crdt/crdt.h"
 #include "txn/crdt/crdt_internal.h"
-#include "txn/crdt/crdt_progress.h"
 
 const char *crdt_violation(const struct crdt *self) {
     for (uint32_t i = 0; i < self->item_count; i++) {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encoding, for each span: slice end | vector | floor.
-#include "txn/crdt/crdt_progress.h"
-
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "txn/crdt/crdt.h"
 
 static bool is_below(struct slice key, struct slice end) {
     return end.size == 0 || slice_compare(key, end) < 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encoding: varint with a bit for each home | u64 timestamp of each.
-#include "txn/crdt/crdt_vector.h"
+#include "txn/crdt/crdt.h"
 
 #include <string.h>
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns entries into values, in the formats of ordinary keyspaces.
-#include "txn/crdt/crdt_view.h"
-
 #include "dataplane/base/assert.h"
+#include "txn/crdt/crdt.h"
 #include "txn/crdt/crdt_internal.h"
 
 #include <inttypes.h>

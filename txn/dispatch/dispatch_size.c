@@ -5,7 +5,7 @@
 // which a shard that refuses emits may never get. So once it is beyond the bound, walks count what
 // waits.
 #include "dataplane/base/mutant.h"
-#include "txn/command/command_topic_use.h"
+#include "txn/command/command_reach.h"
 #include "txn/dispatch/dispatch_internal.h"
 
 enum { JUDGE_NS = 1000 * DISPATCH_MS };

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "dataplane/base/bytes.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 #include "txn/etcd/etcd.pb-c.h"
 
 struct etcd;

@@ -3,12 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "fence",
-    srcs = [
-        "fence.c",
-        "fence_survey.c",
-        "fence_survey.h",
-    ],
-    hdrs = ["fence.h"],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -7,7 +7,6 @@
 // See:        docs/internals/protocols/restore.md; tests/sim/fence_test.c
 #pragma once
 
-#include "txn/command/command_backup.h"
 #include "txn/command/command_retain.h"
 #include "txn/router/router.h"
 

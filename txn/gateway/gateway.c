@@ -16,7 +16,7 @@
 //   gateway_forget.c records that never got their FORGET
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
-//   gateway_strict.c calls in strict keyspaces, with gateway_tick.c and gateway_reveal.c
+//   gateway_strict.c calls in strict keyspaces, with gateway_tick.c
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"
@@ -24,10 +24,9 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/timers.h"
-#include "txn/command/command_stamp.h"
-#include "txn/gateway/gateway_forget.h"
-#include "txn/gateway/gateway_full.h"
+#include "txn/command/command_context.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_txn_internal.h"
 #include "txn/router/router_route.h"
 
 #include <stddef.h>

@@ -8,14 +8,13 @@
 // have resolved the transaction.
 //
 // Nothing is retried here: garbage collection reports the remaining records again.
-#include "txn/gateway/gateway_forget.h"
-
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_txn_internal.h"
 
 #include <string.h>
 

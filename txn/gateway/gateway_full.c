@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Remembers which shards are out of disk space, so that commits prepare there first. A refusal then
 // needs no abort records, which would use up the ballast. A stale entry costs one round trip.
-#include "txn/gateway/gateway_full.h"
-
 #include "dataplane/base/tables.h"
 #include "txn/command/command_reach.h"
+#include "txn/gateway/gateway_txn_internal.h"
 
 struct gateway_full_shard {
     struct shard_id id;

@@ -10,7 +10,7 @@
 
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/timers.h"
-#include "dataplane/shard/shard_options.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/gateway/gateway.h"
 
 // api/proto/errors.c recognizes a refusal by this prefix.

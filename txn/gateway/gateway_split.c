@@ -9,7 +9,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "dataplane/shard/shard_map.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
 
 enum { GATEWAY_OPS_MAX = 4 * COMMAND_OPS_MAX };  // of all parts, after cutting

@@ -7,7 +7,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/base/timers.h"
-#include "txn/command/command_stamp.h"
+#include "txn/command/command_context.h"
 #include "txn/crdt/crdt.h"
 #include "txn/gateway/gateway_internal.h"
 

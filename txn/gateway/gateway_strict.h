@@ -10,7 +10,7 @@
 #pragma once
 
 #include "dataplane/base/timers.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/gateway/gateway.h"
 
 // One wait for the first shard. All waits of a turn share one request. Zero it before first use.

@@ -33,9 +33,3 @@ void gateway__ticks_close(struct gateway *self);
 bool gateway__publish_later(struct gateway *self, uint32_t id, struct hlc_ts timestamp);
 // Returns the first shard and its leader, for a tick that is waiting.
 struct story_place gateway__tick_place(const struct gateway_tick *tick);
-
-// --- gateway_reveal.c: zero = none ---
-
-struct hlc_ts gateway__revealed(enum command_kind kind, const struct router_result *result);
-// Returns the version that has made a commit's read stale.
-struct hlc_ts gateway__conflict(enum command_kind kind, const struct router_result *result);

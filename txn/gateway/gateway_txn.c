@@ -19,9 +19,9 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
-#include "txn/command/command_stamp.h"
-#include "txn/gateway/gateway_full.h"
+#include "txn/command/command_context.h"
 #include "txn/gateway/gateway_internal.h"
+#include "txn/gateway/gateway_txn_internal.h"
 #include "txn/router/router_route.h"
 
 #include <stddef.h>

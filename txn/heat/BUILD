@@ -3,15 +3,11 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "heat",
-    srcs = [
-        "heat.c",
-        "heat_internal.h",
-        "heat_search.c",
-    ],
-    hdrs = [
-        "heat.h",
-        "heat_load.h",
-    ],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
+    hdrs = ["heat.h"],
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

@@ -6,7 +6,7 @@
 // See:        txn/heat/README.md
 #pragma once
 
-#include "txn/heat/heat_load.h"
+#include "txn/heat/heat.h"
 
 // Returns the head of the list of running searches.
 struct heat_search **heat__searches(struct heat *self);

@@ -4,8 +4,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/homes/homes_receiver.h"
-#include "txn/homes/homes_sender.h"
+#include "txn/homes/homes_internal.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A hot key is sent once per page and joined once per transaction, however often it changed.
-#include "txn/homes/homes_batch.h"
+#include "txn/homes/homes_internal.h"
 
 struct homes_change *homes_batch_find(const struct homes_batch *self, struct slice key) {
     struct homes_change *change;

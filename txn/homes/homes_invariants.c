@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The invariants of senders and receivers, between two turns.
-#include "txn/homes/homes_receiver.h"
-#include "txn/homes/homes_sender.h"
+#include "txn/homes/homes_internal.h"
 
 static const char *link_violation(const struct homes_link *link) {
     uint64_t number = link->joined;

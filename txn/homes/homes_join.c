@@ -3,7 +3,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "txn/homes/homes_receiver.h"
+#include "txn/homes/homes_internal.h"
 
 // Larger joins would hold their locks, and the shard loop, for too long.
 enum { COMBINED_KEYS_MAX = 2048, COMBINED_SIZE_MAX = 4 * HOMES_PAGE_SIZE };

@@ -4,7 +4,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
-#include "txn/homes/homes_receiver.h"
+#include "txn/homes/homes_internal.h"
 
 enum { BACKOFF_STEPS_MAX = 4 };
 #define STALL_NS (6 * HOMES_TIMEOUT_NS)  // three attempts to join a page

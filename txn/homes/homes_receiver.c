@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Serves the links in turn. If the stored progress is in doubt, the receiver reloads it.
-#include "txn/homes/homes_receiver.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "txn/homes/homes_internal.h"
 
 enum { ATTEMPTS_MAX = 30 };
 // After a restart, the reported lag starts from the stored progress.

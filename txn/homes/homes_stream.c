@@ -2,7 +2,7 @@
 // Turns a watch of the whole home into pages. The changes of one timestamp gather in a group first,
 // so that the page can still end before them.
 #include "dataplane/base/mark.h"
-#include "txn/homes/homes_sender.h"
+#include "txn/homes/homes_internal.h"
 
 enum {
     IDLE_INTERVAL_NS = 1000000000,

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Encoding: u8 kind | u32 source | u32 target | u64 session | the fields of the kind, in order.
-#include "txn/homes/homes_wire.h"
-
 #include "txn/crdt/crdt.h"
-#include "txn/crdt/crdt_progress.h"
+#include "txn/homes/homes_internal.h"
 
 void homes_row_encode(struct codec_writer *w, const struct homes_row *self) {
     codec_put_slice(w, self->key);

@@ -3,14 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "lock",
-    srcs = [
-        "lock_escrow.c",
-        "lock_table.c",
-    ],
-    hdrs = [
-        "lock_escrow.h",
-        "lock_table.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

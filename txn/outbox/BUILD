@@ -3,16 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "outbox",
-    srcs = [
-        "outbox_index.c",
-        "outbox_page.c",
-        "outbox_record.c",
-        "outbox_walk.c",
-    ],
-    hdrs = [
-        "outbox.h",
-        "outbox_index.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

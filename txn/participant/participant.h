@@ -18,7 +18,7 @@
 #include "txn/command/command_txn.h"
 #include "txn/dispatch/dispatch.h"
 #include "txn/heat/heat.h"
-#include "txn/story/story.h"
+#include "txn/participant/story.h"
 #include "txn/trace/trace.h"
 #include "txn/waitroom/waitroom.h"
 

@@ -9,7 +9,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
-#include "txn/participant/participant_job.h"
+#include "txn/participant/participant_internal.h"
 
 enum { READS_MAX = 128, ROWS_SIZE_MAX = 512 << 10, BUSY_BATCHES = 8 };
 enum { CACHE_LINE_SIZE = 64, PREFETCH_ROWS_SIZE = 256 };

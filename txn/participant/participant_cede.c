@@ -4,9 +4,8 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/replica/replica_merge.h"
-#include "dataplane/replica/replica_split.h"
-#include "txn/participant/participant_pause.h"
+#include "dataplane/replica/replica_range.h"
+#include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
 

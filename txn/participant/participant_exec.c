@@ -6,7 +6,7 @@
 // may find that it has to wait (participant_park.c), and then begins anew.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/participant/participant_internal.h"
 

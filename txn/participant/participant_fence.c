@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers requests that meet a fence. The log decides what a fence refuses; the leader checks first
 // only to keep retries out of it. No refusal is certified, since none leaves a record.
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/participant/participant_internal.h"
 
 #include <inttypes.h>

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every commit passes through here, so adding costs one allocation, and one hash per key. The kind
 // of a write seeds its hash: a lookup for prepares does not walk the many commits of a hot counter.
-#include "txn/participant/participant_inflight.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "txn/lock/lock_table.h"
+#include "txn/participant/participant_internal.h"
 
 static struct participant_write *add_write(struct participant_proposed *proposed,
                                            struct participant_write **head) {

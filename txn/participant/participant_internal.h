@@ -4,18 +4,130 @@
 // Ownership:  the participant owns the requests that it serves for other nodes; they never move,
 //             because the table of replicas holds pointers into them.
 // Thread:     the shard loop.
-// See:        txn/participant/participant.h
+// See:        txn/participant/participant.h; txn/participant/README.md "Merges";
+//             tests/unit/txn/participant/participant_merge_test.c; txn/participant/README.md;
+//             tests/unit/txn/participant/participant_job_test.c; docs/internals/protocols/reads.md;
+//             docs/internals/protocols/splits.md; docs/how-to/quotas.md;
+//             tests/cluster/admin/quota_test.py
 #pragma once
 
+#include "dataplane/base/checksum.h"
 #include "dataplane/replica/replica_room.h"
 #include "storage/engine/engine_view.h"
+#include "storage/mvcc/mvcc.h"
+#include "txn/command/command.h"
+#include "txn/command/command_txn.h"
+#include "txn/lock/lock_escrow.h"
 #include "txn/participant/participant.h"
 #include "txn/participant/participant_claims.h"
-#include "txn/participant/participant_inflight.h"
 #include "txn/participant/participant_latch.h"
 #include "txn/participant/participant_transit.h"
-#include "txn/participant/participant_walk.h"
 #include "txn/participant/participant_window.h"
+
+// --- In-flight writes ---
+// The writes that this node has proposed and not yet seen applied, by key.
+// Invariants: a lookup finds every such write of its key. It may also find others: keys are known
+//             by their hashes, and the range deletes of one proposal by a span that covers them.
+// Ownership:  by value in the participant, zeroed; a proposal is the caller's until it is removed.
+
+enum { PARTICIPANT_INFLIGHT_BUCKETS = 4096 };
+
+enum participant_write_kind {
+    PARTICIPANT_MERGE_OF_PREPARE,
+    PARTICIPANT_MERGE_OF_COMMIT,
+    PARTICIPANT_OVERWRITE  // any write that shares no lock
+};
+
+struct participant_write {
+    const struct participant_proposed *proposed;
+    struct lock_escrow_share share;  // of a merge
+    // private
+    uint64_t hash;
+    struct participant_write *next;
+    struct participant_write **link;
+};
+
+struct participant_proposed {
+    struct txn_id txn;
+    struct hlc_ts begin;  // of a prepare
+    uint32_t set_count;   // see lock_set_count
+    // private
+    struct bytes *range_start;  // NULL = no range delete
+    struct bytes *range_end;
+    uint32_t count;
+    struct participant_write writes[];
+};
+
+struct participant_inflight {
+    struct participant_write *buckets[PARTICIPANT_INFLIGHT_BUCKETS];
+    struct participant_write *ranges;
+};
+
+// Adds a verified commit. It is the part of `prepare`, unless that is NULL.
+struct participant_proposed *participant_inflight_add(struct participant_inflight *self,
+                                                      struct slice commit,
+                                                      const struct command_prepare_view *prepare);
+// Removes and frees it. Accepts NULL.
+void participant_inflight_remove(struct participant_proposed *proposed);
+
+// Iterate over the writes of one kind to a key, in no order. NULL follows the last.
+const struct participant_write *participant_inflight_first(const struct participant_inflight *self,
+                                                           enum participant_write_kind kind,
+                                                           struct slice key);
+const struct participant_write *participant_inflight_next(const struct participant_write *write);
+// Returns whether an overwrite or a range delete may replace the key's value.
+bool participant_inflight_overwrites(const struct participant_inflight *self, struct slice key);
+// Returns whether a write of any kind may change the key's value.
+bool participant_inflight_writes(const struct participant_inflight *self, struct slice key);
+
+// --- Scans ---
+// The part of a read that looks at versions: from a request and its snapshot to encoded rows.
+// Invariants: a walk uses nothing but its own fields, so it gives the same rows on any thread.
+// Ownership:  the caller owns the rows, and lends all else.
+// Thread:     any, one at a time.
+
+// The keys of a shard; an empty end is unbounded.
+struct participant_range {
+    struct bytes *start;
+    struct bytes *end;
+};
+
+static inline struct participant_range participant__range(const struct shard_descriptor *shard) {
+    return (struct participant_range){shard->start, shard->end};
+}
+static inline bool participant__in_range(struct participant_range range, struct slice key) {
+    return slice_compare(bytes_slice(range.start), key) <= 0 &&
+           shard_before_end(key, bytes_slice(range.end));
+}
+
+struct participant_walk {
+    enum command_kind kind;
+    struct slice payload;
+    struct participant_range range;
+    struct mvcc_reader *reader;
+    struct hlc_ts timestamp;  // the snapshot
+    struct hlc_ts contact;    // see participant_exec
+    struct hlc_ts gc;
+    // What the walk has found.
+    struct buf rows;
+    struct hlc_ts uncertain;
+    struct hlc_ts soonest;  // the first expiry among the rows; zero = none
+    uint64_t resume;        // the place at which a scan goes on; 0 = it has ended
+    enum status status;     // not OK: the request is refused with `detail`
+    const char *detail;
+};
+
+// Returns a number for a key at which a page begins; never 0.
+static inline uint64_t participant__place(struct slice key) {
+    return hash64(key, 0) | UINT64_C(1) << 63;
+}
+// Walks from the beginning, whatever an earlier walk has found.
+void participant__walk(struct participant_walk *self);
+// participant_versions.c
+NODISCARD enum status participant__version_rows(struct participant_walk *self,
+                                                const char **out_detail);
+
+// --- Executions ---
 
 struct participant_served {
     struct participant_exec exec;
@@ -371,3 +483,64 @@ NODISCARD bool participant__waits_for_split(struct participant_exec *self, struc
                                             struct command_response *out, bool *out_ended);
 void participant__end_pause(struct participant *self, struct shard_id shard);
 void participant__end_pauses(struct participant *self);
+
+// --- Read jobs ---
+// One read that runs off the shard loop, alone or in a batch.
+// Invariants: a job that is not abandoned is attached to its execution.
+// Ownership:  a job owns all that it reads except the store; `job.done` frees or resubmits it.
+// Thread:     the shard loop; `walk` belongs to the thread that runs the job.
+
+struct participant_job {
+    struct job job;                 // first
+    struct participant_exec *exec;  // unless it is abandoned
+    struct participant_job *next;   // of the participant
+    struct participant_job **link;
+    struct engine *store;
+    struct participant_walk walk;
+    uint8_t payload[];
+};
+
+// Returns an attached job that has not been submitted. It takes the walk's rows.
+struct participant_job *participant__job_create(struct participant_exec *exec,
+                                                const struct participant_walk *walk,
+                                                enum job_rank rank);
+// Resets the view's allowance to that of one short read.
+void participant__allow_little(struct engine_view *view);
+
+// --- Draining ---
+// Holds back new prepares while a shard drains for a split or a merge.
+// Invariants: a shard has at most one pause. It ends by its time if its request goes away.
+// Ownership:  the participant owns the pauses.
+
+struct participant_pause {
+    struct participant_pause *next;
+    struct shard_id shard;
+    struct shard_id right;  // of a split; 0 for a merge
+    struct bytes *key;      // of a split
+    uint64_t since_ns;
+    uint64_t until_ns;
+};
+
+// Returns the shard's pause, which may have timed out, or NULL.
+struct participant_pause *participant__pause(struct participant *self, struct shard_id shard);
+struct participant_pause *participant__begin_pause(struct participant *self, struct shard_id shard,
+                                                   uint64_t duration_ns);
+// Ends the pause, and describes the failure.
+void participant__pause_timed_out(struct participant *self, const struct participant_pause *pause,
+                                  struct err *err);
+// Whether a transaction is prepared in the request's shard, or on its way through the log.
+bool participant__has_prepared(const struct participant_exec *self);
+
+// Both return whether the request has been answered. One that cannot wait is told to retry.
+bool participant__wait_a_moment(struct participant_exec *self, const char *why,
+                                struct command_response *out);
+bool participant__refuse_with(struct participant_exec *self, const struct err *err,
+                              struct command_response *out);
+
+// --- Quotas ---
+// The writes that a keyspace over its storage quota still accepts.
+// Invariants: they free space, or belong to work that must finish.
+// Ownership:  borrows the commit, which has been verified.
+
+// Takes a commit or a part of one, which the shard's fence has admitted.
+bool participant__is_exempt_from_quota(const struct participant_exec *self, struct slice commit);

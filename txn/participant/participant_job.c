@@ -10,12 +10,11 @@
 //
 // A job has copies of all that it reads but the store. An execution that ends before its job just
 // abandons it, so cancelling, removing a replica and stopping never wait for a thread.
-#include "txn/participant/participant_job.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "storage/mvcc/mvcc_skip.h"
+#include "txn/participant/participant_internal.h"
 
 #include <string.h>
 

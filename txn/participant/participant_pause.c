@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "txn/participant/participant_pause.h"
-
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "txn/participant/participant_internal.h"
 
 #define AGAIN_NS UINT64_C(1000000)
 

@@ -18,10 +18,7 @@
 #include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/command/command_text.h"
-#include "txn/command/command_topic_use.h"
 #include "txn/participant/participant_internal.h"
-#include "txn/participant/participant_pause.h"
-#include "txn/participant/participant_quota.h"
 
 #include <stddef.h>
 #include <string.h>

@@ -18,13 +18,11 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/replica/replica_age.h"
+#include "dataplane/replica/replica_freshness.h"
 #include "dataplane/replica/replica_resign.h"
-#include "dataplane/replica/replica_tick.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_tick.h"
 #include "txn/participant/participant_internal.h"
-#include "txn/participant/participant_pause.h"
 
 #include <stddef.h>
 #include <stdio.h>

@@ -6,9 +6,9 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/replica/replica_split.h"
+#include "dataplane/replica/replica_range.h"
 #include "txn/command/command_split.h"
-#include "txn/participant/participant_pause.h"
+#include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
 

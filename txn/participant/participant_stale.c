@@ -3,7 +3,7 @@
 // on other shards, and then latch the key for a round. So the leader looks for that case, as far as
 // its cache allows. The log finds all others.
 #include "dataplane/base/mark.h"
-#include "txn/participant/participant_job.h"
+#include "txn/participant/participant_internal.h"
 
 enum { READS_MAX = 100 };
 

@@ -5,7 +5,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_versions.h"
-#include "txn/crdt/crdt_view.h"
+#include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
 
 struct walk {

@@ -3,14 +3,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "subscription",
-    srcs = [
-        "subscription.c",
-        "subscription_answers.c",
-        "subscription_answers.h",
-        "subscription_held.c",
-        "subscription_internal.h",
-    ],
-    hdrs = ["subscription.h"],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
+    hdrs = glob(
+        ["*.h"],
+        exclude = ["*_internal.h"],
+    ),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

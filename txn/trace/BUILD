@@ -3,7 +3,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "trace",
-    srcs = ["trace.c"],
+    srcs = glob(["*.c"]),
     hdrs = ["trace.h"],
     visibility = ["//visibility:public"],
     deps = [

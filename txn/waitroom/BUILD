@@ -3,7 +3,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "waitroom",
-    srcs = ["waitroom.c"],
+    srcs = glob(["*.c"]),
     hdrs = ["waitroom.h"],
     visibility = ["//visibility:public"],
     deps = [

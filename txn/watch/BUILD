@@ -3,12 +3,13 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "watch",
-    srcs = [
-        "watch.c",
-        "watch_feed.c",
-        "watch_internal.h",
-        "watch_strict.c",
-    ],
+    srcs = glob(
+        [
+            "*.c",
+            "*_internal.h",
+        ],
+        exclude = ["watch_batch.c"],
+    ),
     hdrs = ["watch.h"],
     visibility = ["//visibility:public"],
     deps = [

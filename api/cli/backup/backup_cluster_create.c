@@ -15,7 +15,7 @@
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/plural.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 

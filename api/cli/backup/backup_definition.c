@@ -9,7 +9,7 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/lookup.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 

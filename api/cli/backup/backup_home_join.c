@@ -4,7 +4,7 @@
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/crdt/crdt_view.h"
+#include "txn/crdt/crdt.h"
 
 enum { KEYS_LISTED = 100 };
 

@@ -9,7 +9,6 @@
 #include "api/cli/backup/format/backup_rows.h"
 #include "api/cli/session/session.h"
 #include "txn/crdt/crdt.h"
-#include "txn/crdt/crdt_progress.h"
 
 #define BACKUP_HOME_PROGRESS "progress"  // in a definition, in base64
 

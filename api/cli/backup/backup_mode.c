@@ -4,7 +4,7 @@
 
 #include "api/cli/backup/format/backup_segment.h"
 #include "dataplane/base/cluster_version.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 static const char *conflict_of(const struct backup_restore *order, uint32_t target, bool to_homes) {
     const bool records = shard_has_records(order->of->keyspace_id);

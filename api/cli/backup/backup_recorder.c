@@ -12,7 +12,7 @@
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 

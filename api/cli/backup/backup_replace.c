@@ -14,7 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/hlc/hlc.h"
-#include "dataplane/shard/shard_mode.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #define ACTION(name)   LIGHTCONE__V1__FENCE_ACTION__FENCE_ACTION_##name
 #define DECISION(name) LIGHTCONE__V1__FENCE_DECISION__FENCE_DECISION_##name

@@ -5,7 +5,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_room.h"
-#include "txn/apply/apply_flatten.h"
+#include "txn/apply/apply_absorb.h"
 
 enum { STEP_IDS = 512, REST_TIMES = 3, REST_NS_MIN = 1000000 };
 

@@ -5,7 +5,7 @@
 
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/host/node_host.h"
-#include "txn/apply/apply_purge.h"
+#include "txn/apply/apply_sweep.h"
 #include "txn/router/router.h"
 
 // --- Purging deleted data

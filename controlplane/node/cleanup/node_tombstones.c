@@ -9,7 +9,7 @@
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/shard/shard_recovery.h"
 
 // No shard has this id. Its tombstone holds the floor, or UINT64_MAX if the record is corrupt.

@@ -3,7 +3,7 @@
 // moves its leaderships away, and keeps voting until the store is replaced (node_recovery.h).
 #include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/replica/replica_repair.h"
+#include "dataplane/replica/replica_recover.h"
 #include "dataplane/replica/replica_resign.h"
 #include "storage/engine/engine_fault.h"
 

@@ -5,7 +5,7 @@
 #include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/host/node_host.h"
 #include "txn/homes/homes.h"
-#include "txn/homes/homes_status.h"
 
 // --- Status
 // The replication lag of homes, for any node that can reach them.

@@ -7,10 +7,9 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_recover.h"
-#include "dataplane/replica/replica_split.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "txn/apply/apply_remnant.h"
 
 enum { COPY_SIZE_MIN = 24 };

@@ -13,10 +13,10 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
-#include "dataplane/replica/replica_merge.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_recover.h"
-#include "dataplane/shard/shard_merge.h"
 #include "dataplane/shard/shard_quorum.h"
+#include "dataplane/shard/shard_range.h"
 
 #include <inttypes.h>
 

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "dataplane/base/prng.h"
-#include "storage/seglog/seglog_dir.h"
+#include "storage/seglog/seglog.h"
 
 struct seglog_dir *sim_dir_create(void);
 struct seglog_dir *sim_dir_clone(const struct seglog_dir *dir);

@@ -6,7 +6,7 @@
 #include "controlplane/node/node_split.h"
 #include "dataplane/base/mark.h"
 #include "tests/sim/fleet.h"
-#include "txn/heat/heat_load.h"
+#include "txn/heat/heat.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The brake alone, and between an import and the model of a store that cannot keep up with it.
-#include "dataplane/replica/replica_brake.h"
+#include "dataplane/replica/replica_debt.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

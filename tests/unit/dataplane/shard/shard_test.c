@@ -4,7 +4,7 @@
 #include "dataplane/shard/shard.h"
 
 #include "dataplane/base/prng.h"
-#include "dataplane/shard/shard_staging.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "tests/unit/dataplane/base/death.h"
 
 #include <setjmp.h>

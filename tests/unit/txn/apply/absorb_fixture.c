@@ -2,9 +2,8 @@
 // Applies each entry to both stores, and compares them.
 #include "tests/unit/txn/apply/absorb_fixture.h"
 
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "txn/apply/apply_absorb.h"
-#include "txn/apply/apply_flatten.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 // Shard merges in the store.
 #include "txn/apply/apply_absorb.h"
 
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
 #include "txn/apply/apply_sweep.h"
 

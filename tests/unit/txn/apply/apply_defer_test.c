@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
-#include "txn/apply/apply_defer.h"
-
 #include "dataplane/base/mark.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
@@ -11,6 +9,7 @@
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_reads.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
 

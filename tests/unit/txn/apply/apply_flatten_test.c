@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cleanup after shard merges frees space and changes no answer.
-#include "txn/apply/apply_flatten.h"
-
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
+#include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_sweep.h"
 
 #include <setjmp.h>

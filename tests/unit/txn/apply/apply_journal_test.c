@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The effects and outcomes that a backup gets from a shard, and what a restore makes of them.
 #include "dataplane/base/checksum.h"
-#include "dataplane/shard/shard_merge.h"
+#include "dataplane/shard/shard_range.h"
 #include "storage/spans/spans.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/command/command_act.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A purge's walk passes a segment only once its garbage is gone.
-#include "txn/apply/apply_purge.h"
-
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

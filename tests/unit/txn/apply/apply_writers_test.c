@@ -2,8 +2,8 @@
 // Stamps become the writers of versions. Each commit's user is one letter, which is also its id.
 #include "dataplane/shard/shard_home.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"
-#include "txn/command/command_stamp.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

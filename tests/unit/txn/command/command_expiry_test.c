@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Expiries in commits, rows and answers: their bytes, their limits, and what names a request.
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
 #include "txn/command/command_versions.h"
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A retry that reaches a restored keyspace is compared with the hash of its first attempt.
 #include "dataplane/shard/shard_home.h"
+#include "txn/command/command_context.h"
 #include "txn/command/command_effect.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_records.h"
 #include "txn/command/command_topic.h"
-#include "txn/command/command_trace.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

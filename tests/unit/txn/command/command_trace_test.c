@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Traces: which texts are one, and that a commit is the same request with any of them.
-#include "txn/command/command_trace.h"
-
 #include "dataplane/base/checksum.h"
+#include "txn/command/command_context.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Spans, vectors and floors of three homes.
-#include "txn/crdt/crdt_progress.h"
+#include "txn/crdt/crdt.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,6 @@
 #include "txn/crdt/crdt.h"
 
 #include "dataplane/base/prng.h"
-#include "txn/crdt/crdt_view.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a gateway does with the trace and the stamp in front of a commit.
 #include "tests/unit/txn/gateway/gateway_world.h"
-#include "txn/command/command_stamp.h"
-#include "txn/command/command_trace.h"
+#include "txn/command/command_context.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which workloads have a split key, and which requests count as load.
-#include "txn/heat/heat_load.h"
-
 #include "dataplane/base/prng.h"
 #include "txn/command/command.h"
+#include "txn/heat/heat.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

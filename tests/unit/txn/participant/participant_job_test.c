@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads that go off the loop: which ones do, and what may happen to a replica meanwhile. Tests that
 // name a mutant fail with it (--config=mutants, LIGHTCONE_MUTANT).
-#include "txn/participant/participant_job.h"
-
 #include "dataplane/base/mark.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/router/router_world.h"
+#include "txn/participant/participant_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// apply_journal.h - the changes of a shard's effects and outcomes, kept for backups.
+// apply_backup.h - what a shard maintains for backups and restores.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c;
+//             docs/internals/protocols/restore.md; tests/sim/fence_test.c
+#pragma once
+
+#include "txn/apply/apply.h"
+#include "txn/apply/apply_internal.h"
+
+// --- The journal ---
+// The changes of a shard's effects and outcomes, kept for backups.
 // Invariants: while held.journal.after is not zero, the journal has every later change that this
 //             shard has applied, and no other. The log alone decides what it holds.
 // Ownership:  inputs are borrowed; all changes go into the batch.
-// Thread:     the shard loop.
-// See:        docs/internals/protocols/backup.md; tests/unit/txn/apply/apply_journal_test.c
-#pragma once
-
-#include "txn/apply/apply_internal.h"
 
 static inline bool apply__has_journal(const struct apply_shard *shard) {
     return shard->held.journal.after.v != 0;
@@ -56,3 +61,16 @@ void apply__journal_absorb(struct apply *self, struct apply_shard *left,
 // apply_import.c
 void apply__import(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                    struct apply_result *out);
+
+// --- The fence ---
+// How entries change the fence of a shard, and are checked against it.
+// Invariants: only the log changes a fence, so it is the same on all replicas at one index.
+
+struct apply_shard;
+
+// PERMISSION_DENIED: another restore or run holds the shard. ABORTED_RETRY: the fence is raised,
+// but transactions are still prepared. The caller stores the fence.
+NODISCARD enum status apply__fence_order(struct apply_shard *shard, const struct log_entry *entry);
+void apply__fence_absorb(struct command_fence *left, const struct command_fence *right);
+// Drops the gaps that gc has passed.
+void apply__fence_trim(struct command_held *held);

@@ -1,13 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
-// replica_merge.h - the replicas of two shards that merge.
-// Invariants: a leader is not ready while its CEDE or ABSORB is in flight, nor ever again after a
-//             CEDE. The log of a merged shard stays until a flush covers the end of its state.
+// replica_range.h - how replicas split and merge their shards.
 // Ownership:  as in replica.h.
 // Thread:     the shard loop.
-// See:        docs/internals/protocols/shard-merges.md
+// See:        docs/internals/protocols/splits.md;
+//             tests/unit/txn/participant/participant_split_test.c;
+//             docs/internals/protocols/shard-merges.md
 #pragma once
 
+#include "dataplane/base/err.h"
+#include "dataplane/replica/replica.h"
 #include "dataplane/replica/replica_table.h"
+
+// --- Splits ---
+// A leader proposes that its shard becomes two.
+// Invariants: from the moment it appends a SPLIT until it has applied it, the leader is not ready:
+//             it serves no read, takes no proposal and changes no members.
+
+struct replica_table;
+enum { REPLICA_RIGHT_INDEX = 10, REPLICA_RIGHT_TERM = 1 };  // where the log of a right half begins
+
+// Checks the members of a shard that this replica leads. FAILED_PRECONDITION while they change.
+// ABORTED_RETRY while a voter that is alive lags: it would need a snapshot of each half.
+NODISCARD enum status replica_may_split(const struct replica *self, struct err *err);
+// Proposes the SPLIT; the payload of the proposal is ignored. Errors as replica_may_split and
+// replica_propose.
+NODISCARD enum status replica_propose_split(struct replica *self, struct shard_id right,
+                                            struct slice key, struct replica_proposal *proposal);
+// Returns the SPLIT that made `right` out of `left`, or zeros if this node has no proof of it.
+struct shard_origin replica_table_origin(const struct replica_table *table, struct shard_id left,
+                                         struct shard_id right);
+
+// --- Merges ---
+// The replicas of two shards that merge.
+// Invariants: a leader is not ready while its CEDE or ABSORB is in flight, nor ever again after a
+//             CEDE. The log of a merged shard stays until a flush covers the end of its state.
 
 // Whether this replica has applied a CEDE. Its group still elects leaders and changes members.
 bool replica_is_ceded(const struct replica *self);

@@ -5,7 +5,7 @@
 // The gateway sees only silence while another node works. That node's answer says what it waited
 // for, also when it comes after the attempt was given up; meanwhile the gateway has asked others
 // for the leader, so that time is explained too.
-#include "txn/story/story.h"
+#include "txn/participant/story.h"
 
 enum { NS_PER_US = 1000 };
 

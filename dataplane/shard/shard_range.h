@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-// shard_split.h - the entry that makes two shards of one, and the range that a replica holds.
-// Invariants: a shard keeps its first key for ever; each split raises its epoch by one, and gives
-//             the right half the same epoch.
-// Ownership:  values; keys are views.
+// shard_range.h - a shard's key range, and the log entries that change it.
 // Thread:     pure.
-// See:        docs/internals/protocols/splits.md; tests/unit/txn/apply/apply_range_test.c
+// See:        docs/internals/protocols/splits.md; tests/unit/txn/apply/apply_range_test.c;
+//             docs/internals/protocols/shard-merges.md
 #pragma once
 
 #include "dataplane/shard/shard.h"
+
+// --- Splits ---
+// The entry that makes two shards of one, and the range that a replica holds.
+// Invariants: a shard keeps its first key for ever; each split raises its epoch by one, and gives
+//             the right half the same epoch.
+// Ownership:  values; keys are views.
 
 // The keys [start, end) of a shard in one epoch. Epoch 0: the replica holds no keys.
 struct shard_range {
@@ -48,3 +52,32 @@ static inline struct shard_range shard_range_of(const struct shard_descriptor *d
     return (struct shard_range){descriptor->epoch, bytes_slice(descriptor->start),
                                 bytes_slice(descriptor->end)};
 }
+
+// --- Merges ---
+// The two log entries that merge a shard into its left neighbor.
+// Invariants: a CEDE is never undone, and keeps the epoch. After an ABSORB, the epoch is one above
+//             those of both shards.
+
+enum { SHARD_MERGE_ENTRY_SIZE_MAX = 32 };
+
+// In the right shard's log. `left_gc` is a GC threshold that the left neighbor has reached.
+struct slice shard_cede_encode(struct hlc_ts left_gc, uint8_t out[SHARD_MERGE_ENTRY_SIZE_MAX]);
+// Returns false for the payload of any other command.
+bool shard_cede_decode(struct slice payload, struct hlc_ts *out_left_gc);
+
+// In the left shard's log.
+struct shard_absorb {
+    struct shard_id right;
+    uint64_t index;  // of a committed entry of the right shard, at or after its CEDE
+    uint64_t term;   // of that entry
+};
+struct slice shard_absorb_encode(const struct shard_absorb *self,
+                                 uint8_t out[SHARD_MERGE_ENTRY_SIZE_MAX]);
+// Returns false for the payload of any other command.
+bool shard_absorb_decode(struct slice payload, struct shard_absorb *out);
+
+// Returns whether the payload is a CEDE or an ABSORB.
+bool shard_is_merge(struct slice payload);
+// Returns whether this range proves that the shard of the other one was merged away. A shard holds
+// its first key for as long as it exists.
+bool shard_range_has_absorbed(const struct shard_range *self, const struct shard_range *other);

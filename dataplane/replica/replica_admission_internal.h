@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_admission_internal.h - the state of admission control in replicas and their table.
+// Thread:     the shard loop.
+// See:        dataplane/replica/replica_budget.h; dataplane/replica/replica_debt.h
+#pragma once
+
+#include "dataplane/codec/codec.h"
+#include "dataplane/raft/raft_usage.h"
+#include "dataplane/replica/replica.h"
+#include "dataplane/replica/replica_debt.h"
+
+// --- Byte budgets ---
+// What each replica is charged, and the totals of the node.
+// Invariants: each total is the sum of the charges. A replica is in `cached` if it caches anything.
+// Ownership:  embedded in the replica and the table.
+
+struct replica_charge {
+    struct raft_usage usage;
+    struct node_id source;  // the leader that is charged for the unsynced entries
+    struct replica *cached_prev, *cached_next;
+    struct replica *waiting_prev, *waiting_next;
+    struct raft_message *dropped;  // stands in for the last append that exceeded the budget; owned
+    bool log_full;                 // it awaits a snapshot, and its log is over the budget
+};
+
+struct replica_totals {
+    uint64_t cache_size;
+    uint64_t proposals_size;
+    uint64_t unsynced_size;
+    uint64_t own_unsynced_size;
+    uint64_t log_size;
+    struct replica *cached;   // least recently written first
+    struct replica *waiting;  // leaders whose proposals wait for a sync, in order of arrival
+    bool has_dropped;         // some replica may have to report a dropped append
+    bool has_synced;          // since the last turn
+};
+
+// replica_budget.c
+// Updates the totals after the replica's Raft core has changed.
+void replica__charge(struct replica *self);
+void replica__budget_leave(struct replica *self);
+// Cancels the charges to a peer, which is about to be removed.
+void replica__budget_forget_peer(struct replica_table *table, struct node_id node);
+bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal);
+// Returns false for an append that must be dropped. Its leader sends it again.
+bool replica__accepts(struct replica *self, const struct raft_message *message);
+// Passes as many gathered entries to Raft as the budget allows, and queues for the rest.
+void replica__flush_admitted(struct replica *self);
+void replica__serve_waiting(struct replica_table *table);
+void replica__evict(struct replica_table *table);
+void replica__budget_check(const struct replica_table *table);
+
+// replica_log_budget.c
+// Marks the logs that must stop growing. Returns whether a flush would let others be truncated.
+bool replica__review_logs(struct replica_table *table);
+// Call only after a successful flush.
+void replica__fit_logs(struct replica_table *table);
+bool replica__log_refuses(const struct replica *self, const struct raft_message *append);
+
+// --- Compaction debt ---
+// What the table keeps of the debt of its stores, and where it asks.
+// Invariants: while a replica is held back, the table has a deadline.
+// Ownership:  a part of the table.
+
+struct replica_debt {
+    struct replica_debt_config config;
+    struct replica_brake brake;
+    uint32_t own;
+    bool stalled;
+    bool backlogged;  // stalled by debt, and not just by a full write buffer
+    bool disk_lags;
+    bool resigned;      // for this stall
+    bool held_back;     // a replica has committed entries that it was not allowed to apply
+    bool contended;     // a turn has reached its limit during this backlog
+    uint32_t position;  // in the table, of the replica that was woken last
+    uint64_t stalled_ns;
+    uint64_t look_ns;
+    uint64_t tell_ns;
+    uint64_t calm_ns;        // when the log says that writes are free again; 0 = it has
+    uint64_t unseen_size;    // applied since the latest look
+    uint64_t turn_size;      // and in this turn
+    uint64_t total_size;     // and since the start
+    uint64_t followed_size;  // applied by followers, and not yet told to the brake
+    char text[96];
+};
+
+// False sets the proposal's time to try again.
+bool replica__admits(struct replica *self, struct replica_proposal *proposal);
+// Returns whether that node has lately told of slowed writes or slow syncs.
+bool replica__is_burdened(struct replica_table *table, struct node_id node);
+// Ask before each entry. After false the replica is made dirty when it may go on.
+bool replica__may_apply(struct replica *self);
+void replica__note_applied(struct replica *self, uint64_t size, uint64_t merged_size);
+// At the start of a turn.
+void replica__debt_turn(struct replica_table *table);
+uint64_t replica__debt_deadline(const struct replica_table *table);
+enum status replica__on_debt(struct replica_table *table, struct node_id from,
+                             struct codec_reader *r);

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+// apply_reads.h - keeps the storage reads of log entries from blocking the shard loop.
+// See:        docs/internals/protocols/reads.md; tests/unit/txn/apply/apply_defer_test.c;
+//             docs/internals/protocols/storage.md; tests/unit/txn/apply/apply_recent_test.c;
+//             tests/unit/txn/apply/apply_job_test.c
+#pragma once
+
+#include "dataplane/base/bytes.h"
+#include "dataplane/codec/codec.h"
+#include "dataplane/hlc/hlc.h"
+#include "dataplane/port/job.h"
+#include "dataplane/port/log_entry.h"
+#include "storage/engine/engine.h"
+#include "storage/engine/engine_view.h"
+#include "storage/engine/skip_cache.h"
+#include "storage/mvcc/mvcc.h"
+
+// --- Queries ---
+// The reads of an entry whose cost depends on what the store holds.
+// Invariants: a walk uses only its arguments, so it gives the same result on any thread.
+// Ownership:  a query borrows its keys; a result owns its rows.
+// Thread:     any, one at a time.
+
+enum apply_walk_kind {
+    APPLY_WALK_VERSION,  // ts: of the newest version of `start` at or below the timestamp
+    APPLY_WALK_CHANGE,   // ts: of the first version in the range above the timestamp
+    APPLY_WALK_KEYS,     // rows: the live keys of the range, up to COMMAND_OPS_MAX + 1
+    APPLY_WALK_NEWER,    // rows: the versions of `start` above the timestamp, newest first
+    APPLY_WALK_JOURNAL,  // rows: key and value of the first later journal entry for record `start`
+    APPLY_WALK_META,     // rows: the metadata of the version that VERSION finds, if it is live
+};
+
+struct apply_query {
+    enum apply_walk_kind kind;
+    struct slice start;
+    struct slice end;
+    struct hlc_ts ts;
+};
+
+struct apply_walk {
+    struct shard_id shard;
+    struct apply_query query;
+    // The result:
+    uint32_t count;  // of what was found
+    struct hlc_ts ts;
+    struct hlc_ts soonest;  // CHANGE: as in mvcc_above
+    struct buf rows;
+};
+
+// Replaces the result. `reader` reads `store`. STATUS_NOT_CACHED if their limit is reached.
+NODISCARD enum status apply_walk_run(struct apply_walk *self, struct engine *store,
+                                     struct mvcc_reader *reader);
+// Decodes a row of APPLY_WALK_NEWER.
+struct mvcc_version apply_walk_next_version(struct codec_reader *rows);
+
+// --- Deferred entries ---
+// Runs the reads of an entry within the turn's budget, or defers the entry while a job runs them.
+// Invariants: a deferred entry has had no effect; results are dropped whenever their shard changes.
+// Ownership:  the shard owns the results; an abandoned job frees its own.
+// Thread:     the shard loop.
+
+struct apply;
+struct apply_shard;
+
+struct apply_budget {
+    struct engine_view view;     // holds what is left for this turn
+    struct mvcc_reader *reader;  // of the view; NULL = there is no budget
+    struct skip_cache *skips;
+    bool may_defer;  // the entry has had no effect yet
+    bool exceeded;   // one of its reads has given up
+};
+
+// Bracket the reads that precede an entry's first effect. If apply__reads_end returns false, some
+// results were placeholders, and the caller must return STATUS_NOT_CACHED without any effect.
+void apply__reads_begin(struct apply *self);
+NODISCARD bool apply__reads_end(struct apply *self);
+// Returns the result for the shard that is applying, valid until the end of the entry. Outside the
+// bracket, a query that was not made inside runs without a limit.
+const struct apply_walk *apply__walk(struct apply *self, struct apply_query query);
+// The same for mvcc_read_stored. A missing version is a delete at timestamp zero.
+struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts);
+
+// Hands the reads that gave up to a job.
+void apply__defer(struct apply *self, struct apply_shard *shard);
+// Returns whether that job has yet to finish. Submits it again if it was rejected.
+bool apply__waits(struct apply *self, struct apply_shard *shard);
+void apply__walks_drop(struct apply_shard *shard);
+
+// Makes the reads that committing a prepared part at `ts` needs.
+void apply__read_ahead(struct apply *self, const struct apply_shard *shard, struct slice commit,
+                       struct hlc_ts ts);
+// Makes the reads of these resolutions. Returns what apply__reads_end does.
+struct command_resolution;
+NODISCARD bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
+                                   const struct command_resolution *items, uint32_t count);
+
+// --- Recent writes ---
+// Validates most point reads from memory, so replicas need not look up their keys.
+// Invariants: "unchanged" is exactly what a lookup would find. Replicas may differ in when they can
+//             tell, but never in the verdict.
+// Ownership:  the state is part of `struct apply` and of its shards.
+// Thread:     the shard loop.
+
+enum { APPLY_RECENT_SLOTS = 16384 };
+
+// Records a new version of a key.
+void apply__recent_note(struct apply *self, const struct apply_shard *shard, struct slice key,
+                        struct hlc_ts ts);
+// Returns true only if the key has neither a version nor an expiry time above the snapshot.
+bool apply__recent_is_unchanged(struct apply *self, struct slice key, struct hlc_ts snapshot);
+
+// --- Prefetching ---
+// Brings the keys that entries will read into the cache, while those are replicated.
+// Invariants: it decides nothing, and no entry waits for it; one job at a time.
+// Ownership:  apply owns it; a job under way frees it after apply_warm_destroy.
+// Thread:     the shard loop.
+
+struct apply_warm;
+
+struct apply_warm *apply_warm_create(struct engine *engine, const struct jobs *jobs);
+// NULL is allowed.
+void apply_warm_destroy(struct apply_warm *self);
+// The entries need not be valid commands, nor ever commit.
+void apply_warm_entries(struct apply_warm *self, const struct log_entry *entries, uint32_t count);
