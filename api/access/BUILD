@@ -3,24 +3,13 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "access",
-    srcs = [
-        "access.c",
-        "access_caller.c",
-        "access_held.c",
-        "access_internal.h",
-        "access_stamp.c",
-        "access_table.c",
-        "access_view.c",
-        "audit.c",
-        "audit_target.c",
-    ],
+    srcs = glob([
+        "*.c",
+        "*_internal.h",
+    ]),
     hdrs = [
         "access.h",
-        "access_caller.h",
-        "access_held.h",
-        "access_stamp.h",
         "access_table.h",
-        "access_view.h",
         "audit.h",
     ],
     visibility = ["//visibility:public"],

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The way of a call through the gate: find its caller, unpack a request that may change something,
-// compare with the level. Keys are the handlers' to check (access_view.h).
+// compare with the level. Keys are the handlers' to check (access_view.c).
 #include "api/access/access_internal.h"
-#include "api/rpc/peer.h"
+#include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/fair_pool.h"

@@ -1,14 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-// access.h - the gate of the client port: finds the caller of each call, and lets only pass what
-//            its method's level allows.
+// access.h - authentication and authorization on the client port.
+// See:        api/access/README.md; docs/how-to/access-control.md;
+//             tests/cluster/security/users_test.py
+#pragma once
+
+#include "api/access/access_table.h"
+#include "api/rpc/admission.h"
+#include "api/rpc/rpc.h"
+#include "dataplane/base/err.h"
+#include "dataplane/tls/tls_name.h"
+#include "txn/command/command_context.h"
+
+// --- The gate: identifies each caller, and enforces the method's access level ---
 // Invariants: with TLS, what is not granted is refused, unless auth=log; without it each caller is
 //             an admin; until the first catalogue only root and nodes pass.
 // Ownership:  the server borrows the gate until it is destroyed.
 // Thread:     as marked; create and destroy: the owner.
-// See:        api/access/README.md; docs/how-to/access-control.md
-#pragma once
-
-#include "api/rpc/gate.h"
 
 struct access;
 struct catalog;
@@ -37,3 +44,103 @@ void access_set_catalog(struct access *self, const struct catalog *catalog);
 void access_turn(struct access *self, uint64_t now_ns);
 // Any thread.
 void access_reopen_audit(struct access *self);
+
+// --- The authenticated user of a call ---
+// Invariants: the caller of a call does not change; a name comes from a verified certificate or
+//             from a token of the catalogue, never from a request.
+// Ownership:  a caller lives as long as its call.
+// Thread:     any that holds a reference of the call.
+
+enum access_proof {
+    ACCESS_PLAIN,  // the node has no TLS: an admin without a name
+    ACCESS_NONE,   // no valid proof; such a call passes only with auth=log
+    ACCESS_USER_CERTIFICATE,
+    ACCESS_NODE_CERTIFICATE,  // an operator
+    ACCESS_TOKEN,
+};
+
+struct access_caller {
+    enum access_proof proof;
+    char name[TLS_WORD_SIZE];  // of the user or node; empty with ACCESS_PLAIN and ACCESS_NONE
+    uint64_t token;            // its id, with ACCESS_TOKEN
+};
+
+const struct access_caller *access_caller_of(struct rpc_call *call);
+// Tells whether the caller is root by its certificate.
+bool access_caller_is_root(const struct access_caller *self);
+// Returns the name to record with a change: the caller's, or `claimed` where the node has no TLS.
+const char *access_by(struct rpc_call *call, const char *claimed);
+// Returns whether the call is audited because it may change the cluster.
+bool access_is_change(struct rpc_call *call);
+
+#define ACCESS_REVOKED_TEXT "the certificate was revoked; issue a new one with `lightcone cert`"
+// Returns whether the call's connection uses a revoked certificate. Once true, it stays true.
+bool access_is_revoked(struct rpc_call *call);
+
+// --- Recording a commit's author ---
+// Invariants: the user is the one in the audit log, and never comes from the request.
+// Ownership:  inputs are copied.
+// Thread:     any that holds a reference of the call.
+
+// A commit with a note gets a stamp even without `provenance`. `call` may be NULL, for no user.
+// INVALID_ARGUMENT for a bad note.
+NODISCARD enum status access_stamp(struct rpc_call *call, bool provenance, struct slice note,
+                                   struct command_stamp *out, struct err *err);
+
+// --- Views: the caller's current permissions, for handlers ---
+// Invariants: a refusal is audited and counted here, and with auth=log it is returned as OK; a
+//             stream holds on to each span that it was allowed, and ends when one is withdrawn.
+// Ownership:  an open view holds one snapshot of the grants, and borrows its call.
+// Thread:     a view: one at a time. Views of one call may be open on several threads.
+
+struct access_pass;
+struct access_fault;
+
+// A zeroed view allows everything. The fields are private.
+struct access_view {
+    struct access_pass *pass;
+    struct access_table *table;
+    const struct access_rights *rights;
+    const struct access_fault *fault;  // of the caller's identity; NULL = it is valid
+};
+
+void access_view_open(struct access_view *self, struct rpc_call *call);
+void access_view_close(struct access_view *self);
+// Tells that nothing has to be checked: the node has no TLS, or the caller is root.
+static inline bool access_view_is_free(const struct access_view *self) {
+    return self->pass == NULL;
+}
+
+// Needs: UNAUTHENTICATED or PERMISSION_DENIED, with a sentence for the caller.
+
+// Needs `writer` on any part of the keyspace.
+NODISCARD enum status access_need_writer(const struct access_view *self, uint32_t keyspace,
+                                         struct err *err);
+// Needs any grant on the keyspace. 0 stands for a name that no keyspace has, and is refused in the
+// same words. NOT_FOUND for an unknown id; the caller checks whether the catalog is fresh.
+NODISCARD enum status access_need_keyspace(const struct access_view *self, uint32_t keyspace,
+                                           struct err *err);
+NODISCARD enum status access_need(const struct access_view *self, const struct access_span *span,
+                                  enum access_use use, struct err *err);
+// Streams, before each message in or out: needs all that the call has needed so far.
+NODISCARD enum status access_need_again(struct rpc_call *call, struct err *err);
+// For a stream that reopens when another keyspace takes its name. Forgets the spans held so far,
+// and leaves it to the handler to end the stream when its keyspace is deleted.
+void access_follow_name(struct rpc_call *call);
+
+// Filters of answers.
+
+bool access_view_is_operator(const struct access_view *self);
+// Tells whether the caller sees the whole cluster: an operator does, and with auth=log any caller.
+bool access_view_oversees(const struct access_view *self);
+bool access_view_shows(const struct access_view *self, uint32_t keyspace);
+// Tells whether the caller has this grant. Unlike access_need, it records and logs nothing.
+bool access_view_covers(const struct access_view *self, const struct access_span *span,
+                        enum access_use use);
+// As access_rights_clip.
+bool access_view_clip(const struct access_view *self, struct access_span *range);
+
+// Makes a span of keys with their keyspace's prefix. An end that is empty, or lies in a later
+// keyspace, is unbounded.
+struct access_span access_span_of_key(struct slice key);
+struct access_span access_span_of_range(struct slice start, struct slice end);

@@ -1,17 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // At the first gate, a certificate counts before a token. A wrong id and a wrong secret are told
 // in the same words, and only the right secret learns that its token has expired.
+#include "api/access/access.h"
 #include "api/access/access_internal.h"
-#include "api/rpc/metadata.h"
+#include "api/rpc/admission.h"
 #include "api/rpc/nested.h"
-#include "api/rpc/peer.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/utf8.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/tls/tls_keeper.h"
 
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
+#include <assert.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -167,4 +170,34 @@ const char *access_by(struct rpc_call *call, const char *claimed) {
 bool access_is_change(struct rpc_call *call) {
     const struct access_pass *pass = rpc_call_pass(call);
     return pass != NULL && pass->target != NULL;
+}
+
+// --- Recording a commit's author ---
+// Refusing a note where provenance is off would make that setting break applications, and would
+// reject the retry of a commit that has been applied.
+
+#define NODE_PREFIX "node/"
+
+static_assert(sizeof(NODE_PREFIX) + TLS_WORD_SIZE <= COMMAND_STAMP_USER_SIZE_MAX, "any name fits");
+
+enum status access_stamp(struct rpc_call *call, bool provenance, struct slice note,
+                         struct command_stamp *out, struct err *err) {
+    out->size = 0;
+    if (!provenance && note.size == 0) { return STATUS_OK; }
+    if (note.size > COMMAND_STAMP_NOTE_SIZE_MAX) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the note has %zu bytes; the limit is %d",
+                       note.size, COMMAND_STAMP_NOTE_SIZE_MAX);
+    }
+    if (note.size > 0 && (!utf8_is_valid(note) || memchr(note.data, 0, note.size) != NULL)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "the note must be UTF-8 without NUL bytes");
+    }
+    const struct access_caller *caller = call != NULL ? access_caller_of(call) : NULL;
+    const char *user = caller != NULL ? caller->name : "";
+    char node[COMMAND_STAMP_USER_SIZE_MAX];
+    if (caller != NULL && caller->proof == ACCESS_NODE_CERTIFICATE) {
+        (void)snprintf(node, sizeof(node), NODE_PREFIX "%s", caller->name);
+        user = node;
+    }
+    command_stamp_init(out, slice_from_string(user), note);
+    return STATUS_OK;
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A transaction may touch ten thousand keys, so a stream keeps their hull within each granted
 // range. The hull of a single scan or watch is exact.
-#include "api/access/access_held.h"
-
+#include "api/access/access_table.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

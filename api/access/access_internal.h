@@ -8,9 +8,7 @@
 #pragma once
 
 #include "api/access/access.h"
-#include "api/access/access_caller.h"
-#include "api/access/access_held.h"
-#include "api/access/access_view.h"
+#include "api/access/access_table.h"
 #include "api/access/audit.h"
 #include "api/proto/methods.h"
 

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// access_table.h - an immutable snapshot of grants and tokens, for threads beside the loop.
-// Invariants: a table never changes; a span is covered when each of its keys is, by whichever
-//             grants; NULL rights are those of a user without grants.
-// Ownership:  counted; rights, tokens and names live as long as their table.
-// Thread:     any.
+// access_table.h - grants in a form that any thread can check.
 // See:        api/access/README.md; tests/unit/api/access/access_table_test.c
 #pragma once
 
 #include "controlplane/catalog/catalog_access.h"
+
+// --- An immutable snapshot of grants and tokens ---
+// Invariants: a table never changes; a span is covered when each of its keys is, by whichever
+//             grants; NULL rights are those of a user without grants.
+// Ownership:  counted; rights, tokens and names live as long as their table.
+// Thread:     any.
 
 struct access_table;
 struct access_rights;
@@ -59,3 +61,21 @@ bool access_rights_cover(const struct access_rights *self, const struct access_s
 // Narrows a range to begin with its first readable key, and to end behind its last one. Returns
 // false when it has none. The new bounds may lie in the table.
 bool access_rights_clip(const struct access_rights *self, struct access_span *range);
+
+// --- The keys that a stream has used, which are rechecked when grants change ---
+// Invariants: each span that was added lies within a held one of the same use, except those that
+//             were not granted, of which the first is kept. A held span grows only within what is
+//             granted, so there are no more of them than granted ranges.
+// Ownership:  the spans are copies.
+// Thread:     any; a mutex inside.
+
+struct access_held;
+
+struct access_held *access_held_create(void);
+// NULL is allowed.
+void access_held_destroy(struct access_held *self);
+void access_held_reset(struct access_held *self);
+void access_held_add(struct access_held *self, const struct access_rights *rights,
+                     const struct access_span *span, enum access_use use);
+// Returns the keyspace of a held span that the rights do not cover; 0 = they cover all.
+uint32_t access_held_lost(struct access_held *self, const struct access_rights *rights);

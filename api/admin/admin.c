@@ -4,9 +4,9 @@
 
 #include "api/admin/admin.h"
 
-#include "api/access/access_caller.h"
-#include "api/admin/admin_homes.h"
+#include "api/access/access.h"
 #include "api/admin/admin_internal.h"
+#include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/assert.h"

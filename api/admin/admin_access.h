@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// admin_access.h - what the methods of grants and tokens share: the way of a change, the messages.
-// Invariants: a change that the catalogue has made is answered OK, from its receipt alone.
+// admin_access.h - access control in admin calls.
 // Ownership:  everything lives in the call's arena.
 // Thread:     the shard loop.
-// See:        api/admin/README.md
+// See:        api/admin/README.md; tests/cluster/security/users_test.py
 #pragma once
 
+#include "api/access/access.h"
 #include "api/admin/admin_internal.h"
 #include "controlplane/catalog/catalog_access.h"
+
+// --- Changing grants and tokens ---
+// Invariants: a change that the catalogue has made is answered OK, from its receipt alone.
 
 struct admin_access {
     struct catalog_access_change command;
@@ -32,3 +35,16 @@ NODISCARD enum status admin__access_user(const char *text, char out[CATALOG_USER
 // Returns the grants of a user, or of all for "".
 Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, size_t *out_count);
 Lightcone__V1__Token *admin__token(struct admin_call *call, const struct catalog_token *token);
+
+// --- Checking grants, in methods that do not require the operator role ---
+// Invariants: a keyspace is judged by the id that the handler goes on with, in the same turn.
+
+// As admin__keyspace_of, for an operator or a caller with a grant on the keyspace.
+const struct catalog_keyspace *admin__keyspace_granted(struct admin_call *call, const char *name,
+                                                       uint32_t id);
+// False: the call has failed.
+bool admin__permit(struct admin_call *call, struct access_span span, enum access_use use);
+// See the access_view functions with these names.
+bool admin__is_operator(struct admin_call *call);
+bool admin__oversees(struct admin_call *call);
+bool admin__shows(struct admin_call *call, uint32_t keyspace);

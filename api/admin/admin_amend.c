@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Amend: effects that follow one another in one shard go in one entry, entry after entry.
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
 #include "api/rpc/admission.h"
 #include "api/stream/effect_wire.h"
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_cluster.c - the cluster and its nodes.
 
-#include "api/admin/admin_permit.h"
-#include "api/node/node_metrics.h"
-#include "api/node/node_verdict.h"
+#include "api/admin/admin_access.h"
+#include "api/node/node_monitor.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_operations.h"

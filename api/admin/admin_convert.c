@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_convert.c - the catalogue's values as protobuf messages, in the memory of the call.
 
-#include "api/admin/admin_homes.h"
-#include "api/admin/admin_options.h"
+#include "api/admin/admin_keyspace.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_recovery.h"
 

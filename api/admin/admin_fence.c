@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // KeyspaceFence, and the loop that drives a job of txn/fence for any admin call.
-#include "api/admin/admin_fence.h"
-
+#include "api/admin/admin_keyspace.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/shard/shard_keyspace.h"
 

@@ -2,7 +2,7 @@
 // admin_grant.c - grants are added, removed and listed.
 
 #include "api/admin/admin_access.h"
-#include "api/admin/admin_homes.h"
+#include "api/admin/admin_keyspace.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
 // admin_history.c - the versions of a key: a call of the gateway like a client's read, so that it
 // finds the leader, waits and proves as reads do.
 
-#include "api/admin/admin_homes.h"
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
+#include "api/admin/admin_keyspace.h"
 #include "api/data/records.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "storage/mvcc/mvcc.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Translates between the base names in requests and the homes in the catalog.
-#include "api/admin/admin_homes.h"
-
-#include "api/homes/home_lookup.h"
+#include "api/admin/admin_keyspace.h"
+#include "api/homes/homes.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // KeyspaceAlter with `homes` or `heir`, and KeyspaceRestore for a removed home. Both run a
 // node_home_change, and warn of what it means for the data.
-#include "api/admin/admin_fence.h"
-#include "api/admin/admin_homes.h"
+#include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "dataplane/base/assert.h"

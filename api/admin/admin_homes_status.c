@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // KeyspaceHomes. A home that does not respond is reported as unreachable, and never fails the call.
-#include "api/admin/admin_homes.h"
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "dataplane/loop/clock.h"
 

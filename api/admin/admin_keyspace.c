@@ -5,10 +5,9 @@
 // A creation is answered when every node that can be heard knows the new keyspace, so that the
 // client's next call finds it, through whichever node it goes.
 
-#include "api/admin/admin_fence.h"
-#include "api/admin/admin_homes.h"
-#include "api/admin/admin_options.h"
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_keyspace.h"
+
+#include "api/admin/admin_access.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/shard/shard_text.h"

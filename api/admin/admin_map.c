@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // MapGet: what a client needs to route by itself. Borders of shards are keys, so a caller that is
 // no operator gets only the shards with keys that it may read, cut down to those keys.
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
 
 #include <string.h>
 

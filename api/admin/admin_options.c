@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // In a request, 0 means unchanged, so each option has a second field that removes it.
-#include "api/admin/admin_options.h"
-
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/node/node_limits.h"
 #include "dataplane/base/units.h"
 

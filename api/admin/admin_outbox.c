@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Show: pages of one shard after the other, written into the answer until that is full.
 // `resume` is a position and a user key.
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
 #include "api/rpc/admission.h"
 #include "api/stream/effect_wire.h"
 #include "dataplane/loop/clock.h"

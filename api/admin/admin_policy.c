@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_policy.c - the policy of a keyspace is shown and changed, and its retention, ttl and name.
 
-#include "api/admin/admin_fence.h"
-#include "api/admin/admin_homes.h"
-#include "api/admin/admin_options.h"
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_orders.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClusterUnsafeRecover. A confirmation plans again, and proceeds only if the token is the same.
-#include "api/admin/admin_remains.h"
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"

@@ -2,10 +2,10 @@
 // admin_recover.c - a shard without a majority is recovered.
 //
 // A confirmation plans again, and goes on only when the plan has the token that the operator saw.
-// Below cluster version 12 the planner is node_recovery.h, and from then on node_recovery.h.
+// Below cluster version 12 the planner is node_recover.c, and from then on node_plan.c.
 
-#include "api/admin/admin_permit.h"
-#include "api/admin/admin_remains.h"
+#include "api/admin/admin_access.h"
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns the ranges of a plan into the report of one keyspace.
-#include "api/admin/admin_remains.h"
-
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "dataplane/base/assert.h"
 

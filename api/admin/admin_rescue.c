@@ -2,7 +2,7 @@
 // NodeRescue. It bypasses the router, whose shard map may show splits and merges that this node's
 // replicas have missed, and reads what a replica has applied rather than what it has closed.
 // A job reads each page, because any number of deleted rows may lie between two live ones.
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
 #include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/assert.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ShardRetain: one order to the leader of the shard that holds a key.
-#include "api/admin/admin_homes.h"
+#include "api/admin/admin_keyspace.h"
 #include "dataplane/base/assert.h"
 #include "txn/command/command_retain.h"
 

@@ -4,9 +4,9 @@
 // Whoever holds the CA's key can always get back in. No cutoff lies in the future, and one for root
 // must come from a root certificate that it does not cover, so a newer certificate is valid.
 
-#include "api/access/access_caller.h"
+#include "api/access/access.h"
 #include "api/admin/admin_access.h"
-#include "api/rpc/peer.h"
+#include "api/rpc/admission.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/tls/tls_keeper.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Drives controlplane/node/node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so
 // that older CLIs and plain gRPC callers get it too.
-#include "api/admin/admin_fence.h"
+#include "api/admin/admin_keyspace.h"
 #include "controlplane/node/node_swap.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Tally: adds up the pages of one shard after the other.
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Topics are created and altered as keyspaces are created: the answer waits until every node that
 // can be heard knows.
-#include "api/admin/admin_homes.h"
-#include "api/admin/admin_permit.h"
+#include "api/admin/admin_access.h"
+#include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "dataplane/loop/clock.h"

@@ -3,7 +3,7 @@
 // Invariants: the array is sorted by severity, worst first, and has no duplicates.
 // Ownership:  the caller owns the array; returned strings are borrowed from it, or static.
 // Thread:     one.
-// See:        api/node/node_verdict.h; tests/cluster/monitoring/cluster_status_test.py
+// See:        api/node/node_monitor.h; tests/cluster/monitoring/cluster_status_test.py
 #pragma once
 
 #include <jansson.h>

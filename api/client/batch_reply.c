@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/client/batch_reply.h"
-
+#include "api/client/stream.h"
 #include "api/proto/lightcone.fields.h"
 #include "api/proto/wire.h"
 

@@ -9,8 +9,7 @@
 #pragma once
 
 #include "api/client/admin.h"
-#include "api/client/blocking.h"
-#include "api/client/decode.h"
+#include "api/client/call.h"
 #include "api/client/hot_key.h"
 #include "api/client/lightcone.h"
 #include "api/client/link.h"

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/client/cluster.h"
-
 #include "api/client/admin.h"
+#include "api/client/link.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The files are stamped before they are read: one that changes meanwhile is read again next time.
-#include "api/client/credentials.h"
+#include "api/client/link.h"
 
 #include <openssl/crypto.h>
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers from the wire, as views into the message that brought them.
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_warning.h"
-#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

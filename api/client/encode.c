@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests to the wire. The limits are the server's business: it names field and bound better than
 // a client of another version could. Only what would make no sense to send is refused here.
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
-#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_keyspace.h"
 

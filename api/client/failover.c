@@ -6,8 +6,7 @@
 // and it closes the connection even when no other node could serve.
 #include "api/client/failover.h"
 
-#include "api/client/lookup.h"
-#include "api/client/standby.h"
+#include "api/client/link.h"
 #include "api/client/stream.h"
 #include "dataplane/base/minmax.h"
 

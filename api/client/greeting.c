@@ -3,9 +3,8 @@
 // neither, so there the greeting is the only check, and takes three calls:
 //
 //   Hello --UNIMPLEMENTED--> MapGet, for the cluster ID --> Health/Check
-#include "api/client/greeting.h"
-
 #include "api/client/client_internal.h"
+#include "api/client/link.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 

@@ -2,8 +2,8 @@
 // Each page is a call of its own, which continues below the last version of the previous one.
 #include "api/client/history.h"
 
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
-#include "api/client/warning.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>

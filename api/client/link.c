@@ -6,18 +6,83 @@
 #include "api/client/link.h"
 
 #include "api/client/client_internal.h"
-#include "api/client/greeting.h"
-#include "api/client/meter.h"
-#include "api/client/probe.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <grpc/grpc_security.h>
 
+#include <dirent.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <unistd.h>
+
+// --- Counting the bytes that a channel receives, including incomplete messages ---
+// The meter reads only socket options, and never keeps the socket open.
+// gRPC reports only whole messages, so the count comes from the kernel. gRPC also hides its socket,
+// but copies the keepalive timeout to TCP_USER_TIMEOUT. Each channel therefore gets a slightly
+// different one, which identifies the socket. The peer's address would not: two connections to one
+// load balancer can reach a healthy node and a frozen one.
+
+struct lc_meter {
+    int keepalive_timeout_ms;  // read-only; the channel must be created with it
+    bool has_searched;         // the caller clears it when the connection is lost
+    int fd;                    // private
+};
+
+enum { TAG_COUNT = 999 };
+
+// Adds less than a second to the timeout.
+static void lc_meter_init(struct lc_meter *self, int keepalive_timeout_ms) {
+    static atomic_uint channels;
+    const int tag = 1 + (int)(channels++ % TAG_COUNT);
+    *self = (struct lc_meter){keepalive_timeout_ms + tag, .fd = -1};
+}
+
+static bool has_tag(const struct lc_meter *self, int fd) {
+    int timeout_ms = 0;
+    socklen_t size = sizeof(timeout_ms);
+    return getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, &size) == 0 &&
+           timeout_ms == self->keepalive_timeout_ms;
+}
+
+// Returns -1 unless exactly one socket has the tag.
+static int find_socket(const struct lc_meter *self) {
+    DIR *dir = opendir("/proc/self/fd");
+    if (dir == NULL) { return -1; }
+    int found = -1;
+    int count = 0;
+    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
+        const int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (entry->d_name[0] != '.' && has_tag(self, fd)) {
+            found = fd;
+            count++;
+        }
+    }
+    (void)closedir(dir);
+    return count == 1 ? found : -1;
+}
+
+// Returns the total of the established connection, or 0 if it is unknown.
+static uint64_t lc_meter_read(struct lc_meter *self) {
+    if (!self->has_searched) { self->fd = find_socket(self); }
+    self->has_searched = true;
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (has_tag(self, self->fd)) {
+        (void)getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+    }
+    return info.tcpi_bytes_received;
+}
+
+// --- The link ---
 
 enum {
     LC_CHANNEL_ARGS_MAX = 20,
@@ -142,7 +207,7 @@ static void lc_renew(struct lc_link *self) {
     };
     lc_forget_connection(self);
     if (self->channel != NULL) { grpc_channel_destroy(self->channel); }
-    lc__meter_init(&self->meter, LC_KEEPALIVE_TIMEOUT_MS);
+    lc_meter_init(&self->meter, LC_KEEPALIVE_TIMEOUT_MS);
     self->channel = lc_channel_create(self);
     for (uint32_t i = 0; i < LC_ROUTE_COUNT; i++) {
         self->handles[i] = grpc_channel_register_call(self->channel, paths[i], NULL, NULL);
@@ -325,7 +390,7 @@ uint32_t lc__link_node(const struct lc_link *self) {
 uint64_t lc__link_received(struct lc_link *self) {
     (void)pthread_mutex_lock(&self->mu);
     const bool is_connected = self->greeting.verdict == LC_VERDICT_OURS;
-    const uint64_t size = is_connected ? lc__meter_read(&self->meter) : 0;
+    const uint64_t size = is_connected ? lc_meter_read(&self->meter) : 0;
     (void)pthread_mutex_unlock(&self->mu);
     return size;
 }

@@ -1,17 +1,162 @@
 // SPDX-License-Identifier: Apache-2.0
-// link.h - the way to one node: a channel that is replaced when certificates change or the node
-//          changes between plain text and TLS, and the cause when the node cannot be connected.
-// Invariants: a link with certificates is plain only by `prefer`, after the node has answered in
-//             plain text; a plain channel has no token. Calls outlive the channel they began on.
-//             A link is READY only once its connection has been greeted.
-// Ownership:  owns its channel and the thread of its probe; the credentials outlive it.
-// Thread:     any, also with the client's mutex held, but for what waits.
-// See:        api/client/README.md "TLS and tokens"
+// link.h - the connection to one node. Its channel is replaced when certificates change, or when
+// the node switches between plaintext and TLS.
+// See:        api/client/README.md "TLS and tokens", "One cluster" and "Choosing a node"
 #pragma once
 
-#include "api/client/credentials.h"
+#include "api/client/call.h"
+#include "api/client/lightcone.h"
+#include "dataplane/base/bytes.h"
+#include "dataplane/tls/tls_set.h"
 
 #include <grpc/grpc.h>
+
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+// --- The ID of the first cluster that the client reached ---
+// Invariants: once known, the ID never changes.
+// Ownership:  reference-counted; it must outlive the calls that it has opened.
+// Thread:     any.
+
+enum { LC_CLUSTER_ID_SIZE = 16 };
+#define LC_FOREIGN "the node belongs to another cluster than the one that was reached first"
+
+struct lc_cluster;
+
+// Returns a new cluster, or the one of lc_share_cluster.
+struct lc_cluster *lc__cluster_acquire(void);
+void lc__cluster_release(struct lc_cluster *self);
+// Returns false if a node with this ID belongs to another cluster. Adopts the first ID. An empty
+// one, from a node that has not joined, is admitted.
+bool lc__cluster_admits(struct lc_cluster *self, struct slice id);
+// Returns the operation that opens a call, with `lightcone-cluster` if the ID is known.
+grpc_op lc__cluster_open(struct lc_cluster *self);
+
+// --- Certificates and token ---
+// Invariants: with a folder there is always a checked set; files that fail the check are ignored.
+// Ownership:  owns its copies of both texts, and a reference to the latest set.
+// Thread:     any; `mu` guards `set`, `stamps` and `rejected_s`.
+
+enum { LC_TOKEN_SIZE = 256, LC_FILE_COUNT = 7 };
+
+// Changes whenever a file does.
+struct lc_stamp {
+    uint64_t inode;
+    int64_t size;
+    int64_t changed_ns;
+};
+
+struct lc_credentials {
+    char dir[PATH_MAX];  // empty = plain text
+    bool prefer;         // plain text where a node speaks no TLS
+    char token[LC_TOKEN_SIZE];
+    struct lc_cluster *cluster;
+    pthread_mutex_t mu;
+    struct tls_set *set;
+    struct lc_stamp stamps[LC_FILE_COUNT];
+    int64_t rejected_s;    // when the files with these stamps last failed the check, or 0
+    atomic_uint refusals;  // counts UNAUTHENTICATED errors
+};
+
+// Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.
+NODISCARD enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
+                                           const char *token, struct err *err);
+void lc__credentials_deinit(struct lc_credentials *self);
+// Returns a reference to the latest good set, after reading files that have changed. NULL without
+// a folder.
+struct tls_set *lc__credentials_set(struct lc_credentials *self);
+
+// --- Resolving a DNS name to all its addresses, on a detached thread ---
+// Invariants: a lookup that is abandoned frees itself when the resolver returns.
+// Ownership:  the caller owns a lookup until lc__lookup_release.
+// Thread:     any.
+
+enum { LC_NUMERIC_ADDRESS_SIZE = 80 };
+
+struct lc_addresses {
+    char items[LC_ADDRESSES_MAX][LC_NUMERIC_ADDRESS_SIZE];
+    uint32_t count;
+};
+
+struct lc_lookup;
+
+// Returns whether the host of "host:port" is a name rather than an IP address.
+bool lc__is_name(const char *address);
+struct lc_lookup *lc__lookup_start(const char *address);
+// Returns NULL until the lookup has ended. The list is empty unless there are several addresses.
+const struct lc_addresses *lc__lookup_result(const struct lc_lookup *self);
+// NULL is allowed.
+void lc__lookup_release(struct lc_lookup *self);
+
+// --- Diagnosing a failed connection with short test connections, since gRPC gives no cause ---
+// Invariants: a finding other than ABSENT and SILENT rests on what the node sent, never on a closed
+//             connection alone. No call and no token is sent.
+// Ownership:  borrows all that it is given.
+// Thread:     any that blocks SIGPIPE; waits for up to three seconds, and for the name's lookup.
+
+enum lc_finding {
+    LC_FOUND_ABSENT,     // nothing listens, or nothing that speaks gRPC
+    LC_FOUND_SILENT,     // the time ran out
+    LC_FOUND_PLAIN,      // the node speaks plain text
+    LC_FOUND_TLS,        // it speaks TLS, and with a set: both ends accept each other
+    LC_FOUND_UNTRUSTED,  // the set does not accept its certificate
+    LC_FOUND_REFUSED,    // it does not accept the set's certificate
+};
+
+struct lc_probe {
+    const char *address;
+    const struct tls_set *set;  // NULL = find out only whether the node speaks TLS
+    int stop_fd;                // ends the probe when it is readable
+};
+
+// Returns the addresses of "host:port" or "[host]:port", or NULL. Free them with freeaddrinfo.
+struct addrinfo *lc__resolve(const char *address);
+// Sets `why` with UNTRUSTED and REFUSED, to a sentence that goes behind the address.
+enum lc_finding lc__probe(const struct lc_probe *probe, struct err *why);
+
+// --- The greeting: a non-blocking check that a connection leads to the client's cluster ---
+// Invariants: the verdict is for one connection, so the owner resets it when that ends.
+// Ownership:  owns its call and completion queue. All zero is the initial state.
+// Thread:     guarded by the link's mutex.
+
+enum lc_verdict {
+    LC_VERDICT_PENDING,
+    LC_VERDICT_OURS,
+    LC_VERDICT_FOREIGN,
+    LC_VERDICT_FAILED,  // the node did not answer
+};
+
+struct lc_greeting {
+    // Read-only.
+    enum lc_verdict verdict;
+    uint32_t node;  // 0 = not known
+    bool serving;
+    uint64_t began_ns;
+    // Private.
+    uint32_t step;
+    uint64_t again_ns;  // when to greet again; UINT64_MAX = never
+    grpc_completion_queue *cq;
+    grpc_call *call;
+    grpc_byte_buffer *out;
+    grpc_byte_buffer *in;
+    struct lc_ending ending;
+};
+
+// Starts or continues the greeting on a READY channel. Returns true when it has a new verdict.
+bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel, struct lc_cluster *cluster);
+void lc__greeting_reset(struct lc_greeting *self);
+
+// Returns whether a response, which may be NULL, is HealthCheckResponse{status: SERVING}.
+bool lc__is_serving(grpc_byte_buffer *response);
+
+// --- The link ---
+// Invariants: a link with certificates is plain only by `prefer`, after the node has answered in
+//             plain text; a plain channel has no token. Calls outlive the channel they began on. A
+//             link is READY only once its connection has been greeted.
+// Ownership:  owns its channel and the thread of its probe; the credentials outlive it.
+// Thread:     any, also with the client's mutex held, but for what waits.
 
 struct lc_link;
 

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // getaddrinfo has no timeout and cannot be canceled, so the thread is detached.
-#include "api/client/lookup.h"
-
 #include "api/client/client_internal.h"
-#include "api/client/probe.h"
+#include "api/client/link.h"
 #include "dataplane/base/mem.h"
 
 #include <netdb.h>

@@ -3,8 +3,8 @@
 // client's mutex, so none is freed. In a full table, a new address takes over the node of the one
 // that left the map first.
 #include "api/client/client_internal.h"
-#include "api/client/lookup.h"
-#include "api/client/standby.h"
+#include "api/client/failover.h"
+#include "api/client/link.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

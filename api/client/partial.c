@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A partial read is a blocking call to any reachable node. Routing by key would favor the leader of
 // a shard that may be down.
-#include "api/client/partial.h"
-
+#include "api/client/call.h"
 #include "api/client/homes.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/mem.h"

@@ -2,9 +2,8 @@
 // Each connection goes as far as the node's first frame of HTTP/2. A node that refuses a
 // certificate closes the connection without an alert, just as one that stops. So a refusal is:
 // closed twice with the certificate, and served after each time without it.
-#include "api/client/probe.h"
-
 #include "api/client/client_internal.h"
+#include "api/client/link.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>

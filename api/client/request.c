@@ -14,7 +14,6 @@
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/stale.h"
-#include "api/client/standby.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

@@ -3,14 +3,13 @@
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
 // and in order, though from snapshots of different pages. A short scan may get its first page from
 // a shared stream, and then continues in the same way.
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
-#include "api/client/partial.h"
-#include "api/client/shared.h"
 #include "api/client/stale.h"
-#include "api/client/standby.h"
+#include "api/client/stream.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"

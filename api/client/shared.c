@@ -6,9 +6,8 @@
 //
 // Only the client's thread frees a stream. Callers block, so each holds at most one item and one
 // reply. The items that abandon transactions are bounded by what a stream accepts before retiring.
-#include "api/client/shared.h"
-
 #include "api/client/failover.h"
+#include "api/client/stream.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A healthy client does none of this: gRPC resolves a name, and one connection is enough.
-#include "api/client/standby.h"
-
-#include "api/client/lookup.h"
+#include "api/client/failover.h"
+#include "api/client/link.h"
 
 enum { CONNECTS_PER_TICK = 3 };
 static const uint64_t CHECK_INTERVAL_NS = UINT64_C(1000000000);

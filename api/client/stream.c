@@ -8,7 +8,6 @@
 #include "api/client/stream.h"
 
 #include "api/client/failover.h"
-#include "api/client/shared.h"
 #include "api/client/stale.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"

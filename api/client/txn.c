@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Transactions step by step: what the caller asks for, as messages of the stream and back.
+#include "api/client/call.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
 #include "api/client/txn_internal.h"
-#include "api/client/warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

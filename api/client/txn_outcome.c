@@ -6,8 +6,8 @@
 //         \        -> no answer -> TxnStatus, then settle -> known      done
 //          \                                              -> settled    another id, again
 //           -> error -> as the commit's; a status of the body's own     done
+#include "api/client/failover.h"
 #include "api/client/homes.h"
-#include "api/client/standby.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

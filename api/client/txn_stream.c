@@ -7,8 +7,8 @@
 // The stream ends before the deadline, so that there is time left to ask another node what became
 // of a commit when this one is silent.
 #include "api/client/failover.h"
-#include "api/client/shared.h"
 #include "api/client/stale.h"
+#include "api/client/stream.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

@@ -3,8 +3,7 @@
 // kind in both modes. All six operations go in one batch: one completion a call.
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
-#include "api/client/greeting.h"
-#include "api/client/standby.h"
+#include "api/client/link.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/client/warning.h"
-
+#include "api/client/call.h"
 #include "api/client/lightcone_time.h"
 #include "api/client/lightcone_warning.h"
 #include "dataplane/hlc/hlc.h"

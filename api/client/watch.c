@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds changes back until they are resolved: those of a stream that breaks come again in the next.
+#include "api/client/call.h"
 #include "api/client/follow.h"
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
-#include "api/client/warning.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/mem.h"
 

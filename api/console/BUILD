@@ -14,7 +14,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         ":console_files",
-        "//api/http:listen",
+        "//api/http",
         "//dataplane/base",
         "//deploy/bazel/sys:microhttpd",
         "//deploy/bazel/sys:openssl",

@@ -5,7 +5,7 @@
 #include "api/console/console.h"
 
 #include "api/console/console_files.embed.h"
-#include "api/http/listen.h"
+#include "api/http/http.h"
 #include "dataplane/base/mem.h"
 
 #include <microhttpd.h>

@@ -4,14 +4,13 @@ lightcone_cc_library(
     name = "daemon",
     srcs = [
         "daemon.c",
-        "listeners.c",
-        "listeners.h",
         "monitor.c",
         "monitor.h",
     ],
     hdrs = ["daemon.h"],
     visibility = ["//visibility:public"],
     deps = [
+        ":os",
         ":process",
         "//api/access",
         "//api/admin",
@@ -42,29 +41,28 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
 )
 
+# allocator.c and crash.c affect the whole process, so only lightconed links them.
 lightcone_cc_library(
-    name = "notify",
-    srcs = ["notify.c"],
-    hdrs = ["notify.h"],
-    deps = ["//dataplane/obs"],
-)
-
-lightcone_cc_library(
-    name = "cgroup",
-    srcs = ["cgroup.c"],
-    hdrs = ["cgroup.h"],
-    deps = ["//dataplane/base"],
+    name = "os",
+    srcs = [
+        "cgroup.c",
+        "listeners.c",
+        "notify.c",
+    ],
+    hdrs = ["os.h"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//dataplane/transport",
+    ],
 )
 
 lightcone_cc_binary(
     name = "lightconed",
     srcs = [
         "allocator.c",
-        "allocator.h",
         "certificates.c",
-        "certificates.h",
         "crash.c",
-        "crash.h",
         "main.c",
         "settings.c",
         "settings.h",
@@ -73,9 +71,8 @@ lightcone_cc_binary(
     ],
     visibility = ["//visibility:public"],
     deps = [
-        ":cgroup",
         ":daemon",
-        ":notify",
+        ":os",
         ":process",
         "//api/diagnostics:retained_log",
         "//api/node:config",

@@ -6,8 +6,7 @@
 //
 // Smaller blocks share two arenas, since any thread may fill the block cache, and each arena keeps
 // the metadata of its own peak. Threads cache only small objects, since idle ones never free them.
-#include "api/daemon/allocator.h"
-
+#include "api/daemon/os.h"
 #include "dataplane/base/mem.h"
 
 #include <dlfcn.h>

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/daemon/certificates.h"
-
+#include "api/daemon/settings.h"
 #include "api/rpc/core_init.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // /proc/self/cgroup has the process's path within each hierarchy. /proc/self/mountinfo says where
 // the hierarchy is mounted, and which subtree of it: a container often sees only its own.
-#include "api/daemon/cgroup.h"
-
+#include "api/daemon/os.h"
 #include "dataplane/base/minmax.h"
 
 #include <ctype.h>

@@ -2,9 +2,8 @@
 // The failing thread may hold any lock, including those of the allocator and the dynamic linker. So
 // the modules are listed at startup, and frames are logged as offsets for addr2line. Before glibc
 // 2.35 the unwinder itself takes a lock; the alarm covers that, and a disk that does not respond.
-#include "api/daemon/crash.h"
-
-#include "api/diagnostics/retained_log.h"
+#include "api/daemon/os.h"
+#include "api/diagnostics/diagnostics.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"
 #include "dataplane/obs/log_output.h"

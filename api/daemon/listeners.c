@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // gRPC reports only its port. It may bind several addresses for a name, and widens 0.0.0.0 to [::],
 // so the addresses have to come from the sockets.
-#include "api/daemon/listeners.h"
-
+#include "api/daemon/os.h"
 #include "dataplane/obs/log.h"
 
 #include <dirent.h>

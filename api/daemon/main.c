@@ -4,14 +4,12 @@
 // SIGTERM, SIGINT and SIGHUP are blocked in every thread and taken by the main thread (watch.c), so
 // that what they do is ordinary code.
 
-#include "api/daemon/allocator.h"
-#include "api/daemon/crash.h"
 #include "api/daemon/daemon.h"
-#include "api/daemon/notify.h"
+#include "api/daemon/os.h"
 #include "api/daemon/process.h"
 #include "api/daemon/settings.h"
 #include "api/daemon/watch.h"
-#include "api/diagnostics/retained_log.h"
+#include "api/diagnostics/diagnostics.h"
 #include "api/node/config.h"
 #include "api/rpc/rpc.h"
 #include "dataplane/base/assert.h"

@@ -4,8 +4,7 @@
 
 #include "api/daemon/process.h"
 #include "api/http/http.h"
-#include "api/node/node_metrics.h"
-#include "api/node/node_verdict.h"
+#include "api/node/node_monitor.h"
 #include "api/rpc/admission.h"
 #include "api/rpc/core_init.h"
 #include "controlplane/node/health/node_health.h"

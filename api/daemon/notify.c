@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The protocol is one datagram to a Unix socket, which is too little to link libsystemd for.
-#include "api/daemon/notify.h"
-
+#include "api/daemon/os.h"
 #include "dataplane/obs/log.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/daemon/settings.h"
 
-#include "api/daemon/cgroup.h"
+#include "api/daemon/os.h"
 #include "api/rpc/rpc.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

@@ -6,7 +6,6 @@
 // See:        docs/how-to/deploy.md, "Signals"; tests/e2e/process_test.py
 #pragma once
 
-#include "api/daemon/certificates.h"
 #include "api/daemon/daemon.h"
 #include "api/daemon/settings.h"
 

@@ -6,8 +6,8 @@
 // See:        api/data/README.md
 #pragma once
 
+#include "api/data/answers.h"
 #include "api/data/data_internal.h"
-#include "api/data/settle.h"
 #include "api/proto/lightcone.fields.h"
 
 enum {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the handlers of the service share.
 #include "api/data/data_internal.h"
-#include "api/rpc/metadata.h"
+#include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -7,11 +7,11 @@
 // See:        api/data/README.md
 #pragma once
 
-#include "api/access/access_view.h"
+#include "api/access/access.h"
+#include "api/data/answers.h"
 #include "api/data/data.h"
 #include "api/data/records.h"
-#include "api/data/slow.h"
-#include "api/homes/home_wire.h"
+#include "api/homes/homes.h"
 #include "api/rpc/admission.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_merge.h"

@@ -4,7 +4,7 @@
 // empty mutations end at the ten-thousand-and-first. Unknown fields are passed over; a repeated
 // singular field counts by its last occurrence, as protobuf has it.
 #include "api/data/data_internal.h"
-#include "api/data/partial.h"
+#include "api/data/scan.h"
 #include "dataplane/base/assert.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Commits, and what transactions have in common with them: mutations and conditions, field by field
 // from the wire. Each costs memory only after it was counted.
-#include "api/access/access_stamp.h"
+#include "api/access/access.h"
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

@@ -2,7 +2,7 @@
 // The parts that all requests have: a keyspace, keys behind its prefix, transaction ids. Texts name
 // the bound; keys themselves are never repeated in them.
 #include "api/data/data_internal.h"
-#include "api/data/partial.h"
+#include "api/data/scan.h"
 #include "dataplane/base/assert.h"
 
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Scans, from the wire into the command that reads one page.
 #include "api/data/data_internal.h"
-#include "api/data/partial.h"
+#include "api/data/scan.h"
 #include "dataplane/shard/shard_home.h"
 #include "dataplane/shard/shard_keyspace.h"
 

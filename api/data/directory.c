@@ -2,7 +2,7 @@
 // Sorted arrays: there are few keyspaces, they change rarely, and requests name them all the time.
 #include "api/data/directory.h"
 
-#include "api/homes/home_wire.h"
+#include "api/homes/homes.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

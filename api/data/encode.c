@@ -2,7 +2,7 @@
 // Answers of Data, from the gateway's result straight to the wire. On the loop, so nothing here
 // allocates beyond the buffer that is kept.
 #include "api/data/data_internal.h"
-#include "api/data/partial.h"
+#include "api/data/scan.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_records.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The token lets a client resume a scan on another node. The timestamp alone would not do: a shard
 // that had no say in it may hold acknowledged writes above it.
-#include "api/data/partial.h"
-
+#include "api/data/scan.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 #include "txn/gateway/gateway_partial.h"

@@ -17,9 +17,9 @@
 //
 // Encoding and sending a MiB takes a millisecond, so a job does that for large pages. Meanwhile
 // the loop only notes what it hears: that the next page is wanted, or that the client went away.
+#include "api/data/scan.h"
+
 #include "api/data/data_internal.h"
-#include "api/data/partial.h"
-#include "api/data/scan_cursor.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"

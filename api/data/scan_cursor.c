@@ -3,8 +3,7 @@
 //   slice partial token | u64 checksum, seeded with the request
 //
 // The checksum catches mistakes. It is no secret, so every field is validated as well.
-#include "api/data/scan_cursor.h"
-
+#include "api/data/scan.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/checksum.h"
 

@@ -3,8 +3,8 @@
 //
 // The steps reuse the caller's call, so gateway_cancel works throughout. Any shard of the
 // transaction will do: the gateway first asks all others, and this one then rejects the id.
-#include "api/data/settle.h"
-
+#include "api/data/answers.h"
+#include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "txn/command/command_records.h"

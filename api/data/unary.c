@@ -4,8 +4,8 @@
 // encoded command stays in the call until it is released. A client that goes away is not noticed
 // before the reply (that would cost each call a second trip through the core); its deadline bounds
 // what it leaves behind.
+#include "api/data/answers.h"
 #include "api/data/data_internal.h"
-#include "api/data/settle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "txn/gateway/gateway_share.h"

@@ -4,15 +4,10 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "retained_log",
     srcs = [
-        "log_buffer.c",
         "log_files.c",
         "retained_log.c",
     ],
-    hdrs = [
-        "log_buffer.h",
-        "log_files.h",
-        "retained_log.h",
-    ],
+    hdrs = ["diagnostics.h"],
     visibility = ["//api/daemon:__pkg__"],
     deps = [
         "//dataplane/base",

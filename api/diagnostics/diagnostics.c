@@ -2,8 +2,10 @@
 // These calls are rare and may wait for the disk, so each gets a thread instead of sharing a queue.
 #include "api/diagnostics/diagnostics.h"
 
+#include "api/node/config.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/rpc/admission.h"
+#include "api/rpc/rpc.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/release.h"

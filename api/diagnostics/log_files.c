@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every call lists the directory, which holds about eight files. Without cached state, a restart, a
 // failed write and an operator who deletes files need no special handling.
-#include "api/diagnostics/log_files.h"
-
+#include "api/diagnostics/diagnostics.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 

@@ -2,7 +2,7 @@
 // The Cluster, Maintenance and Auth services, which describe the nodes rather than the keys.
 #include "api/access/access.h"
 #include "api/etcd/etcd_server_internal.h"
-#include "api/node/node_metrics.h"
+#include "api/node/node_monitor.h"
 #include "api/rpc/nested.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/mem.h"

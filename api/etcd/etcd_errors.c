@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // etcd's clients decide by an error's exact text whether to log in again or to retry.
-#include "api/access/access_caller.h"
+#include "api/access/access.h"
 #include "api/etcd/etcd_server_internal.h"
-#include "api/rpc/metadata.h"
-#include "api/rpc/peer.h"
+#include "api/rpc/admission.h"
 
 struct rpc_error etcd__rpc_error(const struct etcd_error *error) {
     struct rpc_error result = {STATUS_IO, .message = slice_from_string(error->text)};

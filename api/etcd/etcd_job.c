@@ -3,13 +3,11 @@
 //
 // Lock and Campaign are registered as server streams, which look the same on the wire. That way
 // they notice a client that leaves, a revoked grant and a shutdown.
-#include "api/access/access_stamp.h"
-#include "api/access/access_view.h"
+#include "api/access/access.h"
 #include "api/etcd/etcd_decode.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/node/node.h"
 #include "api/rpc/admission.h"
-#include "api/rpc/metadata.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"
 #include "txn/etcd/etcd_lease.h"

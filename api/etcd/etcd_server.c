@@ -8,7 +8,7 @@
 #include "api/etcd/json_server.h"
 #include "api/node/node.h"
 #include "api/rpc/admission.h"
-#include "api/rpc/listener.h"
+#include "api/rpc/setup.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"

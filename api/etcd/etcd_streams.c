@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Flow control and grants of a stream. While its client is behind, no more requests are read
 // either, since each may cause a response.
-#include "api/access/access_caller.h"
-#include "api/access/access_view.h"
+#include "api/access/access.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/rpc/admission.h"
 

@@ -5,7 +5,7 @@
 
 #include "api/etcd/json_internal.h"
 #include "api/http/http.h"
-#include "api/rpc/listener.h"
+#include "api/rpc/setup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

@@ -6,7 +6,7 @@
 // See:        tests/cluster/etcd/access_test.py
 #pragma once
 
-#include "api/rpc/bridge.h"
+#include "api/rpc/nested.h"
 #include "dataplane/tls/tls_keeper.h"
 
 struct json_credentials;

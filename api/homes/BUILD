@@ -4,7 +4,7 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 lightcone_cc_library(
     name = "home_wire",
     srcs = ["home_wire.c"],
-    hdrs = ["home_wire.h"],
+    hdrs = ["homes.h"],
     visibility = ["//visibility:public"],
     deps = [
         "//api/proto:wire",
@@ -17,7 +17,7 @@ lightcone_cc_library(
 lightcone_cc_library(
     name = "home_lookup",
     srcs = ["home_lookup.c"],
-    hdrs = ["home_lookup.h"],
+    hdrs = ["homes.h"],
     visibility = ["//visibility:public"],
     deps = [
         ":home_wire",

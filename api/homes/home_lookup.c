@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Distances are rounded, so that jitter rarely gives two clients of one node different homes.
-#include "api/homes/home_lookup.h"
-
+#include "api/homes/homes.h"
+#include "api/node/node.h"
+#include "api/rpc/rpc.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/node/node_core.h"
 #include "dataplane/base/checksum.h"

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/homes/home_wire.h"
-
+#include "api/homes/homes.h"
 #include "api/proto/lightcone.fields.h"
 #include "dataplane/base/assert.h"
 

@@ -3,7 +3,6 @@
 // One byte a second would keep a connection for ever, and four addresses could starve the probes.
 #include "api/http/http.h"
 
-#include "api/http/listen.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"

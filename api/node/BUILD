@@ -103,34 +103,22 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "node",
-    srcs = [
-        "node.c",
-        "node_bootstrap.c",
-        "node_buffer.c",
-        "node_consent.c",
-        "node_events.c",
-        "node_events.h",
-        "node_flush.c",
-        "node_found.c",
-        "node_internal.h",
-        "node_log.c",
-        "node_metrics.c",
-        "node_peers.c",
-        "node_roster.c",
-        "node_reads.c",
-        "node_rebuild_store.c",
-        "node_repair.c",
-        "node_revoked.c",
-        "node_rewrite.c",
-        "node_space.c",
-        "node_sweep.c",
-        "node_verdict.c",
-    ],
+    srcs = glob(
+        [
+            "node*.c",
+            "node_internal.h",
+        ],
+        exclude = [
+            "node_address.c",
+            "node_mark.c",
+            "node_origin.c",
+            "node_room.c",
+        ],
+    ),
     hdrs = [
         "node.h",
-        "node_metrics.h",
+        "node_monitor.h",
         "node_rewrite.h",
-        "node_verdict.h",
     ],
     visibility = ["//visibility:public"],
     deps = [
@@ -162,15 +150,10 @@ lightcone_cc_library(
 # The settings of a node from YAML.
 lightcone_cc_library(
     name = "config",
-    srcs = [
-        "config.c",
+    srcs = glob([
+        "config*.c",
         "config_internal.h",
-        "config_lint.c",
-        "config_memory.c",
-        "config_reload.c",
-        "config_schema.c",
-        "config_values.c",
-    ],
+    ]),
     hdrs = ["config.h"],
     visibility = ["//visibility:public"],
     deps = [

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // All durations come from the monotonic clock, so they hold across a step of the wall clock.
-#include "api/node/node_events.h"
-
+#include "api/node/node_monitor.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_detour.h"

@@ -8,8 +8,8 @@
 
 #include "api/node/identity.h"
 #include "api/node/node.h"
-#include "api/node/node_events.h"
 #include "api/node/node_mark.h"
+#include "api/node/node_monitor.h"
 #include "api/node/node_origin.h"
 #include "api/node/node_room.h"
 #include "controlplane/node/node_schedule.h"

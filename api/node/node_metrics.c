@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parts that keep statistics of their own are read here, so that their hot paths count once.
-#include "api/node/node_metrics.h"
-
 #include "api/node/node_internal.h"
-#include "api/node/node_verdict.h"
+#include "api/node/node_monitor.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_detour.h"

@@ -3,9 +3,8 @@
 // nearly the same verdict. What only one node can know, such as its certificate, is in its own
 // verdict alone: the CLI and the alert take the worst of all nodes. A finding has the same text
 // wherever it is made, which lets the CLI drop duplicates.
-#include "api/node/node_verdict.h"
-
 #include "api/node/node_internal.h"
+#include "api/node/node_monitor.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/health/node_health.h"

@@ -2,7 +2,6 @@
 // The pools are fair_pools behind one mutex, under which no other is taken.
 #include "api/rpc/admission.h"
 
-#include "api/rpc/peer.h"
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"

@@ -2,11 +2,10 @@
 // An address can come to mean another cluster at any time, even on an open connection to a proxy.
 // So each call names its cluster, and the check is made here, where all calls pass. The refusal is
 // UNAVAILABLE because another of the client's addresses may still be right.
-#include "api/rpc/cluster.h"
-
 #include "api/proto/lightcone.fields.h"
-#include "api/rpc/metadata.h"
+#include "api/rpc/admission.h"
 #include "api/rpc/rpc_internal.h"
+#include "api/rpc/setup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/obs/metrics.h"

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A symbol lookup cannot tell whether a library binds its calls internally, so a temporary server
 // receives one real message. The client is a plain socket: a gRPC channel would run the hooks too.
-#include "api/rpc/hooks.h"
-
 #include "api/rpc/rpc_internal.h"
+#include "api/rpc/setup.h"
 #include "dataplane/loop/clock.h"
 
 #include <grpc/grpc_security.h>

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each listener is a grpc_server on the same completion queues. With pollers of their own, the two
 // would hand gRPC's single epoll set back and forth, which slows down the calls of both.
-#include "api/rpc/listener.h"
-
 #include "api/rpc/rpc_internal.h"
+#include "api/rpc/setup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/transport/transport_address.h"
 

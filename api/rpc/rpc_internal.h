@@ -8,11 +8,8 @@
 #pragma once
 
 #include "api/rpc/admission.h"
-#include "api/rpc/bridge.h"
-#include "api/rpc/cluster.h"
-#include "api/rpc/gate.h"
-#include "api/rpc/listener.h"
 #include "api/rpc/nested.h"
+#include "api/rpc/setup.h"
 
 #include <grpc/grpc.h>
 #include <protobuf-c/protobuf-c.h>
@@ -274,7 +271,7 @@ void rpc__enqueue(struct rpc_call *call, struct buf *message);
 bool rpc__dequeue(struct rpc_call *call, struct buf *out_message);
 void rpc__drop_queue(struct rpc_call *call);
 
-// bridge.c
+// nested.c, for bridged calls
 void rpc__bridge_destroy(struct rpc_call *call);
 
 // pool.c: calls and their memory.

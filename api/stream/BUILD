@@ -14,16 +14,13 @@ lightcone_cc_library(
 
 lightcone_cc_library(
     name = "stream",
-    srcs = [
-        "effect_wire.c",
-        "stream.c",
-        "stream_internal.h",
-        "stream_lock.c",
-        "stream_rows.c",
-        "stream_rows.h",
-        "stream_subscribe.c",
-        "stream_watch.c",
-    ],
+    srcs = glob(
+        [
+            "*.c",
+            "stream_*.h",
+        ],
+        exclude = ["lock_wait.c"],
+    ),
     hdrs = [
         "effect_wire.h",
         "stream.h",

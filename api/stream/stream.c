@@ -2,7 +2,7 @@
 // Pollers set bits, and the first one posts the stream's task. A beat each second sends a sign of
 // life, by which a client tells a frozen node from a quiet one.
 #include "api/data/answers.h"
-#include "api/homes/home_lookup.h"
+#include "api/homes/homes.h"
 #include "api/stream/stream_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_removal.h"

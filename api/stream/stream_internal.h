@@ -7,7 +7,7 @@
 // See:        api/stream/README.md
 #pragma once
 
-#include "api/access/access_view.h"
+#include "api/access/access.h"
 #include "api/rpc/admission.h"
 #include "api/stream/stream.h"
 #include "controlplane/node/node_core.h"

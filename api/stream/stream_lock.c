@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data.Acquire and Data.Observe: performs the steps of lock_wait.h, one gateway call at a time.
 // Acquire runs as a stream of one message, so that its wait can be ended like any stream.
-#include "api/access/access_stamp.h"
+#include "api/access/access.h"
 #include "api/data/answers.h"
 #include "api/proto/lightcone.fields.h"
 #include "api/stream/lock_wait.h"

@@ -4,7 +4,7 @@
 // With `initial`, the watch opens first, so that replicas buffer its changes during the scan. The
 // scan takes its own, later snapshot, because the origin may precede an acknowledged write.
 #include "api/data/records.h"
-#include "api/homes/home_wire.h"
+#include "api/homes/homes.h"
 #include "api/stream/stream_internal.h"
 #include "api/stream/stream_rows.h"
 #include "controlplane/catalog/catalog_homes.h"

@@ -70,7 +70,7 @@ uint64_t operations_left_ms(const struct operations *self, const struct catalog_
 // Counts the shards that violate the placement policy of their keyspace.
 // Invariants: a violation counts whether or not it can be repaired; deleted keyspaces have none.
 // Ownership:  the caller owns the struct, which begins zeroed.
-// See:        api/node/node_verdict.h; tests/cluster/monitoring/cluster_status_test.py
+// See:        api/node/node_monitor.h; tests/cluster/monitoring/cluster_status_test.py
 
 struct operations_violations {
     uint32_t count;

@@ -2,7 +2,7 @@
 // Requests of clients from their protobuf bytes on. What the Data service lets through must be a
 // command that every replica takes.
 #include "api/data/data_internal.h"
-#include "api/data/scan_cursor.h"
+#include "api/data/scan.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/stream/effect_wire.h"
 #include "dataplane/base/checksum.h"

@@ -4,7 +4,6 @@
 // between two grants holds one of them.
 #include "api/access/access_table.h"
 
-#include "api/access/access_held.h"
 #include "dataplane/base/prng.h"
 
 #include <setjmp.h>

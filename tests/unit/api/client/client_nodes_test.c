@@ -2,10 +2,10 @@
 // Which nodes a client uses. It is handed shard maps directly, since it would fetch only
 // ten per second.
 #include "api/client/client_internal.h"
+#include "api/client/failover.h"
 #include "api/client/stale.h"
-#include "api/client/standby.h"
 #include "api/proto/lightcone.pb-c.h"
-#include "api/rpc/cluster.h"
+#include "api/rpc/setup.h"
 #include "tests/unit/api/client/world.h"
 
 #include <poll.h>

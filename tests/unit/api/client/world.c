@@ -2,7 +2,7 @@
 // Small on purpose: what every test of the client needs, nothing of what one of them tests.
 #include "tests/unit/api/client/world.h"
 
-#include "api/rpc/cluster.h"
+#include "api/rpc/setup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -4,14 +4,14 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 lightcone_cc_test(
     name = "notify_test",
     srcs = ["notify_test.c"],
-    deps = ["//api/daemon:notify"],
+    deps = ["//api/daemon:os"],
 )
 
 lightcone_cc_test(
     name = "cgroup_test",
     srcs = ["cgroup_test.c"],
     deps = [
-        "//api/daemon:cgroup",
+        "//api/daemon:os",
         "//tests/unit/storage/engine:scratch_dir",
     ],
 )

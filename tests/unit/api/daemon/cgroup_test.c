@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each test builds /proc/self and the cgroup mounts in a temporary working directory.
-#include "api/daemon/cgroup.h"
-
+#include "api/daemon/os.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <setjmp.h>

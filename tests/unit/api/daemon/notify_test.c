@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The forms of $NOTIFY_SOCKET. tests/release/package runs the node under a real systemd.
-#include "api/daemon/notify.h"
+#include "api/daemon/os.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
 #include "tests/unit/api/data/fake_node.h"
 
 #include "api/proto/lightcone.pb-c.h"
-#include "api/rpc/cluster.h"
+#include "api/rpc/setup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/loop/clock.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lines are numbered, so that a reader can account for each one. Holding the lock of the `events`
 // directory stands in for a hung disk, and a file size limit for a full one.
-#include "api/diagnostics/retained_log.h"
-
+#include "api/diagnostics/diagnostics.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 
 #include <fcntl.h>

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A server with a gate that the test opens and shuts.
-#include "api/rpc/gate.h"
-
+#include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "tests/unit/api/rpc/test_client.h"
 

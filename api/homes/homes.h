@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// home_wire.h - the homes of a keyspace and the concurrent values of a row, as protobuf fields.
-// Invariants: `others` follows the row's value in its message, which liblightcone relies on.
-// Ownership:  values.
-// Thread:     pure.
+// homes.h - active-active keyspaces in responses.
 // See:        api/homes/README.md
 #pragma once
 
 #include "api/proto/wire.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/crdt/crdt.h"
+
+// --- Homes and concurrent values as protobuf fields ---
+// Invariants: `others` follows the row's value in its message, which liblightcone relies on.
+// Thread:     pure.
 
 enum { HOME_NAME_SIZE = 64 };  // holds NAME@REGION
 
@@ -42,3 +43,21 @@ struct slice home_wire_bare_name(struct slice name);
 // Appends one element of `others` to a ReadRow, ScanRow or Change.
 void home_wire_put_other(struct proto_writer *w, const struct crdt_value *other,
                          const char *region);
+
+// --- A keyspace's homes, ordered by distance from this node ---
+// Invariants: the home in the node's region comes first, but initializing homes come last. Nothing
+//             needs a catalog quorum.
+// Ownership:  results are copies.
+// Thread:     the node's loop.
+
+struct node;
+struct rpc_call;
+
+// `keyspace` is any of the homes.
+void home_lookup(struct node *node, uint32_t keyspace, struct home_list *out);
+// Returns a hash that changes when the order of homes may have changed.
+uint64_t home_lookup_distances(struct node *node);
+// Fails a call that used the bare name of that keyspace. The caller has checked its grants.
+void home_lookup_refuse(struct node *node, uint32_t keyspace, struct rpc_call *call);
+// Like node_core_not_found, but lists the homes if the name has the form of one of them.
+enum status home_lookup_not_found(struct node *node, struct slice name, struct err *err);

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// listener.h - a second port of a server, for another API.
+// setup.h - optional steps in setting up a server.
+// See:        api/rpc/README.md; tests/cluster/data/hello_test.py; tests/cluster/node/hooks_test.py
+#pragma once
+
+#include "api/rpc/rpc.h"
+
+// --- A second port, for another API ---
 // Invariants: it has its own methods, certificates and gate. It shares the server's pollers and
 //             pools, and starts and stops with it.
 // Ownership:  the server owns its listeners, and borrows what their configurations point to.
 // Thread:     the server's owner, before rpc_start. Hooks run on any thread.
-// See:        api/rpc/README.md "Other APIs"
-#pragma once
-
-#include "api/rpc/rpc.h"
 
 struct rpc_listener_config {
     const char *address;     // NULL = only bridged calls
@@ -35,3 +37,29 @@ uint16_t rpc_listener_port(const struct rpc_listener *self);
 // Listeners mark their own.
 void rpc_mark_client_port(uint16_t port);
 void rpc_unmark_client_port(uint16_t port);
+
+// --- Announcing the cluster ID, and rejecting calls meant for another cluster ---
+// Invariants: a call with the metadata `lightcone-cluster` reaches neither the gate's `admit` nor a
+//             handler, unless it names this server's cluster. Once set, the cluster never changes.
+// Ownership:  the ID and the region are copied.
+
+enum { RPC_CLUSTER_ID_SIZE = 16, RPC_REGION_SIZE = 128 };
+
+// Registers Data.Hello. Call it before rpc_start.
+void rpc_hello_register(struct rpc_server *server, const char *region);
+// One thread at a time. A repeated call must pass the same values.
+void rpc_cluster_set(struct rpc_server *server, const uint8_t id[RPC_CLUSTER_ID_SIZE],
+                     uint32_t node);
+
+// --- Testing whether the loaded gRPC library calls the functions that this package replaces ---
+// Invariants: the test opens no network port and no file, and counts in no metric.
+// Ownership:  the server is borrowed, for its settings.
+// Thread:     once per process, before any server starts.
+
+struct rpc_hooks {
+    bool is_tested;  // false if the test call failed, so that nothing is known
+    bool uploads;    // uploads.c
+    bool accept;     // accept.c
+};
+
+struct rpc_hooks rpc_hooks_test(const struct rpc_server *server);

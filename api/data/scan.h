@@ -1,14 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-// partial.h - the `partial` option of reads and scans: its fields, and the way of a scan around the
-// ranges that it cannot read.
-// Invariants: each part of a scan's range is either read or reported as missing, once and in order.
-// Ownership:  the caller owns the struct, which begins zeroed, and frees `token`.
-// Thread:     decoding and opening on a poller, the rest on the loop.
-// See:        docs/tutorial/consistency.md; txn/gateway/gateway_partial.h
+// scan.h - resumable and partial scans.
+// See:        api/data/README.md; txn/gateway/gateway_partial.h
 #pragma once
 
 #include "api/data/data_internal.h"
 #include "api/proto/lightcone.fields.h"
+
+// --- Cursors: opaque positions from which any node can resume a scan ---
+// Invariants: a cursor only narrows the range and the limit of its request, so it needs no grant of
+//             its own. It fits one keyspace id, range, direction and limit.
+// Ownership:  a resumed request has views of the cursor.
+// Thread:     pure.
+
+// A page has this much room for the missing ranges of a partial scan.
+enum { DATA_CURSOR_GAPS_SIZE_MAX = 16 << 10 };
+
+// Prepares a decoded request for cursors, and resumes it if it has one. A limit of 0 then means
+// that the scan is complete. INVALID_ARGUMENT, or FAILED_PRECONDITION for another keyspace.
+NODISCARD enum status data__cursor_open(struct data_scan_request *request,
+                                        struct data_refusal *refusal);
+// Writes ScanResponse.cursor for the request's current bounds. `left` is the rest of its limit.
+void data__cursor_put(struct proto_writer *w, const struct data_scan_request *request,
+                      uint64_t left, struct slice partial_token);
+
+// --- The `partial` option of scans and reads, which skips unreachable ranges ---
+// Invariants: each part of a scan's range is either read or reported as missing, once and in order.
+// Ownership:  the caller owns the struct, which begins zeroed, and frees `token`.
+// Thread:     decoding and opening on a poller, the rest on the loop.
 
 // ReadRequest uses the same numbers, and has no token.
 enum {
