@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes all nodes through the phases of a purge (docs/internals/protocols/retention.md).
-#include "api/cli/backup/backup_call.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
-#include "api/cli/session/lookup.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_keyspace.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists and changes the settings of the cluster. The nodes hold the table, so this file knows none.
-#include "api/cli/access_show.h"
+#include "api/cli/access/access_show.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"

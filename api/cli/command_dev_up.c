@@ -3,7 +3,7 @@
 // in the order of their numbers; the first three, which found the cluster, get their ids in that
 // order, later ones in the order in which the catalogue registers them. A step that fails leaves
 // what runs running: `dev up` again goes on from there, `dev down` ends it.
-#include "api/cert/cert.h"
+#include "api/cli/access/cert/cert.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"

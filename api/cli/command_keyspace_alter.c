@@ -2,9 +2,7 @@
 // Changes the policy, the retention, the ttl or the name of a keyspace; the cluster does the rest.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/homes.h"
 #include "api/cli/keyspace_options.h"
-#include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"

@@ -2,13 +2,11 @@
 // Both forms are gathered in one pass over the answer.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/homes.h"
 #include "api/cli/keyspace_options.h"
-#include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
-#include "api/cli/shard_walk.h"
+#include "api/cli/session/shard_walk.h"
 
 #include <inttypes.h>
 

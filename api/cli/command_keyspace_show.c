@@ -2,14 +2,11 @@
 // Everything comes from what one node knows or can reach, so this works while shards are down.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
-#include "api/cli/homes.h"
 #include "api/cli/keyspace_options.h"
-#include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/lifetime.h"
-#include "api/cli/session/lookup.h"
-#include "api/cli/shard_walk.h"
+#include "api/cli/session/shard_walk.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>

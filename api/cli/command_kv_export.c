@@ -4,7 +4,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/output.h"
 #include "api/cli/formats/writer.h"
-#include "api/cli/rescue.h"
+#include "api/cli/recover/recover.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/assert.h"

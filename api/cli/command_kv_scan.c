@@ -2,7 +2,6 @@
 // Rows are printed as they come: a scan may be longer than memory, in JSON too.
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows.h"
 #include "api/cli/session/home.h"

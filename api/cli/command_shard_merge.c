@@ -5,7 +5,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
-#include "api/cli/shard_walk.h"
+#include "api/cli/session/shard_walk.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -13,7 +13,6 @@
 #include "api/cli/session/home.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/session.h"
-#include "api/cli/session/target.h"
 #include "api/cli/statement.h"
 #include "api/cli/write.h"
 #include "api/client/stale.h"

@@ -2,7 +2,6 @@
 // Nodes measure each other only while they share a shard, so some pairs have no measurement.
 #include "api/cli/dev_trips.h"
 
-#include "api/cli/dev/dev_region.h"
 #include "api/cli/dev/dev_relay.h"
 
 enum { TRIPS_MAX = DEV_NODES_MAX * (DEV_NODES_MAX - 1) / 2 };

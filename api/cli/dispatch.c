@@ -11,7 +11,6 @@
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
 #include "api/cli/session/session.h"
-#include "api/cli/session/target.h"
 #include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
 

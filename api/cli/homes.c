@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/homes.h"
-
 #include "api/cli/base/text.h"
 #include "api/cli/keyspace_options.h"
-#include "api/cli/policy.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The node validates a policy, so that the CLI and other clients get the same errors and warnings.
-#include "api/cli/policy.h"
-
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/keyspace_options.h"
+#include "api/cli/session/call.h"
+#include "api/cli/session/fitness.h"
+#include "api/cli/session/shard_walk.h"
 #include "dataplane/base/plural.h"
 
 #include <inttypes.h>
@@ -80,4 +82,105 @@ void policy_print(struct cli *cli, const Lightcone__V1__Policy *policy) {
 const char *policy_mode(const Lightcone__V1__Keyspace *keyspace) {
     if (keyspace->etcd) { return "etcd"; }
     return keyspace->strict ? "strict" : "-";
+}
+
+// --- The catalogue does not record leaders, and a node's hints may be stale, so each shard is asked.
+
+enum { POLL_MS = 200 };
+
+struct waiter {
+    struct cli *cli;
+    const char *regions;
+    const struct wait *limit;
+    bool announced;
+    bool fell_back;       // a leader stays outside the first region
+    uint64_t late_shard;  // at which the deadline passed; 0 = none
+};
+
+// Returns the position of the node's region in the list, or the list's length.
+static uint32_t rank_of(const char *regions, const Lightcone__V1__Node *node) {
+    uint32_t rank = 0;
+    for (; *regions != '\0'; rank++) {
+        const size_t size = strcspn(regions, ",");
+        if (slice_equal(slice_make(regions, size), slice_from_string(node->region))) { break; }
+        regions += size + (regions[size] == ',');
+    }
+    return rank;
+}
+
+// Tells whether the shard has a leader, and no fit voter in a better region.
+static bool is_led_best(struct waiter *self, const Lightcone__V1__NodeListResponse *nodes,
+                        const Lightcone__V1__ShardShowResponse *show) {
+    struct shard_order_nodes voters;
+    shard_order_members(show->shard, LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER, &voters);
+    uint32_t best = UINT32_MAX;
+    uint32_t leader = UINT32_MAX;
+    for (size_t i = 0; i < show->n_replicas; i++) {
+        const Lightcone__V1__ReplicaStatus *replica = show->replicas[i];
+        const Lightcone__V1__Node *node = fitness_find(nodes, replica->node);
+        if (node == NULL || !shard_order_has(&voters, node->id)) { continue; }
+        const uint32_t rank = rank_of(self->regions, node);
+        const bool live = node->state == LIGHTCONE__V1__NODE_STATE__NODE_STATE_LIVE;
+        if (replica->role == LIGHTCONE__V1__RAFT_ROLE__RAFT_ROLE_LEADER) { leader = rank; }
+        if (live && fitness_problem(node) == NULL && rank < best) { best = rank; }
+    }
+    if (leader == UINT32_MAX || leader > best) { return false; }
+    self->fell_back |= leader > 0;
+    return true;
+}
+
+static bool poll_shard(struct waiter *self, uint64_t shard) {
+    struct err err;
+    const size_t mark = arena_mark();
+    const Lightcone__V1__NodeListResponse *nodes = CALL(self->cli->session, NodeList, NULL, &err);
+    const Lightcone__V1__ShardShowResponse *show =
+        nodes != NULL ? shard_order_show(self->cli->session, shard, &err) : NULL;
+    // A shard that is gone has merged into one that was checked before it.
+    const bool done =
+        show != NULL ? is_led_best(self, nodes, show) : err.status == STATUS_NOT_FOUND;
+    arena_release(mark, NULL);
+    return done;
+}
+
+static void wait_for_shard(void *ctx, const Lightcone__V1__Shard *shard) {
+    struct waiter *self = ctx;
+    struct wait wait = wait_start(wait_left_ms(self->limit), POLL_MS);
+    while (self->late_shard == 0 && !poll_shard(self, shard->id)) {
+        if (!self->announced) {
+            cli_warn(self->cli, "waiting: leaders are moving to %s", self->regions);
+        }
+        self->announced = true;
+        if (!wait_again(&wait)) { self->late_shard = shard->id; }
+    }
+}
+
+static bool transfers_are_off(const struct session *session) {
+    const Lightcone__V1__ClusterSettingsResponse *list = CALL(session, ClusterSettings, NULL, NULL);
+    for (size_t i = 0; list != NULL && i < list->n_settings; i++) {
+        if (strcmp(list->settings[i]->name, "leaders") != 0) { continue; }
+        return strcmp(list->settings[i]->value, "off") == 0;
+    }
+    return false;
+}
+
+enum cli_exit policy_wait_for_leaders(struct cli *cli, const Lightcone__V1__Keyspace *keyspace,
+                                      const struct wait *limit) {
+    enum cli_exit exit = session_connect(cli, NULL);
+    if (exit != CLI_OK) { return exit; }
+    struct waiter self = {cli, keyspace->policy->leaders, .limit = limit};
+    struct err err = {0};
+    if (transfers_are_off(cli->session)) {
+        cli_warn(cli, "warning: --leaders has no effect while the `leaders` setting is off");
+    } else if (shard_walk(cli->session, keyspace->name, wait_for_shard, &self, &err) != STATUS_OK) {
+        exit = cli_fail_err(cli, &err, NULL);
+    } else if (self.late_shard != 0) {
+        (void)err_set(&err, STATUS_DEADLINE_EXCEEDED,
+                      "the leader of shard %" PRIu64 " is not in its preferred region yet",
+                      self.late_shard);
+        exit = cli_fail_err(cli, &err, "the policy is set: lightcone cluster status");
+    } else if (self.fell_back) {
+        cli_warn(cli, "warning: leaders stay outside %.*s until it has a healthy voter",
+                 (int)strcspn(self.regions, ","), self.regions);
+    }
+    return exit;
 }

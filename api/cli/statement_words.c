@@ -4,8 +4,8 @@
 // partner.
 #include "api/cli/base/args.h"
 #include "api/cli/base/json_text.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/cli/statement.h"
 
 #include <ctype.h>

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // The Cluster, Maintenance and Auth services, which describe the nodes rather than the keys.
 #include "api/access/access.h"
+#include "api/etcd/core/etcd.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/node/node_monitor.h"
 #include "api/rpc/nested.h"
 #include "controlplane/node/node_skew.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_store.h"
 #include "txn/gateway/gateway_strict.h"
 
 #include <stdio.h>

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks the wire format with an explicit stack.
-#include "api/etcd/etcd_decode.h"
-
+#include "api/etcd/etcd_codec.h"
 #include "api/proto/wire.h"
 
 enum {

@@ -4,13 +4,13 @@
 // Lock and Campaign are registered as server streams, which look the same on the wire. That way
 // they notice a client that leaves, a revoked grant and a shutdown.
 #include "api/access/access.h"
-#include "api/etcd/etcd_decode.h"
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/etcd_codec.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "api/node/node.h"
 #include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"
-#include "txn/etcd/etcd_lease.h"
 
 enum { START = 1, REQUEST = 2, HALF_CLOSED = 4, WRITABLE = 8, DRAINED = 16, CANCELED = 32 };
 

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every method of etcd's v3 API, for both ports.
+#include "api/etcd/core/etcd.h"
 #include "api/etcd/etcd_server_internal.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_lease.h"
-#include "txn/etcd/etcd_lock.h"
-#include "txn/etcd/etcd_watch.h"
 
 #include <string.h>
 

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies the keyspace's rate limits to whole calls. A call is refused before its service sees it,
 // and the service's own reads and retries are free.
+#include "api/etcd/core/etcd.h"
 #include "api/etcd/etcd_server_internal.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_lease.h"
-#include "txn/etcd/etcd_lock.h"
 
 // Calls that release something are free.
 static bool is_free(const struct etcd_method *method) {

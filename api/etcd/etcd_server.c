@@ -3,9 +3,10 @@
 #include "api/etcd/etcd_server.h"
 
 #include "api/access/access.h"
-#include "api/etcd/etcd_decode.h"
+#include "api/etcd/core/etcd_layout.h"
+#include "api/etcd/etcd_codec.h"
 #include "api/etcd/etcd_server_internal.h"
-#include "api/etcd/json_server.h"
+#include "api/etcd/json_internal.h"
 #include "api/node/node.h"
 #include "api/rpc/admission.h"
 #include "api/rpc/setup.h"
@@ -16,7 +17,6 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/shard/shard_keyspace.h"
-#include "txn/etcd/etcd_layout.h"
 
 #include <stdio.h>
 #include <string.h>

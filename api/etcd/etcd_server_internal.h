@@ -6,12 +6,11 @@
 // See:        api/etcd/README.md
 #pragma once
 
+#include "api/etcd/core/etcd.h"
 #include "api/etcd/etcd_server.h"
 #include "api/proto/methods.h"
 #include "api/rpc/rpc.h"
 #include "dataplane/loop/mailbox.h"
-#include "txn/etcd/etcd.h"
-#include "txn/etcd/etcd_error.h"
 #include "txn/gateway/gateway_rate.h"
 
 #define ETCD_TOKEN_HEADER  "token"

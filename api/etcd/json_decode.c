@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Jansson parses. The result is encoded as protobuf, so that both ports hand the same bytes to the
 // same checks.
-#include "api/etcd/etcd_decode.h"
-#include "api/etcd/json_codec.h"
+#include "api/etcd/etcd_codec.h"
 #include "dataplane/base/assert.h"
 
 #include <jansson.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the wire format directly. It already omits default values, and keeps the elements of a
 // repeated field together.
-#include "api/etcd/json_codec.h"
+#include "api/etcd/etcd_codec.h"
 #include "dataplane/base/assert.h"
 
 #include <openssl/evp.h>

@@ -1,18 +1,64 @@
 // SPDX-License-Identifier: Apache-2.0
-// json_internal.h - the connections and requests of the JSON port.
-// Invariants: a connection has a deadline unless it is waiting for its call.
-// Ownership:  an exchange is freed when its call is released, or without one when its request ends.
-// Thread:     the JSON thread, except where marked.
+// json_internal.h - the JSON port.
 // See:        api/etcd/README.md "The JSON port"
 #pragma once
 
 #include "api/etcd/etcd_server_internal.h"
-#include "api/etcd/json_server.h"
-#include "api/etcd/json_tls.h"
+#include "api/rpc/nested.h"
+#include "api/rpc/rpc.h"
+#include "dataplane/tls/tls_keeper.h"
 
 #include <microhttpd.h>
 
 #include <pthread.h>
+
+// --- The HTTP/1.1 port with etcd's JSON API and probes.
+// Invariants: each API request runs as a bridged call of the gRPC listener.
+// Ownership:  it borrows everything in its configuration.
+// Thread:     its owner's. It serves on a thread of its own.
+// See:        tests/cluster/etcd/json_test.py
+
+struct json_server;
+
+struct json_server_config {
+    const char *address;
+    struct tls_keeper *tls;  // that of the listener
+    struct rpc_listener *listener;
+    const char *version;
+    uint32_t calls_max;  // of the node; determines the number of connections
+};
+
+// Binds the address.
+NODISCARD enum status json_server_create(const struct json_server_config *config,
+                                         struct json_server **out, struct err *err);
+uint16_t json_server_port(const struct json_server *self);
+void json_server_start(struct json_server *self);
+// Gives calls a second to end, and cancels the rest. The loop must still run. NULL is allowed.
+void json_server_destroy(struct json_server *self);
+
+// --- The certificates of the JSON port.
+// Invariants: a client certificate names a user only if the gRPC port would accept it too.
+// Ownership:  credentials are counted, so a reload does not disturb open connections.
+// Thread:     the JSON thread.
+// See:        tests/cluster/etcd/access_test.py
+
+struct json_credentials;
+
+// Makes a GnuTLS session use the keeper's current set, which *cache holds from then on. Returns a
+// reference that must outlive the session's use, or NULL if GnuTLS rejects the set.
+struct json_credentials *json_tls_attach(struct tls_keeper *keeper, struct json_credentials **cache,
+                                         void *session);
+// NULL is allowed.
+void json_credentials_unref(struct json_credentials *self);
+// After the handshake. Returns NULL and sets the proof, name and chain of `out`, or returns why the
+// client's certificate is invalid.
+const char *json_tls_identify(struct tls_keeper *keeper, const struct rpc_listener *listener,
+                              void *session, struct rpc_bridge *out);
+
+// --- The connections and requests of the JSON port.
+// Invariants: a connection has a deadline unless it is waiting for its call.
+// Ownership:  an exchange is freed when its call is released, or without one when its request ends.
+// Thread:     the JSON thread, except where marked.
 
 enum {
     JSON_FIRST_REQUEST_S = 10,  // for the TLS handshake and the headers

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns an HTTP request into a bridged call. As with etcd, HTTP/1.1 is half duplex: a stream gets
 // its requests once the whole body has arrived.
-#include "api/etcd/etcd_decode.h"
-#include "api/etcd/json_codec.h"
+#include "api/etcd/etcd_codec.h"
 #include "api/etcd/json_internal.h"
 #include "api/rpc/admission.h"
 #include "dataplane/base/assert.h"

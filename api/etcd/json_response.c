@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns the messages and the status of a call into an HTTP response. A stream's headers wait for
 // its first message, so that an early error gets its own HTTP status.
-#include "api/etcd/json_codec.h"
+#include "api/etcd/etcd_codec.h"
 #include "api/etcd/json_internal.h"
 #include "api/rpc/admission.h"
 #include "dataplane/base/minmax.h"

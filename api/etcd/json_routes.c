@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The paths of the JSON port, and the pages that are not part of the API.
-#include "api/etcd/json_codec.h"
+#include "api/etcd/etcd_codec.h"
 #include "api/etcd/json_internal.h"
 
 #include <stdio.h>

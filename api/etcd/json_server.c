@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The thread and the connections. libmicrohttpd does not watch a suspended connection, so this file
 // does: a lock waiter that hangs up must leave the queue.
-#include "api/etcd/json_server.h"
-
 #include "api/etcd/json_internal.h"
 #include "api/http/http.h"
 #include "api/rpc/setup.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // libmicrohttpd uses GnuTLS, whose handshake proves that the client has the key of its certificate.
 // OpenSSL then verifies the chain, so that both ports apply the same rules.
-#include "api/etcd/json_tls.h"
-
+#include "api/etcd/json_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 

@@ -49,7 +49,7 @@ lightcone_cc_library(
         "//tests/unit/txn/router:router_world",
         "//txn/command",
         "//txn/crdt",
-        "//txn/etcd:schema",
+        "//api/etcd/core:schema",
         "//txn/homes",
         "//txn/interactive",
         "//txn/router",

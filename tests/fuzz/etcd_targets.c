@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Requests of etcd's API, as protobuf and as JSON. The first byte selects the type.
-#include "api/etcd/etcd_decode.h"
-#include "api/etcd/json_codec.h"
+#include "api/etcd/core/etcd.pb-c.h"
+#include "api/etcd/etcd_codec.h"
 #include "dataplane/base/mem.h"
 #include "tests/fuzz/fuzz.h"
-#include "txn/etcd/etcd.pb-c.h"
 
 // Together they have every kind of field.
 static const struct {

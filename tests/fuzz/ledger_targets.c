@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an auditor receives. The owner of a ledger can sign anything, so inputs are also signed.
-#include "api/cli/ledger/ledger_erase.h"
-#include "api/cli/ledger/ledger_proof.h"
-#include "api/cli/ledger/ledger_text.h"
-#include "api/cli/ledger/ledger_verify.h"
+#include "api/cli/ledger/ledger.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <ftw.h>

@@ -50,19 +50,19 @@ DATAPLANE = {
 # Deterministic state machines: no thread, clock, socket or file in there.
 SANS_IO = ["dataplane/hlc", "dataplane/codec", "dataplane/shard", "dataplane/port",
            "dataplane/support", "dataplane/raft", "dataplane/replica", "storage/mvcc", "txn",
-           "controlplane"]
+           "controlplane", "api/etcd/core"]
 SANS_IO_FORBIDDEN = re.compile(
     r"^(<(pthread|threads|time|sys/time|sys/socket|sys/random|unistd|fcntl|poll|netdb|uv)\.h>"
     r"|\"dataplane/((loop|transport)/.*|base/system_time\.h)\")$")
 
 # Third-party headers: prefix of the header -> where it may be included.
 THIRD_PARTY = [
-    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/relay", "tests"]),
+    ("uv.h", ["dataplane/loop", "dataplane/transport", "api/node", "api/cli/dev/relay", "tests"]),
     ("rocksdb/", ["storage/engine", "tests/unit/storage/engine"]),
     ("grpc/", ["api/rpc", "api/client", "tests/bench", "tests/unit/api"]),
     ("jemalloc/", ["dataplane/base"]),
     ("openssl/", ["dataplane/tls", "dataplane/transport", "api", "tests"]),
-    ("microhttpd.h", ["api/http", "api/console", "api/etcd"]),
+    ("microhttpd.h", ["api/http", "api/cli/diagnose/console", "api/etcd"]),
     ("gnutls/", ["api/etcd"]),
     ("curl/", ["api/cli/sink", "api/cli/backup/store", "tests"]),
     ("librdkafka/", ["api/cli/sink", "tests"]),

@@ -326,7 +326,7 @@ lightcone_cc_binary(
     ],
     deps = [
         ":world",
-        "//api/timeline",
+        "//api/cli/diagnose/timeline",
         "//dataplane/base",
         "//deploy/bazel/sys:popt",
     ],
@@ -866,7 +866,7 @@ lightcone_cc_library(
         "//controlplane/catalog",
         "//controlplane/node:node_core",
         "//deploy/bazel/sys:cmocka",
-        "//txn/etcd",
+        "//api/etcd/core",
     ],
 )
 
@@ -878,7 +878,7 @@ lightcone_cc_test(
         ":etcd_fixture",
         "//dataplane/base",
         "//dataplane/obs",
-        "//txn/etcd:watch",
+        "//api/etcd/core",
         "//txn/fence",
     ],
 )
@@ -901,7 +901,7 @@ lightcone_cc_library(
     deps = [
         ":etcd_fixture",
         "//deploy/bazel/sys:cmocka",
-        "//txn/etcd",
+        "//api/etcd/core",
     ],
 )
 
@@ -922,7 +922,7 @@ lightcone_cc_test(
     deps = [
         ":etcd_lease_fixture",
         "//dataplane/obs",
-        "//txn/etcd:lock",
+        "//api/etcd/core",
     ],
 )
 
@@ -939,8 +939,7 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/obs",
-        "//txn/etcd",
-        "//txn/etcd:schema",
-        "//txn/etcd:watch",
+        "//api/etcd/core",
+        "//api/etcd/core:schema",
     ],
 )

@@ -7,9 +7,8 @@
 // See:        tests/sim/merge_fixture.h, for `fleet`, `lead` and AWAIT
 #pragma once
 
+#include "api/etcd/core/etcd.h"
 #include "tests/sim/merge_fixture.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_store.h"
 
 struct request {
     struct etcd_call call;

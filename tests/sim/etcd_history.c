@@ -3,7 +3,7 @@
 // revision, and each revision must be the work of exactly one call, or of a lease's end.
 #include "tests/sim/etcd_history.h"
 
-#include "txn/etcd/etcd_store.h"
+#include "api/etcd/core/etcd.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

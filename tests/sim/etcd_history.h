@@ -6,7 +6,7 @@
 // See:        tests/sim/etcd_history_test.c
 #pragma once
 
-#include "txn/etcd/etcd.pb-c.h"
+#include "api/etcd/core/etcd.pb-c.h"
 
 #include <stdbool.h>
 

@@ -3,13 +3,13 @@
 // transfers, splits and merges. ETCD_SEEDS=FIRST:COUNT selects the seeds.
 #include "tests/sim/etcd_history.h"
 
+#include "api/etcd/core/etcd.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/etcd_lease_fixture.h"
-#include "txn/etcd/etcd_watch.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -6,8 +6,8 @@
 // See:        tests/sim/etcd_fixture.h
 #pragma once
 
+#include "api/etcd/core/etcd.h"
 #include "tests/sim/etcd_fixture.h"
-#include "txn/etcd/etcd_lease.h"
 
 // A request with the given fields, such as MESSAGE(PutRequest, put_request, .lease = 1).
 #define MESSAGE(type, name, ...) \

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rules of docs/internals/protocols/etcd.md on simulated nodes. The client checks the
 // order of every message. Keys are single letters, so a string describes the events of a watch.
-#include "txn/etcd/etcd_watch.h"
-
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
-#include "txn/etcd/etcd_source.h"
-#include "txn/etcd/etcd_wait.h"
 #include "txn/fence/fence.h"
 // Last, because parameters in the other headers would shadow its globals.
 #include "tests/sim/etcd_fixture.h"

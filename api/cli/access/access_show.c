@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/access_show.h"
+#include "api/cli/access/access_show.h"
 
 #include "api/cli/base/text.h"
 #include "api/cli/session/json_fields.h"

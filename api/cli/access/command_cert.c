@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The commands around api/cert. Each lists the certificates that it made, and says what is next.
-#include "api/cert/cert.h"
+// The commands around api/cli/access/cert. Each lists the certificates that it made, and says what is next.
+#include "api/cli/access/cert/cert.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/tls/tls_set.h"
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Revokes certificates, and lists or removes revocations.
-#include "api/cert/cert.h"
-#include "api/cli/access_show.h"
+#include "api/cli/access/access_show.h"
+#include "api/cli/access/cert/cert.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
 #include "dataplane/base/hex.h"

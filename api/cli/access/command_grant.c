@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gives users roles, takes them away, and lists them.
-#include "api/cli/access_show.h"
+#include "api/cli/access/access_show.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"

@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Unlike backup_names.h, this infers nothing from names: a wrong guess would remove the only backup
+// Unlike backup_names.c, this infers nothing from names: a wrong guess would remove the only backup
 // of a keyspace that was just renamed.
 #include "api/cli/backup/backup_deleted.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/format/backup_history.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

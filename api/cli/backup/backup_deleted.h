@@ -8,7 +8,7 @@
 //             tests/cluster/backup/backup_catalog_test.py
 #pragma once
 
-#include "api/cli/backup/format/backup_shelf.h"
+#include "api/cli/backup/format/backup_format.h"
 
 enum backup_fate {
     BACKUP_FATE_UNKNOWN,  // or it was deleted too recently

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_alert.h"
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_cluster.h"
-#include "api/cli/commands.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/cli.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_create.h"
-#include "api/cli/backup/backup_followers.h"
-#include "api/cli/commands.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/follow/backup_followers.h"
+#include "api/cli/base/cli.h"
 
 #include <sys/resource.h>
 

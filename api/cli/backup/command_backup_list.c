@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads only manifests, the catalog history and file names, and needs no cluster.
-#include "api/cli/backup/backup_cluster.h"
-#include "api/cli/backup/backup_missing.h"
-#include "api/cli/backup/backup_until.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

@@ -3,16 +3,11 @@
 // remove, and then reads the manifests again. Create names its parent in `progress`, and then looks
 // for the mark. At least one of them sees the other. A mark is never taken back, since a second
 // prune may rely on it.
-#include "api/cli/backup/backup_cluster.h"
 #include "api/cli/backup/backup_deleted.h"
-#include "api/cli/backup/format/backup_folder.h"
-#include "api/cli/backup/format/backup_history.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
-#include "api/cli/backup/format/backup_names.h"
-#include "api/cli/backup/format/backup_rows.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/plural.h"
 

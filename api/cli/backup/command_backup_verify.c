@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads each backup as a restore would: through its parents, up to the checksum of all its rows.
-#include "api/cli/backup/backup_cluster.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_missing.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_replay.h"
-#include "api/cli/backup/format/backup_folder.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 
 #include <string.h>
 

@@ -2,7 +2,6 @@
 #include "api/cli/base/key.h"
 
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 
 bool key_is_tuple(const struct cli *cli, const char *text, bool literal) {
     return cli->tuples && !literal && tuple_text_opens(text_trim(slice_from_string(text)));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Some keys decode but would be written differently, such as a 32-bit float or a padded integer.
 // Parsing the text back finds them all, without a list of cases.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/client/tuple.h"
 
 #include <float.h>

@@ -2,8 +2,8 @@
 // One grammar covers JSON and what Python and Node.js print for a tuple, because people paste all
 // three. Jansson cannot help: it has no integers beyond 64 bits.
 #include "api/cli/base/args.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/client/tuple.h"
 
 #include <ctype.h>

@@ -3,22 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "bulk",
-    srcs = [
-        "batch.c",
-        "bulk.c",
-        "expiry.c",
-        "neighbors.c",
-        "pipeline.c",
-        "throttle.c",
-    ],
-    hdrs = [
-        "batch.h",
-        "bulk.h",
-        "expiry.h",
-        "neighbors.h",
-        "pipeline.h",
-        "throttle.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/base",

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A commit in flight may or may not have been counted, so a sample gives only a range for the
 // requests of others. They are active once a range lies entirely above an earlier one.
-#include "api/cli/bulk/neighbors.h"
-
+#include "api/cli/bulk/throttle.h"
 #include "api/cli/session/call.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"

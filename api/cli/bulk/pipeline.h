@@ -9,7 +9,7 @@
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/pipeline_test.c
 #pragma once
 
-#include "api/cli/bulk/neighbors.h"
+#include "api/cli/bulk/throttle.h"
 #include "api/cli/session/lifetime.h"
 #include "api/client/lightcone.h"
 

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // throttle.h - decides when a bulk job may send its next commit, so that it builds no queue in
-//              front of other clients. Sans-IO: the caller supplies the time.
+// front of other clients. Sans-IO: the caller supplies the time.
 // Invariants: I1 with nothing in flight, a commit may be sent at once. I2 the window has room for
 //             at least one commit.
 // Ownership:  the caller owns both structs, which start zeroed.
 // Thread:     one at a time.
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/throttle_test.c
 #pragma once
+
+#include "api/client/lightcone.h"
 
 #include <stdint.h>
 
@@ -48,3 +50,31 @@ void throttle_begin(struct throttle *self, struct throttle_commit commit);
 // Adapts the window to the latency of a successful commit. Call it before throttle_end.
 void throttle_observe(struct throttle *self, struct throttle_commit commit, uint64_t now_ns);
 void throttle_end(struct throttle *self, struct throttle_commit commit);
+
+// --- Finds out whether a bulk job has the cluster to itself, by comparing the number of requests
+// that the nodes have served with the job's own.
+// Invariants: I1 a job that cannot count the requests of every live node is not alone.
+// Ownership:  the caller owns the struct, which starts zeroed.
+// Thread:     one at a time. neighbors_count blocks.
+// See:        tests/unit/api/cli/neighbors_test.c
+
+struct neighbors {
+    bool has_bound;
+    int64_t others_max;  // an upper bound of the others' requests, as of an earlier sample
+};
+
+struct neighbors_sample {
+    uint64_t own_ended;   // before the nodes were asked
+    uint64_t served;      // reads, scans, counts, transactions and commits
+    uint64_t own_sent;    // after they answered
+    uint32_t node_count;  // 0 = `served` is unknown
+};
+
+struct neighbors_verdict {
+    bool is_alone;
+    uint32_t valid_ms;  // until the next sample
+};
+
+// Sets `served` and `node_count`. Only an operator can.
+void neighbors_count(struct lc_client *client, struct neighbors_sample *sample);
+struct neighbors_verdict neighbors_judge(struct neighbors *self, struct neighbors_sample sample);

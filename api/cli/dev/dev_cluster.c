@@ -4,7 +4,7 @@
 
 #include "api/cli/dev/dev_config.h"
 #include "api/cli/dev/dev_ports.h"
-#include "api/cli/dev/dev_region.h"
+#include "api/cli/dev/dev_relay.h"
 #include "dataplane/base/assert.h"
 
 #include <jansson.h>

@@ -3,7 +3,7 @@
 // which is asked to found the cluster, hears of all the others.
 #include "api/cli/dev/dev_config.h"
 
-#include "api/cli/dev/dev_region.h"
+#include "api/cli/dev/dev_relay.h"
 
 // Writes nothing for a region without a known place.
 static void write_place(const char *name, FILE *out) {

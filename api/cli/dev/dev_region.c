@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cables follow coasts and pass routers, so a way is taken as half as long again as the great
 // circle.
-#include "api/cli/dev/dev_region.h"
-
+#include "api/cli/dev/dev_relay.h"
 #include "dataplane/hlc/hlc_skew.h"
 
 #include <stdio.h>

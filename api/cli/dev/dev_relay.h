@@ -9,6 +9,9 @@
 #pragma once
 
 #include "api/cli/dev/dev_cluster.h"
+#include "dataplane/base/err.h"
+
+#include <stdint.h>
 
 // Names "pid" or "log" of the relay.
 void dev_relay_path(const struct dev_cluster *cluster, const char *name, char out[DEV_FILE_SIZE]);
@@ -18,3 +21,20 @@ enum dev_state dev_relay_state(const struct dev_cluster *cluster, struct dev_pro
 NODISCARD enum status dev_relay_start(const struct dev_cluster *cluster, struct err *err);
 // Ends it and waits for that. DEADLINE_EXCEEDED: it still runs.
 NODISCARD enum status dev_relay_stop(const struct dev_cluster *cluster, struct err *err);
+
+// --- The regions whose places the development cluster knows, and the time between them.
+// Invariants: a delay is the same in both directions, 0 within a region, and never less than the
+//             time of light, which nodes take as a floor.
+// Thread:     any.
+// See:        docs/how-to/use-the-cli.md; tests/unit/api/cli/dev_cluster_test.c
+
+struct dev_region {
+    const char *name;
+    int32_t latitude_microdegrees;
+    int32_t longitude_microdegrees;
+};
+
+// Returns NULL for a name without a known place; err (may be NULL) then lists the known ones.
+const struct dev_region *dev_region_find(const char *name, struct err *err);
+// Returns the time of one way.
+uint64_t dev_region_delay_us(const struct dev_region *a, const struct dev_region *b);

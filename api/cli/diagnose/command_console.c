@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each source of the page is a command of this program, run as a process of its own: so it shows
 // what the user would see, reads renewed certificates, and can be ended while it waits for a node.
+#include "api/cli/base/cli.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/commands.h"
+#include "api/cli/diagnose/console/console.h"
 #include "api/cli/session/session.h"
-#include "api/console/console.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Saved logs are numbered in the archive, because even a file name can be private.
-#include "api/cli/commands.h"
-#include "api/cli/debug_collect.h"
-#include "api/cli/report/report_files.h"
+#include "api/cli/base/cli.h"
+#include "api/cli/diagnose/diagnose.h"
+#include "api/cli/diagnose/report/report.h"
 
 #include <string.h>
 

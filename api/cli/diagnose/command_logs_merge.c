@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each file is in order already, so the merge holds one line of each, whatever their sizes.
+#include "api/cli/base/cli.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
 #include "api/cli/formats/lines.h"
 #include "dataplane/base/mem.h"
 

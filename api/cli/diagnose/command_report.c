@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/commands.h"
+#include "api/cli/base/cli.h"
+#include "api/cli/diagnose/diagnose.h"
+#include "api/cli/diagnose/report/report.h"
 #include "api/cli/formats/output.h"
-#include "api/cli/node_logs.h"
-#include "api/cli/report/report.h"
-#include "api/cli/report/report_files.h"
-#include "api/cli/report/report_window.h"
 
 #include <errno.h>
 #include <string.h>

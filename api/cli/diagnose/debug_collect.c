@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Worker threads only make requests. The main thread then writes the results in a fixed order.
-#include "api/cli/debug_collect.h"
-
 #include "api/cli/base/parallel.h"
 #include "api/cli/base/text.h"
-#include "api/cli/bundle/redact.h"
-#include "api/cli/node_logs.h"
-#include "api/cli/shard_walk.h"
+#include "api/cli/diagnose/bundle/bundle.h"
+#include "api/cli/diagnose/diagnose.h"
+#include "api/cli/session/shard_walk.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/node_logs.h"
-
 #include "api/cli/base/parallel.h"
 #include "api/cli/base/temp_file.h"
+#include "api/cli/diagnose/diagnose.h"
 #include "api/cli/session/call.h"
 #include "dataplane/base/mem.h"
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The catalog is not enough: after a crash and without a quorum, a node's copy may not even list
 // the node itself. NodeInspect identifies a node without the catalog or the shard loop.
-#include "api/cli/node_targets.h"
-
+#include "api/cli/diagnose/diagnose.h"
 #include "api/cli/session/call.h"
 
 #include <string.h>

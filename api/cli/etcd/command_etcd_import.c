@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/arena.h"
-#include "api/cli/commands.h"
-#include "api/cli/etcd/etcd_import.h"
+#include "api/cli/base/cli.h"
+#include "api/cli/etcd/etcd_import_internal.h"
 #include "api/cli/session/session.h"
 #include "dataplane/base/mem.h"
 

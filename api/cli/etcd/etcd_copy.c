@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/etcd/etcd_copy.h"
-
-#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
+#include "api/cli/etcd/etcd_import_internal.h"
+#include "api/etcd/core/etcd_layout.h"
 #include "txn/command/command_meta.h"
-#include "txn/etcd/etcd_layout.h"
-#include "txn/etcd/etcd_lease_rows.h"
 
 #include <inttypes.h>
 

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first copy is no snapshot, because a large one would not survive etcd's periodic compaction.
 // Replaying the changes since its start makes it one.
-#include "api/cli/etcd/etcd_import.h"
-
 #include "api/cli/base/arena.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/etcd/etcd_copy.h"
+#include "api/cli/etcd/etcd_import_internal.h"
 #include "api/cli/etcd/etcd_target.h"
 
 #include <inttypes.h>

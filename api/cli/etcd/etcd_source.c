@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // etcd limits a page by keys only, so pages must be short. But it also counts the whole range for
 // every page. We therefore list many keys without their values, and use them as the ends of pages.
-#include "api/cli/etcd/etcd_source.h"
-
 #include "api/cli/base/arena.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/etcd/etcd_import_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

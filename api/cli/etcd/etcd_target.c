@@ -3,12 +3,11 @@
 // name and the fence how far an earlier one got. The fence's note is the keyspace's real name.
 #include "api/cli/etcd/etcd_target.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_staging.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/wait.h"
+#include "api/etcd/core/etcd_layout.h"
 #include "dataplane/shard/shard_home.h"
-#include "txn/etcd/etcd_layout.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -4,8 +4,8 @@
 // so those positions are escaped too.
 #include "api/cli/formats/csv_export.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
 

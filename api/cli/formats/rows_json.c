@@ -5,8 +5,8 @@
 // Bytes that are not UTF-8 travel in base64 under another name ("key_base64"), so text stays
 // readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
 #include "api/cli/base/json_text.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/rows_internal.h"
 
 #include <ctype.h>

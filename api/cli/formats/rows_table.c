@@ -2,8 +2,8 @@
 // Makes rows of the records of CSV and TSV. A first line counts as the header only when it names
 // the key column: nothing else tells it from a row.
 #include "api/cli/base/json_text.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/tuple_text.h"
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/csv_export.h"
 #include "api/cli/formats/rows_internal.h"

@@ -1,39 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
+NEEDS_CLUSTER = [
+    "command_ledger.c",
+    "ledger_cluster.c",
+    "ledger_follow.c",
+    "ledger_internal.h",
+    "ledger_live.c",
+    "ledger_pin.c",
+]
+
 # The format, which needs no cluster.
 lightcone_cc_library(
     name = "files",
-    srcs = [
-        "ledger_clean.c",
-        "ledger_dir.c",
-        "ledger_erase.c",
-        "ledger_file.c",
-        "ledger_hash.c",
-        "ledger_note.c",
-        "ledger_proof.c",
-        "ledger_reader.c",
-        "ledger_record.c",
-        "ledger_text.c",
-        "ledger_tree.c",
-        "ledger_verify.c",
-        "ledger_writer.c",
-    ],
-    hdrs = [
-        "ledger_clean.h",
-        "ledger_dir.h",
-        "ledger_erase.h",
-        "ledger_file.h",
-        "ledger_hash.h",
-        "ledger_note.h",
-        "ledger_proof.h",
-        "ledger_reader.h",
-        "ledger_record.h",
-        "ledger_text.h",
-        "ledger_tree.h",
-        "ledger_verify.h",
-        "ledger_writer.h",
-    ],
+    srcs = glob(
+        ["*.c"],
+        exclude = NEEDS_CLUSTER,
+    ),
+    hdrs = ["ledger.h"],
     visibility = [
         "//api/cli:__pkg__",
         "//tests:__subpackages__",
@@ -46,28 +30,17 @@ lightcone_cc_library(
     ],
 )
 
-# Following a keyspace, and comparing with it.
+# The commands.
 lightcone_cc_library(
     name = "ledger",
-    srcs = [
-        "ledger_cluster.c",
-        "ledger_follow.c",
-        "ledger_live.c",
-        "ledger_pin.c",
-    ],
-    hdrs = [
-        "ledger_cluster.h",
-        "ledger_follow.h",
-        "ledger_live.h",
-        "ledger_pin.h",
-    ],
+    srcs = NEEDS_CLUSTER,
     visibility = [
         "//api/cli:__pkg__",
     ],
     deps = [
         ":files",
-        "//api/cli/backup",
         "//api/cli/backup/format",
+        "//api/cli/backup/live",
         "//api/cli/base",
         "//api/cli/formats",
         "//api/cli/session",

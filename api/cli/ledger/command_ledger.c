@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The `ledger` commands. Only `follow` and `verify --live` connect to a cluster.
 #include "api/cli/base/arena.h"
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
-#include "api/cli/commands.h"
-#include "api/cli/ledger/ledger_erase.h"
-#include "api/cli/ledger/ledger_follow.h"
-#include "api/cli/ledger/ledger_live.h"
-#include "api/cli/ledger/ledger_proof.h"
+#include "api/cli/ledger/ledger.h"
+#include "api/cli/ledger/ledger_internal.h"
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/read_options.h"
 #include "dataplane/base/plural.h"

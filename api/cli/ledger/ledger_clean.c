@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_clean.h"
-
-#include "api/cli/ledger/ledger_reader.h"
-#include "api/cli/ledger/ledger_text.h"
+#include "api/cli/ledger/ledger.h"
 
 #include <ctype.h>
 #include <errno.h>

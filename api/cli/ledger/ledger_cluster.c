@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_cluster.h"
-
-#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/formats/rows.h"
-#include "api/cli/ledger/ledger_text.h"
+#include "api/cli/ledger/ledger.h"
+#include "api/cli/ledger/ledger_internal.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
-#include "api/cli/session/lookup.h"
 #include "dataplane/base/hex.h"
 
 #include <string.h>

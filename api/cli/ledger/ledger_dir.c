@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The locks are bytes of the file `lock`. A process holds WAITER while it waits for WRITER. That
 // tells the follower to yield, and keeps it from taking its turn back too early.
-#include "api/cli/ledger/ledger_dir.h"
-
-#include "api/cli/ledger/ledger_reader.h"
+#include "api/cli/ledger/ledger.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Erase records are appended during the search, which bounds memory. A refusal never commits them.
-#include "api/cli/ledger/ledger_erase.h"
-
-#include "api/cli/ledger/ledger_verify.h"
+#include "api/cli/ledger/ledger.h"
 
 enum { INDEXES_MAX = 10000 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_file.h"
+#include "api/cli/ledger/ledger.h"
 
 #include <errno.h>
 #include <string.h>

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The directory is the only state. Every attempt starts from its checkpoint, so a retry, a restart
 // after a crash and the return from an erasure all take the same path.
-#include "api/cli/ledger/ledger_follow.h"
-
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/ledger/ledger_live.h"
-#include "api/cli/ledger/ledger_pin.h"
+#include "api/cli/ledger/ledger_internal.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/minmax.h"
 

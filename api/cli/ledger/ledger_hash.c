@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_hash.h"
-
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
 
 #include <openssl/evp.h>

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_live.h"
-
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/format/backup_sort.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
-#include "api/cli/ledger/ledger_pin.h"
+#include "api/cli/ledger/ledger_internal.h"
 
 enum { SORT_SIZE = 32 << 20, PIN_TTL_MS = 6 * 3600 * 1000 };
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_note.h"
-
-#include "api/cli/ledger/ledger_text.h"
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 

@@ -2,10 +2,9 @@
 // The pin's owner text is "SEEN COUNT ROOT". COUNT and ROOT are the checkpoint, and reveal an old
 // copy of the directory. SEEN also counts unsealed records. Every shard stores it before they are
 // sealed, so it reveals old copies of the nodes' files.
-#include "api/cli/ledger/ledger_pin.h"
-
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/ledger/ledger_text.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/ledger/ledger.h"
+#include "api/cli/ledger/ledger_internal.h"
 #include "api/cli/session/call.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"

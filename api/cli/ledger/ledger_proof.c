@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_proof.h"
-
-#include "api/cli/ledger/ledger_text.h"
-#include "api/cli/ledger/ledger_verify.h"
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/minmax.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_text.h"
+#include "api/cli/ledger/ledger.h"
 
 #include <string.h>
 

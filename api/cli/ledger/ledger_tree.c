@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Trust flows downward: from the checkpoint to the partial tiles of the right edge, from each tile
 // to the full tiles below it, and from there to the entries. So a mismatch identifies its file.
-#include "api/cli/ledger/ledger_tree.h"
-
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/ledger/ledger_verify.h"
-
 #include "api/cli/base/text.h"
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>

@@ -2,10 +2,8 @@
 // A rename is visible before it is durable. If an auditor copied the new checkpoint and a power cut
 // then undid the rename, discarding its records would fork the ledger. So `checkpoint.next` is made
 // durable first, and the next writer publishes it if it has a valid signature.
-#include "api/cli/ledger/ledger_writer.h"
-
 #include "api/cli/base/text.h"
-#include "api/cli/ledger/ledger_clean.h"
+#include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
 
 #include <string.h>

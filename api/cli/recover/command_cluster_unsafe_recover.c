@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rebuilds a cluster from its survivors. The nodes plan and do the work, so the CLI may be
 // interrupted at any time.
+#include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/commands.h"
-#include "api/cli/remains.h"
+#include "api/cli/recover/recover.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
 #include "api/cli/session/operation.h"

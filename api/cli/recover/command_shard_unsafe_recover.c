@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovers shards whose majority is lost. A run plans for each shard; one token stands for all the
 // plans, and only a run that is given this token orders anything.
+#include "api/cli/base/cli.h"
 #include "api/cli/base/reason.h"
 #include "api/cli/base/wait.h"
-#include "api/cli/commands.h"
-#include "api/cli/remains.h"
+#include "api/cli/recover/recover.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A node of release 0.3 sends no ranges, and neither does any node once a recovery has finished.
-#include "api/cli/remains.h"
-
 #include "api/cli/base/text.h"
+#include "api/cli/recover/recover.h"
 #include "api/cli/session/json_fields.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"

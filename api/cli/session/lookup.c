@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A stale node may answer first, so that existing keyspaces stay usable while the catalog is down.
-#include "api/cli/session/lookup.h"
+#include "api/cli/session/call.h"
 
 #include <string.h>
 

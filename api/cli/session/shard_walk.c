@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Page after page, because a cluster may have more shards than fit a message.
-#include "api/cli/shard_walk.h"
+#include "api/cli/session/shard_walk.h"
 
 #include "api/cli/session/call.h"
 #include "dataplane/base/mem.h"

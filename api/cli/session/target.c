@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/session/target.h"
-
 #include "api/cli/dev/dev_cluster.h"
+#include "api/cli/session/session.h"
 #include "dataplane/base/mem.h"
 
 #include <stdatomic.h>

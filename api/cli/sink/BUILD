@@ -3,16 +3,8 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "sink",
-    srcs = [
-        "breaker.c",
-        "sink_file.c",
-        "sink_kafka.c",
-        "sink_webhook.c",
-    ],
-    hdrs = [
-        "breaker.h",
-        "sink.h",
-    ],
+    srcs = glob(["*.c"]),
+    hdrs = glob(["*.h"]),
     visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//api/cli/base",

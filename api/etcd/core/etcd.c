@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Creates and destroys the modules.
-#include "txn/etcd/etcd.h"
+#include "api/etcd/core/etcd.h"
 
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_counts.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 struct etcd *etcd_create(const struct etcd_config *config) {
     ASSERT(config->timers != NULL && config->table != NULL && config->map != NULL);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A put with a lease needs permission for the lease's other keys: otherwise their owner could no
 // longer revoke it. Only the first keys are checked, so that filling a lease takes linear time.
-#include "txn/etcd/etcd_kv_internal.h"
+#include "api/etcd/core/etcd_internal.h"
 
 enum { CHECKED_KEYS = 8 };  // their values fit in one read
 

@@ -2,9 +2,9 @@
 // A shard applies a commit in one piece, which limits the keys that it can delete. A larger
 // DeleteRange goes through its range in key order, with a commit for each page of a scan. If it is
 // interrupted, a repeat finishes the work.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 enum { BATCH_ROWS = 5000 };  // leaves room for keys that are added meanwhile
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compact only raises the stored revision below which reads and watches are refused. The keyspace's
 // retention frees the space.
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 struct compaction {
     struct etcd_call *call;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // An entry need not match exactly, because clients spread their pages over all gateways.
-#include "txn/etcd/etcd_counts.h"
-
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>

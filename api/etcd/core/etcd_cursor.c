@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Queues are charged to the engine's pool of pages, which then prefetches less.
-#include "txn/etcd/etcd_cursor.h"
-
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "txn/etcd/etcd_source.h"
 
 #include <string.h>
 

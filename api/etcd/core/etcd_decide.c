@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Everything that can refuse a call happens here, before the commit. All comparisons see the state
 // before the call, even those of a nested Txn that follows a write.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 // --- Comparisons ---
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Unlock, Proclaim, Resign and Leader: each is one transaction of the KV service.
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_lock.h"
-#include "txn/etcd/etcd_lock_internal.h"
 
 struct relay {
     struct etcd_call inner;  // first

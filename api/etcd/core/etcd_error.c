@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Clients treat a timeout as "may have been applied", and most other errors as "not applied".
-#include "txn/etcd/etcd_error.h"
-
+#include "api/etcd/core/etcd.h"
 #include "dataplane/base/assert.h"
 
 #define DEFINE(name, code, text) \

@@ -3,10 +3,10 @@
 //
 // One source for the whole keyspace would be simpler. But each commit would then cost a message to
 // every shard, and one unavailable shard would stop every watch.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
-#include "txn/etcd/etcd_source.h"
 #include "txn/gateway/gateway_strict.h"
 
 enum {

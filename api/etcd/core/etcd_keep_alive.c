@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The keep-alives of all streams share one read and one commit at a time. A lease is rewritten only
 // if the stored clock has moved since its last renewal, so about once a second at most.
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "txn/etcd/etcd_lease.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 #include <utlist.h>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The leader of a record keyspace's first shard advances its lease clock, and revokes the leases
 // that are due. Leadership only avoids duplicate work: any number of keepers would be safe.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_table.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 #include <utlist.h>
 

@@ -4,12 +4,11 @@
 //   plan -> snapshot -> decide -> write -> answer
 //              ^                    |
 //              +------ retry -------+
-#include "txn/etcd/etcd_kv.h"
-
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 #define MEMORY_POLL_NS UINT64_C(50000000)
 

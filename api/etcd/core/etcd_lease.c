@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The unary methods of the Lease service. Each starts from a floor, on any node.
-#include "txn/etcd/etcd_lease.h"
-
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_kv_internal.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 enum { PAGE_ROWS = 2000, ITEM_OVERHEAD = 48 };
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A blind put leaves the index row of the key's former lease behind, so only the record can tell
 // whether a key is still attached.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 enum {
     BATCH_MAX = 512,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Without pruning, a long-lived lease would collect a row for each key that it ever had. The pruner
 // hurries while it finds such rows, and otherwise works for at most 1% of the time.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 #define REST_NS (10000 * ETCD_MS)
 enum { PAGE_ROWS = 500, REST_FACTOR = 100 };

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // An unsafe recovery rolls back some shards but not others, so any row of a lease can be missing.
 // One pass over the keyspace rewrites the rows, and seals the leases that have lost their TTL.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 #define REST_NS (5000 * ETCD_MS)
 enum { PAGE_ROWS = 500 };

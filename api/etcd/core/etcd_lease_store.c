@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the reserved rows of leases.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 void etcd__system_op_init(struct etcd_op *op, struct etcd *etcd, uint32_t keyspace, void *ctx) {
     const struct etcd_caller system = {keyspace, FAIR_OWNER_SYSTEM, .privileged = true};

@@ -2,11 +2,10 @@
 // Reads the keys of one step, with the filters, order and limit of a Range. In key order, the scan
 // stops after the limit, and the rest is only counted. In any other order it visits the whole
 // range, but keeps only the best rows.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_counts.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 #include <string.h>
 

@@ -8,14 +8,10 @@
 // ENTER always rewrites the key, and WITHDRAW deletes only that version, so a late withdrawal
 // cannot release a lock that a retry with the same lease has acquired. That needs the retry's
 // version to be the latest when it wins.
-#include "txn/etcd/etcd_lock.h"
-
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_lease.h"
-#include "txn/etcd/etcd_lock_internal.h"
-#include "txn/etcd/etcd_wait.h"
 
 #include <utlist.h>
 

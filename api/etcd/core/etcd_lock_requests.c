@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Locks and elections are ordinary keys, so these services are clients of the KV service.
-#include "txn/etcd/etcd_lock_internal.h"
+#include "api/etcd/core/etcd_internal.h"
 
 #include <string.h>
 

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Observe reads the leader at the revision of each change, so it skips no value and buffers none.
 // If that revision has been compacted, it continues from the present.
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv.h"
-#include "txn/etcd/etcd_lock.h"
-#include "txn/etcd/etcd_lock_internal.h"
-#include "txn/etcd/etcd_wait.h"
 
 struct observer {
     struct etcd_call inner;  // first

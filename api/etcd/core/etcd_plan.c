@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Flattens a request into steps. The first walk validates and measures it, and the second fills a
 // single allocation. Each nested Txn lowers the limit on operations, which bounds the recursion.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 enum {
     TXN_OPS_MAX = 128,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Ranges and previous values are read after the commit, so they cause no conflicts. A step sees
 // the keys that earlier steps wrote as of the commit, and all others as of just before it.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 static bool is_written_by(const struct etcd_step *step, const struct etcd_step *first,
                           const struct etcd_step *end) {

@@ -2,9 +2,9 @@
 // etcd never reports a conflict, so a call retries until it commits. It keeps its id, and with that
 // its turn in the commit queue. Blind writes and other gateways pass that queue, so a call that
 // keeps losing claims the keys that it reads.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 enum { CLAIM_KEYS_MAX = 256 };
 

@@ -4,9 +4,9 @@
 //
 //   live ---------------- one page of keys ----------------> absent
 //     \-- first page --> sealed -- pages -- last page -----/
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_lease_internal.h"
 
 enum {
     ATOMIC_KEYS = 4000,      // a lease with this many loses them in one commit

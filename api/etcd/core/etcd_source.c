@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A source does all its work in its timer, and frees itself there once it has no cursors. Loops
 // over cursors run backward, because a cursor may leave when it is visited.
-#include "txn/etcd/etcd_source.h"
-
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/tables.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Answers arrive in callbacks of the router, which must not start calls. The op keeps the answer,
 // and a timer delivers it, normally in the same turn.
-#include "txn/etcd/etcd_store.h"
-
+#include "api/etcd/core/etcd.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "txn/gateway/gateway_share.h"

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A wait is a cursor that ends at its first event.
-#include "txn/etcd/etcd_wait.h"
-
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_cursor.h"
 
 enum { ATTACH_RETRY_NS = 500000000 };
 

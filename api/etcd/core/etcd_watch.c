@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // A stream handles one request at a time, because clients match `created` responses by their order.
 // All messages are sent from its timer, so a client that does not read holds up no memory here.
-#include "txn/etcd/etcd_watch.h"
-
+#include "api/etcd/core/etcd.h"
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
-#include "txn/etcd/etcd_cursor.h"
 #include "txn/gateway/gateway_strict.h"
 
 enum {

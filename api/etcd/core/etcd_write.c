@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Builds and sends the commit. A blind attempt has read nothing: it assumes that the comparisons
 // hold and the leases exist, and commits that as conditions. Other attempts commit their reads.
+#include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "txn/etcd/etcd_kv_internal.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@ filegroup(
         "fetch_kubernetes",
         "//tests/bench:fetch_etcd",
         "//tests/bench:private_apt.bash",
-        "//txn/etcd:etcd.proto",
+        "//api/etcd/core:etcd.proto",
     ],
     visibility = ["//tests:__subpackages__"],
 )

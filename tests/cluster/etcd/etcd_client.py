@@ -40,7 +40,7 @@ SERVICES: dict[str, dict[str, tuple[Optional[str], Optional[str]]]] = {
 
 def _generate() -> Any:
     with tempfile.TemporaryDirectory() as folder:
-        if protoc.main(["protoc", f"-I{ROOT}/txn/etcd", f"--python_out={folder}", "etcd.proto"]) != 0:
+        if protoc.main(["protoc", f"-I{ROOT}/api/etcd/core", f"--python_out={folder}", "etcd.proto"]) != 0:
             raise RuntimeError("protoc failed")
         sys.path.insert(0, folder)
         module = importlib.import_module("etcd_pb2")

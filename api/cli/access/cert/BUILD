@@ -3,18 +3,9 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "cert",
-    srcs = [
-        "cert_ca.c",
-        "cert_fetch.c",
-        "cert_file.c",
-        "cert_info.c",
-        "cert_internal.h",
-        "cert_issue.c",
-        "cert_make.c",
-        "cert_read.c",
-    ],
+    srcs = glob(["*.c"]) + ["cert_internal.h"],
     hdrs = ["cert.h"],
-    visibility = ["//visibility:public"],
+    visibility = ["//api/cli:__subpackages__"],
     deps = [
         "//dataplane/base",
         "//dataplane/tls",

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_alert.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"

@@ -1,15 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // All keyspaces are pinned first, and the largest of their timestamps becomes that of every backup.
 // A keyspace that is unavailable at any step is recorded as missing, and the others are saved.
-#include "api/cli/backup/backup_access.h"
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_cluster.h"
-#include "api/cli/backup/backup_home.h"
-#include "api/cli/backup/backup_home_wait.h"
-#include "api/cli/backup/backup_missing.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"

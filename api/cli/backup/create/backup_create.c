@@ -1,17 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // An incremental backup is the difference between the keyspace now and the rows of its parent,
 // which are read beside it. So the cluster keeps nothing between two backups.
-#include "api/cli/backup/backup_create.h"
+#include "api/cli/backup/create/backup_create.h"
 
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_home_state.h"
-#include "api/cli/backup/backup_home_wait.h"
-#include "api/cli/backup/backup_mode.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_folder.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
@@ -22,6 +15,7 @@
 #include "dataplane/base/plural.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_keyspace.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -456,4 +450,34 @@ void backup_create_print(struct cli *cli, const struct backup_manifest *backup) 
 const char *backup_create_hint(enum status failure) {
     return failure == STATUS_CORRUPT ? "take a full backup: omit --since and --resume"
                                      : "run it again with --resume";
+}
+
+// --- Record keyspaces. A manifest has the id of its keyspace, and with it the mode.
+
+static enum status check_definition(const json_t *definition, struct err *err) {
+    if (json_is_true(json_object_get(definition, "whole_records"))) { return STATUS_OK; }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "an older CLI saved the keys without their versions and leases");
+}
+
+enum status backup_mode_check(const struct backup_manifest *backup, struct err *err) {
+    return shard_has_records(backup->keyspace_id) ? check_definition(backup->definition, err)
+                                                  : STATUS_OK;
+}
+
+static enum status check_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                               struct err *err) {
+    (void)ctx;
+    if (kind != BACKUP_ENTRY_SETTINGS) { return STATUS_OK; }
+    json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
+    const enum status st = check_definition(json_object_get(settings, "definition"), err);
+    json_decref(settings);
+    return st;
+}
+
+enum status backup_mode_check_log(const struct backup_log *log, const struct backup_manifest *base,
+                                  struct err *err) {
+    if (!shard_has_records(base->keyspace_id) || log->end <= base->timestamp) { return STATUS_OK; }
+    const struct backup_segment *last = backup_log_next(log, NULL, log->end - 1);
+    return last != NULL ? backup_segment_read(log, last, check_entry, NULL, err) : STATUS_OK;
 }

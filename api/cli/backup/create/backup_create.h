@@ -2,11 +2,12 @@
 // backup_create.h - saves one keyspace at one timestamp.
 // Invariants: creating prints only warnings and progress, and reads no option.
 // Ownership:  the order is borrowed. The shelf is not reloaded, so it lacks the new backup.
-// Thread:     one.
 // See:        docs/how-to/backup.md; tests/cluster/backup/backup_test.py
 #pragma once
 
-#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/session/session.h"
 
 #define BACKUP_CREATE_LOST_SHARD                                                                  \
     "if `lightcone cluster status` shows a lost shard, recover it, or restore the keyspace with " \
@@ -51,3 +52,39 @@ NODISCARD enum status backup_create_open(struct cli *cli, struct backup_shelf *o
 void backup_create_print(struct cli *cli, const struct backup_manifest *backup);
 // Returns the advice for a backup that has begun and failed.
 const char *backup_create_hint(enum status failure);
+
+// `backup create --all`. The order's session has no keyspace. Reports the result or the failure.
+// With `only`, saves the homes of that keyspace in the same way, without a CLUSTER file.
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order,
+                                    const char *only);
+
+// Release 0.3 saves only the values of records. Both fail with FAILED_PRECONDITION if it wrote the
+// backup, or the last segment after the base, so that nothing is added to those.
+NODISCARD enum status backup_mode_check(const struct backup_manifest *backup, struct err *err);
+NODISCARD enum status backup_mode_check_log(const struct backup_log *log,
+                                            const struct backup_manifest *base, struct err *err);
+
+// --- Tells the cluster how recent its backups are, so that it can raise the alert.
+// Invariants: only a finished backup or a durable segment moves the time that is reported.
+// Thread:     any.
+// See:        docs/how-to/backup.md "Monitor backups"; tests/cluster/backup/backup_catalog_test.py
+
+// Reports the progress of a continuous backup. A failure is ignored: the next segment reports
+// again, and below cluster version 12 the pin alone shows the lag.
+void backup_alert_follow(const struct session *session, uint64_t pin, uint64_t saved);
+// Ends the alerts that the session's keyspace has inherited from logs in this store. A failure is
+// ignored likewise. *foreign starts as 0, and remembers the alerts of other stores between calls.
+void backup_alert_take_over(const struct session *session, struct backup_store *store,
+                            const char *cluster_id, uint64_t *foreign);
+
+// Both do nothing without --alert-after, and apply to the session's keyspace, or to all if it has
+// none. The first starts the clock before a backup, unless it is running. The second reloads the
+// shelf after a backup, and reports the backups that are new on it.
+NODISCARD enum status backup_alert_expect(struct cli *cli, const struct session *session,
+                                          struct err *err);
+void backup_alert_confirm(struct cli *cli, const struct session *session,
+                          struct backup_shelf *shelf);
+
+// Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
+// Each has "id", "kind", "saved_until", and "due" if it is scheduled.
+json_t *backup_alert_list(const struct session *session, struct err *err);

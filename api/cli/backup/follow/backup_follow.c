@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows come from a watch. Effects, outcomes, fences and settings are read when a segment ends.
-#include "api/cli/backup/backup_follow.h"
-
-#include "api/cli/backup/backup_alert.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_home_state.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_segment.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/follow/backup_follow_internal.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"

@@ -1,15 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The store is the only state. Every attempt finds its starting point there, so a retry, a restart
 // after a crash and the replacement of an expired base backup all take the same path.
-#include "api/cli/backup/backup_follower.h"
-
-#include "api/cli/backup/backup_alert.h"
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_create.h"
-#include "api/cli/backup/backup_home_state.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_mode.h"
-#include "api/cli/backup/format/backup_folder.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/follow/backup_follow_internal.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The main thread polls the catalog, starts and stops followers, and reports those that stall.
-#include "api/cli/backup/backup_followers.h"
+#include "api/cli/backup/follow/backup_followers.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_create.h"
-#include "api/cli/backup/backup_follower.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/create/backup_create.h"
+#include "api/cli/backup/follow/backup_follow_internal.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"

@@ -1,12 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // ClusterStatus is cheap and has the catalog's version, so the catalog is read only after a change.
-#include "api/cli/backup/backup_recorder.h"
-
-#include "api/cli/backup/backup_access.h"
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/follow/backup_follow_internal.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"

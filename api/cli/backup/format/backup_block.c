@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows are compressed, then encrypted. The CRC starts from the object's salt, so that even without
 // a key the first block of a misplaced object is refused.
-#include "api/cli/backup/format/backup_object.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "api/client/admin.h"
 #include "dataplane/base/assert.h"

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The mark is an empty file, so that a full disk can still be pruned.
-#include "api/cli/backup/format/backup_folder.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 
 #include <fnmatch.h>

@@ -2,9 +2,7 @@
 //   catalog.CLUSTER/KIND-TIMESTAMP     hexadecimal; JSON, like a manifest
 //
 // The folder has no manifest, so older releases ignore it.
-#include "api/cli/backup/format/backup_history.h"
-
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 
 #include <inttypes.h>

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/format/backup_shelf.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"

@@ -2,8 +2,7 @@
 // Numbers of 64 bits are strings, and bytes are base64. The field "crc32c" covers the compact,
 // sorted form of all others. An encrypted object is wrapped in a second one, whose checksum tells
 // damage from a wrong key.
-#include "api/cli/backup/format/backup_json.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"

@@ -3,8 +3,7 @@
 //
 //   log-CLUSTER-KEYSPACE/FROM-SALT-PART-TO.log     hexadecimal; TO is 0 in all but the last part
 //                        pin-ID                    empty
-#include "api/cli/backup/format/backup_log.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 

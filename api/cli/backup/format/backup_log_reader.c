@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/format/backup_log_reader.h"
+#include "api/cli/backup/format/backup_format.h"
 
 // Covers a full part, unless it ends with a very large row. The store fetches the rest on demand.
 enum { PREFETCH_SIZE = 9 << 20 };

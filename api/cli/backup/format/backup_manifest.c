@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A manifest is JSON, so that people and scripts can read it. Older releases ignore the fields
 // "definition" and "records".
-#include "api/cli/backup/format/backup_manifest.h"
-
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"

@@ -2,10 +2,7 @@
 // For each keyspace the latest evidence counts: a manifest, a cluster backup, or a snapshot of the
 // catalog. The first snapshot after the time counts too, since it says when each name was given.
 // Stores from release 0.3 have no snapshots.
-#include "api/cli/backup/format/backup_names.h"
-
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_home.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A backup and its parents are read side by side. Of each key the newest backup that names it wins.
-#include "api/cli/backup/format/backup_object.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A segment is one sequence of compressed blocks (backup_object.h), cut into files of bounded size.
+// A segment is one sequence of compressed blocks (backup_block.c), cut into files of bounded size.
 // An entry is a kind byte and a row. Entries stay in the order of arrival: a restore reads
 // thousands of segments, and has to sort them anyway.
-#include "api/cli/backup/format/backup_segment.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"
 

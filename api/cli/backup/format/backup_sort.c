@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // An external merge sort. Full buffers become sorted runs in one file, the last stays in memory,
 // and a balanced tree of two-way merges reads them all.
-#include "api/cli/backup/format/backup_sort.h"
-
-#include "api/cli/backup/format/backup_object.h"
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

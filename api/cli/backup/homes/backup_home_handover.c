@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home_handover.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/homes/backup_homes_internal.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
-#include "api/cli/session/lookup.h"
+#include "api/cli/session/call.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 

@@ -1,35 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home_join.h"
-
+#include "api/cli/backup/homes/backup_homes.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 #include "txn/crdt/crdt.h"
-
-enum { KEYS_LISTED = 100 };
-
-static json_t *escaped(struct slice bytes) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, bytes, TEXT_LINE);
-    json_t *value = json_string(text_string(&text));
-    buf_deinit(&text);
-    return value;
-}
-
-void backup_key_list_add(struct backup_key_list *self, struct slice key,
-                         const struct slice *value) {
-    if (self->count++ >= KEYS_LISTED) { return; }
-    if (self->items == NULL) { self->items = json_array(); }
-    json_t *item = escaped(key);
-    if (value != NULL) { item = json_pack("{s:o,s:o}", "key", item, "value", escaped(*value)); }
-    (void)json_array_append_new(self->items, item);
-}
-
-void backup_key_list_reset(struct backup_key_list *self) {
-    json_decref(self->items);
-    *self = (struct backup_key_list){0};
-}
 
 // Finds the smallest key that is left, which is empty at the end.
 static enum status advance(struct backup_home_join *self, struct err *err) {

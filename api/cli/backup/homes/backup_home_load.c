@@ -2,10 +2,8 @@
 // A home cannot assign a counter, so counters are written as increments, and a stock's deposit is
 // shared among the homes. Increments are not idempotent: a resumed load reads the staging keyspace
 // beside the source, and writes only the difference.
-#include "api/cli/backup/backup_home_load.h"
-
-#include "api/cli/backup/backup_home_wait.h"
-#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/homes/backup_homes_internal.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"

@@ -1,14 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A copy without replication state does not show whether a missing row was deleted or never
 // arrived. It cannot be merged, so it is compared with the restored rows instead.
-#include "api/cli/backup/backup_home_peers.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -17,8 +12,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-
-enum { KEYS_PRINTED = 10 };
 
 // --- Opening
 
@@ -315,13 +308,14 @@ static void warn_of_concurrent(struct cli *cli, const struct backup_key_list *va
     if (values->count == 0) { return; }
     struct buf keys;
     buf_init(&keys, TEXT_BUF_MAX);
-    for (size_t i = 0; i < json_array_size(values->items) && i < KEYS_PRINTED; i++) {
+    for (size_t i = 0; i < json_array_size(values->items) && i < BACKUP_KEYS_PRINTED; i++) {
         text_addf(&keys, " %.60s", backup_json_text(json_array_get(values->items, i), "key"));
     }
     cli_warn_always(cli,
                     "warning: of concurrent values, only the newest is restored; %" PRIu64
                     " left out:%s%s; --format json lists up to 100",
-                    values->count, text_string(&keys), values->count > KEYS_PRINTED ? " ..." : "");
+                    values->count, text_string(&keys),
+                    values->count > BACKUP_KEYS_PRINTED ? " ..." : "");
     buf_deinit(&keys);
 }
 
@@ -340,78 +334,3 @@ enum status backup_home_peers_finish(struct backup_home_peers *self,
 }
 
 // --- The report
-
-static void print_keys(FILE *out, const json_t *keys) {
-    for (size_t i = 0; i < json_array_size(keys) && i < KEYS_PRINTED; i++) {
-        (void)fprintf(out, " %s", json_string_value(json_array_get(keys, i)));
-    }
-    (void)fprintf(out, "%s\n", json_array_size(keys) > KEYS_PRINTED ? " ..." : "");
-}
-
-static void print_difference(FILE *out, const char *loaded, const json_t *item) {
-    const char *home = backup_json_text(item, "home");
-    const uint64_t rows = backup_json_number(item, "rows_differing");
-    const uint64_t stocks = backup_json_number(item, "stocks_differing");
-    const uint64_t counters = backup_json_number(item, "counters_unverified");
-    if (rows > 0) {
-        (void)fprintf(
-            out, "lost: writes of %s that had not reached %s, in up to %" PRIu64 " row%s:", home,
-            loaded, rows, plural(rows));
-        print_keys(out, json_object_get(item, "keys"));
-    }
-    if (stocks > 0) {
-        (void)fprintf(out,
-                      "  stocks among them, whose sold units may be for sale again: %" PRIu64 "\n",
-                      stocks);
-    }
-    if (counters > 0) {
-        (void)fprintf(out,
-                      "unverified: %" PRIu64
-                      " counter%s that %s and %s may each have changed by the same amount:",
-                      counters, plural(counters), home, loaded);
-        print_keys(out, json_object_get(item, "counters"));
-    }
-    if (rows + counters > 0) {
-        (void)fprintf(out, "  to see its rows: %s\n", backup_json_text(item, "command"));
-    }
-    if (json_is_true(json_object_get(item, "retries_refused"))) {
-        (void)fprintf(out,
-                      "commits of %s that may be missing: their retries and `txn status` fail, "
-                      "and their messages are delivered\n",
-                      home);
-    }
-}
-
-void backup_home_print_losses(FILE *out, const char *loaded, const json_t *report) {
-    for (size_t i = 0; i < json_array_size(report); i++) {
-        const json_t *item = json_array_get(report, i);
-        const char *home = backup_json_text(item, "home");
-        const char *error = backup_json_text(item, "error");
-        const uint64_t position = backup_json_number(item, "replicated_until");
-        const bool kept = json_is_true(json_object_get(item, "outbox_kept"));
-        const bool current = json_is_true(json_object_get(item, "current"));
-        const bool loses_all = json_is_true(json_object_get(item, "records_lost"));
-        char time[TEXT_SIZE];
-        if (json_is_true(json_object_get(item, "merged"))) {
-            (void)fprintf(out, "merged with %s\n", home);
-        }
-        print_difference(out, loaded, item);
-        if (error[0] == '\0' && current) { continue; }
-        if (error[0] != '\0') {
-            (void)fprintf(out, "home %s could not be read: %s\n", home, error);
-        } else {
-            (void)fprintf(out, "home %s was last saved at %s\n", home,
-                          text_format_timestamp(backup_json_number(item, "timestamp"), time));
-        }
-        (void)fprintf(out, "lost: any %swrites of %s that had not reached %s",
-                      error[0] == '\0' ? "later " : "", home, loaded);
-        if (position != 0) {
-            (void)fprintf(out, "; all up to %s are restored",
-                          text_format_timestamp(position, time));
-        }
-        (void)fprintf(out, "\n");
-        if (kept || (current && !loses_all)) { continue; }
-        (void)fprintf(out, "lost: its %soutbox messages and transaction outcomes\n",
-                      loses_all ? "" : "later ");
-    }
-}

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home_records.h"
-
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "txn/command/command_records.h"
 

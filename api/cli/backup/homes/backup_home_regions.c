@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home_regions.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_home_peers.h"
-#include "api/cli/backup/backup_staging.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 
 #include <string.h>
 

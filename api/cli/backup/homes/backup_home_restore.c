@@ -2,19 +2,11 @@
 //   create the staging homes -> load one -> all have converged -> outboxes -> rename or swap
 //
 // Every step may be repeated, and only the last one replaces the target.
-#include "api/cli/backup/backup_home_restore.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_effects.h"
-#include "api/cli/backup/backup_home_handover.h"
-#include "api/cli/backup/backup_home_load.h"
-#include "api/cli/backup/backup_home_wait.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_report.h"
-#include "api/cli/backup/backup_resume.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/homes/backup_homes_internal.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/operation.h"

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_access.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard_home.h"

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Members are found by cluster, keyspace id and timestamp, so the file protects them from a prune
 // before they have ids. Its folder has no manifest, and older releases ignore it.
-#include "api/cli/backup/backup_cluster.h"
-
-#include "api/cli/backup/format/backup_folder.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/plural.h"

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_staging.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_home_wait.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"

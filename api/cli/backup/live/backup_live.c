@@ -1,17 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read at a closed timestamp sees each transaction whole or not at all, at any replica. So a
 // backup locks nothing, and a scan that breaks goes on behind its last key.
-#include "api/cli/backup/backup_live.h"
+#include "api/cli/backup/live/backup_live.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_home_state.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/admin_json.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
-#include "api/cli/session/lookup.h"
 #include "api/cli/session/operation.h"
 #include "api/client/home_state.h"
 #include "dataplane/base/checksum.h"
@@ -280,4 +277,14 @@ struct backup_source *backup_live_open(const struct session *session,
 
 uint64_t backup_live_rows_with_others(const struct backup_source *source) {
     return ((const struct live *)source)->with_others_max;
+}
+
+enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
+                               struct err *err) {
+    ARENA_SCOPE;
+    const struct lookup lookup = {name, .retry_ms = BACKUP_RETRY_MS};
+    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
+    if (list == NULL) { return err->status; }
+    *out = lookup_id(lookup, list->keyspaces, list->n_keyspaces);
+    return STATUS_OK;
 }

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_origin.h"
-
-#include "api/cli/backup/backup_home.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
 

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Records come in any order, so a batch is gathered and then sent shard by shard. The target's
 // split keys are only a hint: each response says where its shard really ends.
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads records from the cluster, one page at a time. Below version 11 the pages come from
 // Outbox.Show, which has neither outcomes nor removed effects.
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 #include "txn/command/command_records.h"

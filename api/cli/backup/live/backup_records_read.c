@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A backup has all its effects. An incremental one leaves the older outcomes to its ancestors,
 // which are read one after the other.
-#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "txn/command/command_records.h"

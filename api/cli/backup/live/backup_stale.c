@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_stale.h"
-
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_missing.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>

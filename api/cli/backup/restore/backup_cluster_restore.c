@@ -1,18 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Keyspaces come first, in the order of their ids. Access and settings come last and are only added
 // to, so a restore cannot lock itself out. Only revocations precede the data that they protect.
-#include "api/cli/backup/backup_access.h"
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_cluster.h"
-#include "api/cli/backup/backup_home.h"
-#include "api/cli/backup/backup_missing.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_replay.h"
-#include "api/cli/backup/backup_resume.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/backup_until.h"
-#include "api/cli/backup/format/backup_history.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Rows expire while the two sides are read, and a lock that expires uncovers a difference. So
 // reading back is another pass that writes, and the last pass finds nothing to write.
-#include "api/cli/backup/backup_diff.h"
-
+#include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/bulk/bulk.h"
 

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_keys.h"
-
+#include "api/cli/backup/restore/backup_restore_internal.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/reason.h"
 #include "dataplane/base/mem.h"

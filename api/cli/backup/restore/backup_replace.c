@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fence is short because the keys that differ are listed before it, and a watch adds those that
 // change meanwhile. Whenever that list may be incomplete, the run compares all keys instead.
-#include "api/cli/backup/backup_replace.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_diff.h"
-#include "api/cli/backup/backup_effects.h"
-#include "api/cli/backup/backup_report.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/restore/backup_restore_internal.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/session/lifetime.h"
 #include "api/cli/session/retain.h"

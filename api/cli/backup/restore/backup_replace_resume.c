@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides what an order does about an earlier restore of its keyspace.
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_home_restore.h"
-#include "api/cli/backup/backup_replace.h"
-#include "api/cli/backup/backup_report.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/cluster_version.h"

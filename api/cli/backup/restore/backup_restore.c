@@ -4,22 +4,12 @@
 // is there with the source, and writes from the first row that differs.
 //
 // Only the cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
-#include "api/cli/backup/backup_restore.h"
+#include "api/cli/backup/restore/backup_restore.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_home.h"
-#include "api/cli/backup/backup_home_peers.h"
-#include "api/cli/backup/backup_home_regions.h"
-#include "api/cli/backup/backup_home_restore.h"
-#include "api/cli/backup/backup_mode.h"
-#include "api/cli/backup/backup_origin.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_replace.h"
-#include "api/cli/backup/backup_report.h"
-#include "api/cli/backup/backup_resume.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/homes/backup_homes.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
@@ -27,10 +17,54 @@
 #include "api/cli/session/operation.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_meta.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+// A name never loses its mode, and records are restored only as records. The staging keyspace of an
+// in-place restore has the mode of its target.
+struct backup_mode {
+    bool strict;
+    bool records;
+};
+
+static const char *conflict_of(const struct backup_restore *order, uint32_t target, bool to_homes) {
+    const bool records = shard_has_records(order->of->keyspace_id);
+    if (to_homes && (records || order->strict || shard_is_strict(target))) {
+        return "a strict or etcd keyspace cannot be active-active; restore under a new "
+               "name, without --homes";
+    }
+    if (shard_has_records(target) && !records) {
+        return "the target is an etcd keyspace, but the source is not; restore under a "
+               "new name, then copy the rows with `kv export` and `kv import`";
+    }
+    if (target != 0 && !order->swap &&
+        (records != shard_has_records(target) || (order->strict && !shard_is_strict(target)))) {
+        return "a keyspace cannot become a strict or etcd keyspace in place; add --swap, "
+               "or restore under a new name";
+    }
+    return NULL;
+}
+
+// The session's keyspace is the one to replace, or 0. `to_homes` means that the result is to be
+// active-active. Fails with FAILED_PRECONDITION if no mode fits.
+static enum status choose_mode(const struct backup_restore *order, const struct session *target,
+                               bool to_homes, struct backup_mode *out, struct err *err) {
+    const char *conflict = conflict_of(order, target->keyspace, to_homes);
+    if (conflict != NULL) { return err_set(err, STATUS_FAILED_PRECONDITION, "%s", conflict); }
+    const bool follows_source = !to_homes && (target->keyspace == 0 || order->swap);
+    const bool strict = order->strict || shard_is_strict(target->keyspace) ||
+                        (follows_source && shard_is_strict(order->of->keyspace_id));
+    if (strict && target->cluster_version < CLUSTER_VERSION_STRICT) {
+        return err_set(
+            err, STATUS_FAILED_PRECONDITION,
+            "a strict keyspace requires cluster version 12: run `lightcone cluster upgrade`");
+    }
+    *out = (struct backup_mode){strict, shard_has_records(order->of->keyspace_id)};
+    return STATUS_OK;
+}
 
 enum { OUTSTANDING = 8192, RETRY_MS = 120000 };
 
@@ -200,7 +234,7 @@ static enum status choose_kind(struct restoring *self, struct backup_homes *out_
         st = backup_keyspace_id(&self->session, order->into, &target.keyspace, &self->err);
     }
     if (st != STATUS_OK) { return st; }
-    return backup_mode_choose(order, &target, out_regions->count > 0, &self->mode, &self->err);
+    return choose_mode(order, &target, out_regions->count > 0, &self->mode, &self->err);
 }
 
 // A resumed restore stays strict if its first run had --strict.

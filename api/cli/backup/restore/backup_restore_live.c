@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // `backup restore --from live`. The pin's id is its timestamp, so that a later run finds it.
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_home.h"
-#include "api/cli/backup/backup_home_state.h"
-#include "api/cli/backup/backup_records.h"
-#include "api/cli/backup/backup_resume.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/home.h"

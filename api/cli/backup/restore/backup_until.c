@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Logs and backups belong to keyspace ids. The catalog history maps a name and a time to an id.
-#include "api/cli/backup/backup_until.h"
-
-#include "api/cli/backup/backup_replay.h"
-#include "api/cli/backup/backup_stale.h"
-#include "api/cli/backup/format/backup_folder.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/backup/format/backup_log.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/restore/backup_restore.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

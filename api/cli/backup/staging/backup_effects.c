@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_effects.h"
-
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_live.h"
-#include "api/cli/backup/backup_records.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/backup/staging/backup_staging.h"
 
 #include <string.h>
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Older clients do not mark their locks. A session token can have the same form, so such keys are
 // listed for the operator.
-#include "api/cli/backup/backup_locks.h"
-
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "api/client/admin.h"
 #include "api/client/lock_value.h"

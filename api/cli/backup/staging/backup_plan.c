@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_plan.h"
-
+#include "api/cli/backup/staging/backup_staging.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/codec/codec.h"
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_report.h"
-
-#include "api/cli/backup/backup_home_peers.h"
+#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"
 
@@ -61,6 +59,82 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
     return exit;
 }
 
+static void print_keys(FILE *out, const json_t *keys) {
+    for (size_t i = 0; i < json_array_size(keys) && i < BACKUP_KEYS_PRINTED; i++) {
+        (void)fprintf(out, " %s", json_string_value(json_array_get(keys, i)));
+    }
+    (void)fprintf(out, "%s\n", json_array_size(keys) > BACKUP_KEYS_PRINTED ? " ..." : "");
+}
+
+static void print_difference(FILE *out, const char *loaded, const json_t *item) {
+    const char *home = backup_json_text(item, "home");
+    const uint64_t rows = backup_json_number(item, "rows_differing");
+    const uint64_t stocks = backup_json_number(item, "stocks_differing");
+    const uint64_t counters = backup_json_number(item, "counters_unverified");
+    if (rows > 0) {
+        (void)fprintf(
+            out, "lost: writes of %s that had not reached %s, in up to %" PRIu64 " row%s:", home,
+            loaded, rows, plural(rows));
+        print_keys(out, json_object_get(item, "keys"));
+    }
+    if (stocks > 0) {
+        (void)fprintf(out,
+                      "  stocks among them, whose sold units may be for sale again: %" PRIu64 "\n",
+                      stocks);
+    }
+    if (counters > 0) {
+        (void)fprintf(out,
+                      "unverified: %" PRIu64
+                      " counter%s that %s and %s may each have changed by the same amount:",
+                      counters, plural(counters), home, loaded);
+        print_keys(out, json_object_get(item, "counters"));
+    }
+    if (rows + counters > 0) {
+        (void)fprintf(out, "  to see its rows: %s\n", backup_json_text(item, "command"));
+    }
+    if (json_is_true(json_object_get(item, "retries_refused"))) {
+        (void)fprintf(out,
+                      "commits of %s that may be missing: their retries and `txn status` fail, "
+                      "and their messages are delivered\n",
+                      home);
+    }
+}
+
+// Prints the losses that backup_home_peers_finish has reported.
+static void print_losses(FILE *out, const char *loaded, const json_t *report) {
+    for (size_t i = 0; i < json_array_size(report); i++) {
+        const json_t *item = json_array_get(report, i);
+        const char *home = backup_json_text(item, "home");
+        const char *error = backup_json_text(item, "error");
+        const uint64_t position = backup_json_number(item, "replicated_until");
+        const bool kept = json_is_true(json_object_get(item, "outbox_kept"));
+        const bool current = json_is_true(json_object_get(item, "current"));
+        const bool loses_all = json_is_true(json_object_get(item, "records_lost"));
+        char time[TEXT_SIZE];
+        if (json_is_true(json_object_get(item, "merged"))) {
+            (void)fprintf(out, "merged with %s\n", home);
+        }
+        print_difference(out, loaded, item);
+        if (error[0] == '\0' && current) { continue; }
+        if (error[0] != '\0') {
+            (void)fprintf(out, "home %s could not be read: %s\n", home, error);
+        } else {
+            (void)fprintf(out, "home %s was last saved at %s\n", home,
+                          text_format_timestamp(backup_json_number(item, "timestamp"), time));
+        }
+        (void)fprintf(out, "lost: any %swrites of %s that had not reached %s",
+                      error[0] == '\0' ? "later " : "", home, loaded);
+        if (position != 0) {
+            (void)fprintf(out, "; all up to %s are restored",
+                          text_format_timestamp(position, time));
+        }
+        (void)fprintf(out, "\n");
+        if (kept || (current && !loses_all)) { continue; }
+        (void)fprintf(out, "lost: its %soutbox messages and transaction outcomes\n",
+                      loses_all ? "" : "later ");
+    }
+}
+
 static void print_dead_letters(struct cli *cli, const struct backup_report *report) {
     if (report->dead_letters > 0) {
         (void)fprintf(cli->out,
@@ -114,9 +188,7 @@ static void print_text(struct cli *cli, const struct backup_restore *order,
     }
     if (report->in_place) { print_in_place(cli, report); }
     if (report->homes != NULL) { print_homes(cli, order->into, report); }
-    if (order->of != NULL) {
-        backup_home_print_losses(cli->out, order->of->keyspace, report->other_homes);
-    }
+    if (order->of != NULL) { print_losses(cli->out, order->of->keyspace, report->other_homes); }
     backup_locks_print(&report->locks, cli->out);
 }
 
@@ -175,4 +247,29 @@ void backup_report_print(struct cli *cli, const struct backup_restore *order,
         cli_warn(cli, "warning: messages delivered since the restored time are not delivered "
                       "again, even where their consumers' writes were undone");
     }
+}
+
+enum { KEYS_LISTED = 100 };
+
+static json_t *escaped(struct slice bytes) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, bytes, TEXT_LINE);
+    json_t *value = json_string(text_string(&text));
+    buf_deinit(&text);
+    return value;
+}
+
+void backup_key_list_add(struct backup_key_list *self, struct slice key,
+                         const struct slice *value) {
+    if (self->count++ >= KEYS_LISTED) { return; }
+    if (self->items == NULL) { self->items = json_array(); }
+    json_t *item = escaped(key);
+    if (value != NULL) { item = json_pack("{s:o,s:o}", "key", item, "value", escaped(*value)); }
+    (void)json_array_append_new(self->items, item);
+}
+
+void backup_key_list_reset(struct backup_key_list *self) {
+    json_decref(self->items);
+    *self = (struct backup_key_list){0};
 }

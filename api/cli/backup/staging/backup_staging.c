@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/backup_staging.h"
+#include "api/cli/backup/staging/backup_staging.h"
 
-#include "api/cli/backup/backup_call.h"
-#include "api/cli/backup/backup_definition.h"
-#include "api/cli/backup/backup_home.h"
-#include "api/cli/backup/format/backup_json.h"
-#include "api/cli/session/lookup.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/operation.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/base/checksum.h"
@@ -62,16 +60,6 @@ size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
         out[count++] = (ProtobufCBinaryData){of->cuts[i]->size, of->cuts[i]->data};
     }
     return count;
-}
-
-enum status backup_keyspace_id(const struct session *session, const char *name, uint32_t *out,
-                               struct err *err) {
-    ARENA_SCOPE;
-    const struct lookup lookup = {name, .retry_ms = BACKUP_RETRY_MS};
-    const Lightcone__V1__KeyspaceListResponse *list = lookup_list(session, lookup, err);
-    if (list == NULL) { return err->status; }
-    *out = lookup_id(lookup, list->keyspaces, list->n_keyspaces);
-    return STATUS_OK;
 }
 
 static bool is_named_for(const char *name, const char *target) {

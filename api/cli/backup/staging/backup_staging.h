@@ -1,14 +1,132 @@
 // SPDX-License-Identifier: Apache-2.0
-// backup_staging.h - the keyspace that a restore fills: its name, its policy, and how a later run
-// finds it.
-// Invariants: the name follows from the order. A fence with a plan for another keyspace seals it.
-// Ownership:  arguments are borrowed.
-// Thread:     one.
-// See:        docs/internals/protocols/restore.md; tests/cluster/backup/replace_test.py
+// backup_staging.h - the steps that ordinary and active-active restores share.
+// See:        docs/internals/protocols/restore.md; tests/unit/api/cli/backup_replace_test.c;
+//             tests/cluster/backup/replace_test.py; docs/how-to/restore.md
 #pragma once
 
-#include "api/cli/backup/backup_plan.h"
-#include "api/cli/backup/backup_restore.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
+#include "api/cli/session/session.h"
+#include "dataplane/base/bytes.h"
+#include "dataplane/base/err.h"
+
+// --- What to restore, and how.
+
+#define BACKUP_RESTORE_LOST_SHARD "if a shard is lost, restore a backup with --replace --swap"
+
+enum { BACKUP_KEYS_PRINTED = 10 };
+
+// Counts rows, and lists the first hundred. All zero at first.
+struct backup_key_list {
+    uint64_t count;
+    json_t *items;  // NULL while it is empty
+};
+// Adds the escaped key or, with a value, an object of both.
+void backup_key_list_add(struct backup_key_list *self, struct slice key, const struct slice *value);
+void backup_key_list_reset(struct backup_key_list *self);
+
+struct backup_restore {
+    const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
+    struct backup_source *rows;
+    struct backup_source *records;       // NULL = none
+    const struct backup_shelf *shelf;    // NULL for a live source
+    const struct backup_manifest *base;  // in the shelf: `of` before a log was replayed
+    bool all_homes;       // the source is an active-active keyspace, and not just this home of it
+    json_t *other_homes;  // for the report of an in-place restore, as in backup_report
+    const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
+    bool ignore_policy;
+    bool strict;  // makes the new keyspace strict
+    const char *into;
+    uint32_t replicas;  // 0 = as for a new keyspace
+    uint64_t rate;
+    bool resume;
+    bool replace;
+    bool abort;
+    bool swap;  // replaces by renaming instead of in place
+    bool include_locks;
+    bool keep_effects;
+    bool allow_empty;
+    bool all;       // it is part of --all
+    bool latest;    // --until latest
+    bool relative;  // the same command names another time in each run
+};
+
+// --- The state of a keyspace at any time, from a backup and the log after it.
+// Invariants: every segment that is needed has been read and checked before `open` returns. A time
+//             in a gap, during an in-place restore or beyond the end of the log is an error.
+// Ownership:  borrows the shelf. The caller closes a replay, whatever the status.
+// See:        docs/how-to/backup.md "Point-in-time recovery";
+//             tests/cluster/backup/backup_follow_test.py
+
+#define BACKUP_LATEST UINT64_MAX
+
+struct backup_replay {
+    struct backup_manifest state;  // the backup's, with the time and settings that were reached
+    struct backup_source *rows;
+    struct backup_source *records;
+};
+
+// Checks only that the log reaches `until`, which is not below the backup's timestamp.
+NODISCARD enum status backup_replay_check(const struct backup_manifest *backup, uint64_t until,
+                                          struct err *err);
+NODISCARD enum status backup_replay_open(const struct backup_shelf *shelf,
+                                         const struct backup_manifest *backup, uint64_t until,
+                                         struct backup_replay *out, struct err *err);
+void backup_replay_close(struct backup_replay *self);
+// Reads the log from this backup to the next one. CORRUPT: a segment is damaged or missing.
+NODISCARD enum status backup_replay_verify(const struct backup_shelf *shelf,
+                                           const struct backup_manifest *backup, struct err *err);
+
+// --- What an in-place restore needs besides its staged rows. It is stored in the fences, so that a
+// later run needs neither the source nor the options.
+// Invariants: the first plan stored for a restore is final.
+// Thread:     pure.
+
+enum backup_plan_flag {
+    BACKUP_PLAN_INCLUDE_LOCKS = 1,
+    BACKUP_PLAN_KEEP_EFFECTS = 2,
+    BACKUP_PLAN_FOREIGN = 4,    // the source is another keyspace than the target
+    BACKUP_PLAN_ABANDONED = 8,  // aborted while the staging keyspace was being filled
+    BACKUP_PLAN_IGNORE_POLICY = 16,
+    BACKUP_PLAN_ALL = 32,
+    BACKUP_PLAN_LATEST = 64,
+    BACKUP_PLAN_FLAGS = 127,
+};
+
+enum { BACKUP_LINEAGE_MAX = 3 };  // what fits into the note of a fence
+
+// The outboxes that a restored home continues. It has taken over each one's messages up to `until`.
+struct backup_lineage {
+    size_t count;
+    struct backup_ancestor {
+        uint32_t source;  // see backup_staging_source
+        uint64_t until;
+    } items[BACKUP_LINEAGE_MAX];
+};
+
+struct backup_plan {
+    uint64_t timestamp;
+    uint32_t target;  // the staging keyspace itself, if that is to be renamed
+    uint32_t pinned;  // the source keyspace of --from live; 0 = none
+    uint8_t flags;
+    uint8_t replicas;  // 0 = unchanged
+    uint64_t retention_ms;
+    uint64_t ttl_ms;
+    // Of the source, for the report.
+    uint64_t rows;
+    uint64_t rows_expired;
+    uint64_t bytes;
+    uint32_t source;  // see backup_staging_source
+    struct backup_lineage lineage;
+};
+
+void backup_plan_encode(const struct backup_plan *self, struct buf *out);
+// NOT_SUPPORTED: another program or a newer release has written it.
+NODISCARD enum status backup_plan_decode(struct slice note, struct backup_plan *out,
+                                         struct err *err);
+
+// --- The keyspace that a restore fills: its name, its policy, and how a later run finds it.
+// Invariants: the name follows from the order. A fence with a plan for another keyspace seals it.
 
 struct backup_staging {
     uint32_t id;                  // see shard_restore_id; 0 = none
@@ -16,11 +134,6 @@ struct backup_staging {
     bool sealed;
     struct backup_plan plan;  // if sealed
 };
-
-// Sets *out to 0 if no keyspace has the name. A bare name finds the first home. Unlike lc_keyspace,
-// it uses no cache.
-NODISCARD enum status backup_keyspace_id(const struct session *session, const char *name,
-                                         uint32_t *out, struct err *err);
 
 void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]);
 // Shortens that name if it leaves no room for "@" and a region of this length.
@@ -65,3 +178,110 @@ NODISCARD enum status backup_staging_check_policy(const struct session *staging,
 NODISCARD enum status backup_staging_delete(const struct session *session,
                                             const struct backup_staging *staging,
                                             const char *new_name, struct err *err);
+
+// --- Keeps `restore --resume` from starting a restore a second time.
+// Invariants: from cluster version 11, a keyspace's fence holds the plan of its last --replace.
+
+// Stores the plan in the session's keyspace, which will be renamed. May be repeated.
+NODISCARD enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
+                                           struct err *err);
+
+// Checks an order with --resume that has nothing to continue. NOT_FOUND: it would replace an
+// active-active keyspace. An ordinary one is restored again, as in release 0.3.
+NODISCARD enum status backup_resume_check_new(const struct session *session,
+                                              const struct backup_restore *order, struct err *err);
+// Checks any order with --resume. ALREADY_EXISTS: it has begun at another time.
+// The session's keyspace is the target, or 0.
+NODISCARD enum status backup_resume_check(struct cli *cli, const struct session *target,
+                                          const struct backup_restore *order, struct err *err);
+
+// Sets *at to the time of an unfinished restore from this backup's keyspace, if that is the time of
+// a backup or, with a log, the end of a segment after this backup.
+enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_shelf *shelf,
+                                      struct backup_restore order, bool has_log, uint64_t *at);
+
+struct backup_resume_all {
+    struct cli *cli;
+    const struct backup_manifest *const *members;  // in the order of the restore; ends with NULL
+    uint64_t timestamp;                            // or BACKUP_LATEST
+    bool is_newest;                                // the command names no time and no backup
+    bool swap;
+};
+// Counts the members that `restore --all --replace` has finished.
+NODISCARD enum status backup_resume_count(const struct session *session,
+                                          const struct backup_resume_all *all, size_t *out,
+                                          struct err *err);
+
+// --- Recognises the locks that a restore must not bring back, and reports them.
+// Invariants: a marked lock is always skipped.
+// Ownership:  the struct owns its list of keys.
+
+struct backup_locks {
+    uint64_t timestamp;     // that is being restored
+    bool include_unmarked;  // --include-locks
+    uint64_t marked;        // read-only: keys skipped
+    uint64_t unmarked;      // read-only
+    uint64_t leased;        // read-only
+    json_t *keys;           // private: the first unmarked ones
+};
+
+bool backup_locks_is_marked(const struct backup_row *row);
+// Returns whether to leave the key alone, and counts it if so. A row without a key is absent.
+bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,
+                       const struct backup_row *present);
+// The same for an in-place restore of records. Leases stay as they are, so it skips the reserved
+// keys, and each key that has a lease on either side.
+bool backup_locks_skip_record(struct backup_locks *self, const struct backup_row *restored,
+                              const struct backup_row *present);
+// Forgets what was skipped, and frees the list.
+void backup_locks_reset(struct backup_locks *self);
+void backup_locks_print(const struct backup_locks *self, FILE *out);
+void backup_locks_json(const struct backup_locks *self, json_t *object);
+
+// --- What an in-place restore does to the outbox.
+// Invariants: both functions may be repeated. They expect fenced keyspaces.
+
+// The pending effects of all topics that were committed in (after, until]. With AMENDMENT_BACK,
+// those that a restore after `until` has made dead letters.
+struct backup_effects {
+    const char *keyspace;
+    uint64_t after;
+    uint64_t until;
+    Lightcone__V1__Amendment amendment;
+    size_t topic_count;        // read-only
+    _Atomic uint64_t amended;  // read-only
+};
+NODISCARD enum status backup_effects_amend(const struct session *session,
+                                           struct backup_effects *effects, struct err *err);
+
+// Adds the topics, effects and outcomes that one keyspace had at a timestamp to another.
+NODISCARD enum status backup_effects_copy(struct cli *cli, const struct session *from, uint64_t at,
+                                          const struct session *to, struct err *err);
+
+// --- Prints the result of a restore.
+// Invariants: with --format json, exactly one value is printed.
+
+// Reports a failure while the staging keyspace is filled, with the commands that resume and abort.
+enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore *order,
+                                    const struct err *err);
+
+// The counts are those of this run.
+struct backup_report {
+    struct backup_locks locks;
+    bool in_place;
+    bool aborted;
+    bool has_topics;
+    uint64_t rows_changed;
+    uint64_t dead_letters;
+    uint64_t requeued;
+    uint64_t fenced_us;
+    uint64_t previous;    // the last timestamp at which the keyspace had its previous rows
+    json_t *other_homes;  // of an active-active source; see backup_homes.h. May be NULL
+    // Of an active-active result.
+    const struct backup_homes *homes;
+    uint64_t stocks;
+    bool swapped;
+};
+
+void backup_report_print(struct cli *cli, const struct backup_restore *order,
+                         const struct backup_plan *plan, const struct backup_report *report);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // AES-256-GCM under a key from HKDF-SHA256. The salt cannot follow from the file's name, because
 // --resume writes the same file again, perhaps with other contents.
-#include "api/cli/backup/store/backup_cipher.h"
-
+#include "api/cli/backup/store/backup_store.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "dataplane/base/assert.h"

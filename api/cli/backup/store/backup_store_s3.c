@@ -3,9 +3,7 @@
 // upload several files at once rather than use multipart uploads, whose parts would stay in the
 // bucket, invisible but billed, after a crash.
 #include "api/cli/backup/store/backup_store.h"
-#include "api/cli/backup/store/s3_lock.h"
-#include "api/cli/backup/store/s3_pool.h"
-#include "api/cli/backup/store/s3_xml.h"
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

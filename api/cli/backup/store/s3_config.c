@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A file replaces the environment completely, so that one account's token never goes to another's
 // endpoint.
-#include "api/cli/backup/store/s3_config.h"
-
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/args.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"

@@ -5,10 +5,8 @@
 //
 // `If-None-Match: *` decides between processes that find no object. If the server ignores it, or if
 // two take over an expired lease, both proceed until one finds the other's name at its renewal.
-#include "api/cli/backup/store/s3_lock.h"
-
-#include "api/cli/backup/store/backup_cipher.h"
-#include "api/cli/backup/store/s3_client.h"
+#include "api/cli/backup/store/backup_store.h"
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Threads rather than libcurl's multi interface: transfers must advance while the caller waits for
 // the cluster, and hashing an upload takes as long as sending it.
-#include "api/cli/backup/store/s3_pool.h"
-
+#include "api/cli/backup/store/s3_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // libcurl can sign requests too, but its versions disagree: 8.14 signs %2B in a query as a space.
-#include "api/cli/backup/store/s3_sign.h"
-
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/store/s3_xml.h"
-
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 

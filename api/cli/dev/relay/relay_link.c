@@ -2,15 +2,74 @@
 // Each direction ends by itself, so what a process sent before it died still arrives, as it would
 // from a distant machine. A link closes when both directions have ended.
 // LIMIT: no loss, jitter or bandwidth; connecting takes no time, and a refusal is told at once.
-#include "api/relay/relay_link.h"
+#include "api/cli/dev/relay/relay_link.h"
 
-#include "api/relay/relay_greeting.h"
+#include "api/cli/dev/relay/relay.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/transport/transport_address.h"
+#include "dataplane/transport/transport_frame.h"
 
 #include <utlist.h>
 
 #include <string.h>
+
+// --- Finds the wire that a connection comes from, in the hello of a node.
+// The checksum is left to the node behind the relay: a damaged hello can only get a wrong delay.
+// LIMIT: it reads hellos in plain text only.
+// Invariants: it decides within the largest frame that a hello may have, whatever the bytes are.
+
+struct relay_handshake {
+    size_t size;
+    uint8_t data[TRANSPORT_FRAME_HEADER_SIZE + TRANSPORT_HELLO_PAYLOAD_SIZE_MAX];
+};
+
+enum relay_dialler {
+    RELAY_DIALLER_UNDECIDED,  // more bytes are needed
+    RELAY_DIALLER_NODE,       // it advertises the port of the wire *out_wire
+    RELAY_DIALLER_STRANGER,   // it sends no hello, or advertises the port of no wire
+};
+
+// Returns the port of 127.0.0.1 that the hello in a payload advertises; 0 when there is none.
+static uint16_t advertised_port(struct slice payload) {
+    struct codec_reader reader;
+    struct transport_hello hello;
+    struct transport_address address;
+    codec_reader_init(&reader, payload);
+    const struct transport_item item = transport_item_get(&reader);
+    const bool good = reader.status == STATUS_OK && item.type == TRANSPORT_ITEM_HELLO &&
+                      transport_hello_get(item.body, &hello) == STATUS_OK &&
+                      transport_address_parse(hello.address, &address) == STATUS_OK &&
+                      strcmp(address.host, "127.0.0.1") == 0;
+    return good ? address.port : 0;
+}
+
+// Takes the next bytes that the dialling side has sent.
+static enum relay_dialler relay_handshake_add(struct relay_handshake *self, struct slice bytes,
+                                              const struct relay_config *config,
+                                              uint32_t *out_wire) {
+    const size_t room = sizeof(self->data) - self->size;
+    const size_t taken = bytes.size < room ? bytes.size : room;
+    memcpy(self->data + self->size, bytes.data, taken);
+    self->size += taken;
+    if (self->size < TRANSPORT_FRAME_HEADER_SIZE) { return RELAY_DIALLER_UNDECIDED; }
+    uint32_t size = 0;
+    if (transport_frame_size(self->data, TRANSPORT_HELLO_PAYLOAD_SIZE_MAX, &size) != STATUS_OK) {
+        return RELAY_DIALLER_STRANGER;
+    }
+    if (self->size - TRANSPORT_FRAME_HEADER_SIZE < size) { return RELAY_DIALLER_UNDECIDED; }
+    const uint16_t port =
+        advertised_port(slice_make(self->data + TRANSPORT_FRAME_HEADER_SIZE, size));
+    for (uint32_t i = 0; i < config->wire_count; i++) {
+        if (config->wires[i].port == port) {
+            *out_wire = i;
+            return RELAY_DIALLER_NODE;
+        }
+    }
+    return RELAY_DIALLER_STRANGER;
+}
+
+// --- Links
 
 enum { UNDER_WAY_MAX = 64 << 20, NS_PER_US = 1000 };
 
@@ -48,7 +107,7 @@ struct relay_link {
     uint32_t open_sockets;
     bool knows_delay;
     bool closing;
-    struct relay_greeting greeting;
+    struct relay_handshake handshake;
 };
 
 static void start_reading(struct way *way);
@@ -151,7 +210,7 @@ static void learn_delay(struct relay_link *link, const struct way *way, struct s
     enum relay_dialler dialler = RELAY_DIALLER_STRANGER;
     uint32_t from = 0;
     if (way == &link->there && bytes.size > 0) {
-        dialler = relay_greeting_add(&link->greeting, bytes, link->owner->config, &from);
+        dialler = relay_handshake_add(&link->handshake, bytes, link->owner->config, &from);
     }
     link->knows_delay = dialler != RELAY_DIALLER_UNDECIDED;
     if (dialler == RELAY_DIALLER_NODE) { link->delay_us = link->wire->from_us[from]; }

@@ -4,7 +4,7 @@
 // Numeric fields are listed too, because a key or a comment can consist of digits.
 //
 // Lists are separated by spaces. A `*` at the start or end of an entry is a wildcard.
-#include "api/cli/bundle/allowlist.h"
+#include "api/cli/diagnose/bundle/allowlist.h"
 
 #include <string.h>
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The POSIX ustar format. Headers name no user or group.
-#include "api/cli/bundle/archive.h"
-
+#include "api/cli/diagnose/bundle/bundle.h"
 #include "dataplane/base/minmax.h"
 
 #include <zlib.h>

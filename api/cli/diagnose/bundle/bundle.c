@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A tar header holds the member's size, so logs and reports pass through temporary files.
-#include "api/cli/bundle/bundle.h"
+#include "api/cli/diagnose/bundle/bundle.h"
 
 #include "api/cli/base/temp_file.h"
 #include "api/cli/base/text.h"
-#include "api/cli/bundle/redact.h"
-#include "api/cli/report/report_line.h"
+#include "api/cli/diagnose/report/report.h"
 #include "dataplane/base/civil.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/release.h"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks the protobuf descriptors, so that new counters appear in bundles and new strings do not.
 #include "api/cli/base/text.h"
-#include "api/cli/bundle/allowlist.h"
-#include "api/cli/bundle/redact.h"
+#include "api/cli/diagnose/bundle/allowlist.h"
+#include "api/cli/diagnose/bundle/bundle.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,8 +2,8 @@
 // The parser is stricter than the report's. Where two lines have run together, a lenient one could
 // take a private value for part of an allowed field.
 #include "api/cli/base/text.h"
-#include "api/cli/bundle/allowlist.h"
-#include "api/cli/bundle/redact.h"
+#include "api/cli/diagnose/bundle/allowlist.h"
+#include "api/cli/diagnose/bundle/bundle.h"
 
 #include <openssl/hmac.h>
 #include <openssl/rand.h>

@@ -11,7 +11,7 @@ lightcone_cc_library(
     name = "console",
     srcs = ["console.c"],
     hdrs = ["console.h"],
-    visibility = ["//visibility:public"],
+    visibility = ["//api/cli:__subpackages__"],
     deps = [
         ":console_files",
         "//api/http",

@@ -2,9 +2,9 @@
 // The secret keeps other users of the machine out. The check of Host keeps out a page whose name
 // was made to resolve to loopback. A thread a connection lets one source wait for a silent node
 // while the others answer.
-#include "api/console/console.h"
+#include "api/cli/diagnose/console/console.h"
 
-#include "api/console/console_files.embed.h"
+#include "api/cli/diagnose/console/console_files.embed.h"
 #include "api/http/http.h"
 #include "dataplane/base/mem.h"
 

@@ -5,7 +5,7 @@
 // Ownership:  the console owns its socket and threads; sources and ctx are borrowed until
 //             console_stop.
 // Thread:     start and stop: the owner. `read` runs on the threads of connections, many at once.
-// See:        api/console/README.md; tests/cluster/console/server_test.py
+// See:        api/cli/diagnose/console/README.md; tests/cluster/console/server_test.py
 #pragma once
 
 #include "dataplane/base/bytes.h"

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/report/report.h"
+#include "api/cli/diagnose/report/report.h"
 
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
-#include "api/cli/report/report_window.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What operators did that discards data or overrides a safeguard. Each action is one log line.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 // The slowest calls. A call logs what it waited for, but not why that was slow, so a link to a
 // fault is always inferred.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 
 #include <string.h>
 

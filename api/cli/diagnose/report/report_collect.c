@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns the lines of one node into facts and totals, and records which periods its log covers.
-#include "api/cli/report/report_internal.h"
-#include "api/cli/report/report_window.h"
+#include "api/cli/diagnose/report/report.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 

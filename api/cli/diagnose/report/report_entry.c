@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts that all entries of a report share, as JSON and as text.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/civil.h"
 

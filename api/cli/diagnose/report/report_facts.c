@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Bounded lists of facts. Files come in any order, so a full list cannot simply refuse more: it
 // keeps the earliest facts within the report's period, and then those nearest to it.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The list of faults. Outages are found first, because they explain most silence between nodes.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 
 enum { LISTED_MAX = 3000 };

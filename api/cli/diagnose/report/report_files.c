@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/report/report_files.h"
+#include "api/cli/diagnose/report/report.h"
 
 #include <errno.h>
 #include <fnmatch.h>

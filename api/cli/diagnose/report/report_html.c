@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The report as input for the timeline viewer.
-#include "api/cli/report/report_internal.h"
-#include "api/timeline/timeline.h"
+#include "api/cli/diagnose/report/report_internal.h"
+#include "api/cli/diagnose/timeline/timeline.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -2,14 +2,61 @@
 // Splits a file into the streams of its nodes. Tools that combine logs put a prefix before each
 // line, so each prefix is a channel. A channel holds lines back until the next line that names its
 // node and, after a start, until it is known whether that node's clock was wrong.
+#include "api/cli/diagnose/report/report_internal.h"
 #include "api/cli/formats/input.h"
-#include "api/cli/report/report_csv.h"
-#include "api/cli/report/report_internal.h"
+#include "dataplane/base/bytes.h"
 #include "dataplane/base/checksum.h"
 
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
+
+// --- Splits a row of a CSV download from a log service.
+// RFC 4180, except that a field cannot span lines: no log line does.
+// Invariants: only well-formed rows are accepted, so JSON and HTML are not mistaken for one.
+
+enum { REPORT_CSV_FIELDS_MAX = 256 };
+
+struct report_csv {
+    struct buf text;  // the caller initializes it
+    uint32_t count;
+    struct slice fields[REPORT_CSV_FIELDS_MAX];  // without quoting
+};
+
+// Removes the field's quoting in place, and moves `at` to the comma or the end.
+static bool take_field(uint8_t *data, size_t size, size_t *at, struct slice *out) {
+    const size_t start = *at;
+    const bool quoted = start < size && data[start] == '"';
+    size_t end = start;
+    size_t i = start + quoted;
+    for (; i < size && (quoted || data[i] != ','); i++) {
+        if (data[i] == '"' && !quoted) { return false; }
+        if (data[i] == '"' && (i + 1 == size || data[i + 1] != '"')) { break; }
+        i += data[i] == '"';
+        data[end++] = data[i];
+    }
+    if (quoted && i == size) { return false; }
+    *at = i + quoted;
+    *out = slice_make(data + start, end - start);
+    return *at == size || data[*at] == ',';
+}
+
+// Returns false unless the line is a row of at least one field.
+static bool report_csv_split(struct report_csv *self, struct slice line) {
+    if (line.size > 0 && line.data[line.size - 1] == '\r') { line.size--; }
+    buf_reset(&self->text);
+    self->count = 0;
+    if (line.size == 0 || buf_append(&self->text, line) != STATUS_OK) { return false; }
+    for (size_t at = 0; at <= line.size; at++) {
+        if (self->count == REPORT_CSV_FIELDS_MAX ||
+            !take_field(self->text.data, line.size, &at, &self->fields[self->count++])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+// --- Log input
 
 enum {
     CHANNELS_MAX = 128,

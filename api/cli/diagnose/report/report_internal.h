@@ -3,12 +3,11 @@
 // Invariants: times are microseconds on the clocks of the majority. Node 0 is an unidentified node.
 // Ownership:  facts own their lines; faults borrow them.
 // Thread:     confined to the report's owner.
-// See:        api/cli/report/README.md
+// See:        api/cli/diagnose/report/README.md
 #pragma once
 
 #include "api/cli/base/text.h"
-#include "api/cli/report/report.h"
-#include "api/cli/report/report_line.h"
+#include "api/cli/diagnose/report/report.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

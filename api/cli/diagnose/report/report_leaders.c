@@ -2,7 +2,7 @@
 // Leader changes and their causes. The lines of the old and the new leader are matched by shard and
 // term, never by time. A fault is a logged cause only if a leader's stated reason points to it.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/mem.h"
 
 #include <string.h>

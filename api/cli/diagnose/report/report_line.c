@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/report/report_line.h"
-
+#include "api/cli/diagnose/report/report.h"
 #include "dataplane/base/civil.h"
 
 #include <ctype.h>

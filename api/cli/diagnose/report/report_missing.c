@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Where the logs say nothing: gaps in a node's coverage that no outage explains, and dropped lines.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The names of keyspaces and regions, and outages of whole regions. Logs of older releases have no
 // names, so the report must read well without them.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outages that a node's own log proves: a shutdown, a start without one, or a pause. A process
 // cannot log its own death, so the time of a crash comes from its peers.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 
 // A node notices what happened during a pause only afterward.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Joins the links between two nodes into cuts, groups the cuts that began and ended together into
 // partitions, and describes their shape.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/mem.h"
 
 // A period without contact between two nodes, in one direction or both.

@@ -2,7 +2,7 @@
 // When the replicas had converged again. Each leader knows this only for its own shards, so an
 // episode lasts until the last node has logged the end of `replicas.degraded`.
 #include "api/cli/base/cli.h"
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 
 #include <string.h>
 

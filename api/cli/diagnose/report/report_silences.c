@@ -2,7 +2,7 @@
 // Explains why one node heard nothing from another. Known outages of either node come first. The
 // rest is a partition only for as long as the silent node was provably running: it logged, or a
 // third node heard it. Otherwise the report says no more than the peers could see.
-#include "api/cli/report/report_internal.h"
+#include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 
 #define SILENCE_MIN (REPORT_SECOND * 9 / 10)

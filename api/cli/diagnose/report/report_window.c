@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/report/report_window.h"
-
 #include "api/cli/base/moment.h"
+#include "api/cli/diagnose/report/report.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 

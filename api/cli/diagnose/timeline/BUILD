@@ -43,7 +43,7 @@ lightcone_cc_library(
     name = "timeline",
     srcs = ["timeline.c"],
     hdrs = ["timeline.h"],
-    visibility = ["//visibility:public"],
+    visibility = ["//api/cli:__subpackages__"],
     deps = [
         ":timeline_files",
         "//dataplane/base",

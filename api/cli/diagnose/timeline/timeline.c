@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The page is the viewer followed by a JSON data block. Only "<" can end such a block or change how
 // it is parsed. JSON has that character only inside strings, where it can be escaped.
-#include "api/timeline/timeline.h"
+#include "api/cli/diagnose/timeline/timeline.h"
 
-#include "api/timeline/timeline_files.embed.h"
+#include "api/cli/diagnose/timeline/timeline_files.embed.h"
 
 #include <string.h>
 

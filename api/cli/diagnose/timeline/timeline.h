@@ -3,7 +3,7 @@
 // Invariants: no string of the timeline becomes markup or script; the page uses no network.
 // Ownership:  arguments are borrowed.
 // Thread:     any.
-// See:        api/timeline/README.md for the format; tests/cluster/timeline
+// See:        api/cli/diagnose/timeline/README.md for the format; tests/cluster/timeline
 #pragma once
 
 #include "dataplane/base/status.h"

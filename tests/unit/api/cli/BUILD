@@ -6,7 +6,7 @@ lightcone_cc_test(
     srcs = ["bundle_redact_test.c"],
     deps = [
         "//api/cli/base",
-        "//api/cli/bundle:redact",
+        "//api/cli/diagnose/bundle",
         "//api/proto:lightcone",
         "//dataplane/obs",
     ],

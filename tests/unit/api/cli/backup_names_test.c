@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which keyspace had a name at a time, when the evidence is incomplete.
-#include "api/cli/backup/format/backup_names.h"
-
+#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 
 #include <setjmp.h>

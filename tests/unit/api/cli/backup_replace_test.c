@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts of an in-place restore that need no cluster.
-#include "api/cli/backup/backup_keys.h"
-#include "api/cli/backup/backup_locks.h"
-#include "api/cli/backup/backup_plan.h"
+#include "api/cli/backup/restore/backup_restore_internal.h"
+#include "api/cli/backup/staging/backup_staging.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

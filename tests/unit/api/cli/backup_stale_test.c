@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which of two saved parts of the catalog a restore uses.
-#include "api/cli/backup/backup_stale.h"
-
-#include "api/cli/backup/format/backup_json.h"
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

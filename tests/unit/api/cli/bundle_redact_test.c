@@ -2,7 +2,7 @@
 // What a debug bundle keeps of log lines, metrics and settings, including fields that no node
 // writes yet.
 #include "api/cli/base/text.h"
-#include "api/cli/bundle/redact.h"
+#include "api/cli/diagnose/bundle/bundle.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "dataplane/obs/metrics_list.h"
 

@@ -4,7 +4,7 @@
 #include "api/cli/dev/dev_cluster.h"
 
 #include "api/cli/dev/dev_ports.h"
-#include "api/cli/dev/dev_region.h"
+#include "api/cli/dev/dev_relay.h"
 #include "api/node/config.h"
 #include "dataplane/base/mem.h"
 

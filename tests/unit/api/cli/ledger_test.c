@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A ledger's files, without a cluster. This program replaces the C library's syncs.
+#include "api/cli/ledger/ledger.h"
+
 #include "api/cli/base/text.h"
-#include "api/cli/ledger/ledger_erase.h"
-#include "api/cli/ledger/ledger_proof.h"
-#include "api/cli/ledger/ledger_verify.h"
 
 #include <errno.h>
 #include <ftw.h>

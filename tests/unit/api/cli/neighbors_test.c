@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // When a bulk job concludes that it has the cluster to itself.
-#include "api/cli/bulk/neighbors.h"
+#include "api/cli/bulk/throttle.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Signatures, and the address and region that the settings lead to. Nothing here uses the network.
-#include "api/cli/backup/store/s3_config.h"
-#include "api/cli/backup/store/s3_sign.h"
+#include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
 
 #include <setjmp.h>

@@ -6,6 +6,6 @@ lightcone_cc_test(
     srcs = ["codec_test.c"],
     deps = [
         "//api/etcd:codec",
-        "//txn/etcd:schema",
+        "//api/etcd/core:schema",
     ],
 )

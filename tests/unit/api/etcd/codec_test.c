@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The edges of the JSON conversion, and the bounds of both decoders.
-#include "api/etcd/etcd_decode.h"
-#include "api/etcd/json_codec.h"
-#include "txn/etcd/etcd.pb-c.h"
+#include "api/etcd/core/etcd.pb-c.h"
+#include "api/etcd/etcd_codec.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

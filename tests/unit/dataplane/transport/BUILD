@@ -55,7 +55,7 @@ lightcone_cc_test(
     tags = ["net"],
     deps = [
         ":mesh",
-        "//api/cert",
+        "//api/cli/access/cert",
         "//dataplane/transport",
     ],
 )

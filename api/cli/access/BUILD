@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "access",
+    srcs = glob(["*.c"]),
+    hdrs = ["access_show.h"],
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/access/cert",
+        "//api/cli/base",
+        "//api/cli/session",
+        "//api/proto:lightcone",
+        "//dataplane/base",
+        "//dataplane/tls",
+    ],
+)

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+// backup_follow_internal.h - the parts of a continuous backup.
+// See:        tests/cluster/backup/backup_follow_test.py
+#pragma once
+
+#include "api/cli/backup/format/backup_format.h"
+#include "api/cli/session/session.h"
+
+#include <pthread.h>
+
+// --- Watches the catalog, and adds its changes to the catalog history.
+// Invariants: a list of keyspaces is handed out only once it is durable. A node whose catalog is
+//             older than the last snapshot is ignored, unless all nodes were reset. One of another
+//             cluster is an error, and so is a user who may not see all keyspaces.
+// Ownership:  a recorder borrows its session and its store, which nobody else may use.
+// Thread:     any.
+// See:        docs/internals/protocols/backup.md; tests/cluster/backup/backup_catalog_test.py
+
+struct backup_recorder {
+    // Set by the caller, as is the initial value of `lock`.
+    const struct session *session;
+    struct backup_store *store;
+    const char *cluster_id;
+    uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
+    atomic_bool is_foreign;      // read-only: another cluster has responded
+    pthread_mutex_t lock;        // guards the rest, which is private
+    json_t *names;               // the last snapshot of each kind
+    json_t *access;
+    uint64_t check_ns;        // when that check is due
+    uint64_t version;         // of the catalog, when `names` was last compared with it
+    uint64_t access_version;  // likewise
+    uint64_t reached;         // all earlier changes of names are durable, or marked as in doubt
+    uint64_t observed;        // the last time at which the node's catalog was current
+    uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
+    uint64_t watched_ns;      // when the last poll ended, if it succeeded; else 0
+    uint64_t behind_ns;       // since when a node with a leader is behind the snapshots; 0 = is not
+    bool was_reset;           // that has lasted too long
+};
+void backup_recorder_deinit(struct backup_recorder *self);
+
+// Makes the changes of names up to a timestamp durable. It must not be in the future.
+NODISCARD enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
+                                            struct err *err);
+// Does that for the present. *out is a new array of the keyspaces, as in backup_names.h. A deleted
+// one is "readable" if its log can be completed. The staging keyspaces of restores are omitted.
+NODISCARD enum status backup_recorder_list(struct backup_recorder *self, json_t **out,
+                                           struct err *err);
+// Tries to record how long the names have stayed the same. Those calls do so once a minute.
+void backup_recorder_confirm(struct backup_recorder *self);
+// Returns the name of a keyspace in such an array, or NULL if it is deleted.
+const char *backup_recorder_name(const json_t *keyspaces, uint32_t id);
+// Saves the cluster's settings, grants and tokens, if they had changed by the last of those calls.
+NODISCARD enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err);
+
+// --- Appends the changes of a keyspace to its log.
+// Invariants: nothing above the watch's resolved timestamp is written. The pin moves only to the
+//             end of a durable segment. The catalog history is durable up to a segment's end before
+//             the segment is.
+// Ownership:  borrows what it points to.
+// Thread:     one. Others may use the atomic fields.
+// See:        docs/how-to/backup.md "Point-in-time recovery"
+
+struct backup_follow {
+    struct cli *cli;
+    struct session *session;
+    struct backup_recorder *recorder;
+    const struct backup_log *log;
+    char keyspace[BACKUP_NAME_SIZE];  // its name at the end of the last segment
+    uint64_t interval_ns;
+    uint64_t base;                 // the timestamp of the backup that the log continues
+    _Atomic uint64_t saved;        // all changes up to here are durable
+    _Atomic uint64_t advanced_ns;  // when the watch or the log last made progress
+    atomic_bool stopping;          // save what has been acknowledged, and stop
+    bool stopped;                  // that is done
+    uint64_t foreign_alerts;       // private: for backup_alert_take_over
+    uint64_t renewed;              // private: every shard has renewed the pin since; 0 = unknown
+    json_t *settings;              // private: of the last segment
+};
+void backup_follow_deinit(struct backup_follow *self);
+
+// Pins the keyspace at `at`, or where its history begins for 0. *out_present is above all
+// acknowledged commits.
+NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64_t at,
+                                        uint64_t *out_present, struct err *err);
+// Renews the pin at `saved`. SNAPSHOT_TOO_OLD: it is not as this log left it.
+NODISCARD enum status backup_follow_renew(const struct backup_follow *self, struct err *err);
+// Prints `saved` in JSON mode.
+void backup_follow_report(const struct backup_follow *self);
+// Writes segments until it has `stopped`, or `goes_on` returns false after one. SNAPSHOT_TOO_OLD:
+// the log cannot continue from `saved`.
+NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *ctx),
+                                        void *ctx, struct err *err);
+
+// --- Keeps one keyspace, known by its id, backed up: a base backup, then its log.
+// Invariants: the log continues only a backup whose files were all there within the check interval.
+//             A follower that has returned holds no lock.
+// Ownership:  a follower borrows what the followers of a process share.
+// Thread:     each follower has its own. Others may use the atomic fields.
+// See:        docs/how-to/backup.md
+
+struct backup_shared {
+    struct cli *cli;
+    struct session session;  // without a keyspace
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE];
+    struct backup_recorder recorder;
+    pthread_mutex_t backup_lock;  // one base backup at a time, which bounds memory and the rate
+    pthread_mutex_t owners_lock;
+    json_t *owners;  // guarded by owners_lock: the keyspace id of each backup folder seen so far
+};
+// Notes whose backups these are, so that a follower need not read the manifests of the others. A
+// complete shelf replaces what was known.
+void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf,
+                         bool is_complete);
+
+// Returns whether no retry can help.
+bool backup_follow_is_fatal(enum status st);
+// Prints an error that will be retried. Unlike a warning, it also appears with --quiet.
+void backup_follow_complain(struct cli *cli, const struct err *err);
+
+struct backup_follower {
+    struct backup_follow follow;
+    atomic_bool backing_up;  // it is taking a base backup, or waiting for its turn
+    // Set by the caller.
+    bool started;         // unless it is set, an error before the log is claimed ends the follower
+    uint64_t deleted_at;  // if set, it only completes the log of a keyspace that was deleted then
+    // Results.
+    bool deleted;  // the keyspace is gone
+    uint64_t pin;
+    struct err err;
+    // Private.
+    struct backup_shared *shared;
+    struct session session;
+    struct backup_store *store;  // apart from a shelf's, because each holds only one lock
+    struct backup_log log;
+    uint64_t dead_end;    // the log cannot continue from this timestamp, or from below it
+    uint64_t first_base;  // the timestamp of the first backup that it has begun
+    bool announced;       // it has said that it is saving, and has not failed since
+    // The periodic check of the base backup, on a thread of its own.
+    uint64_t check_ns;  // when the next is due
+    pthread_t checker;
+    bool checking;
+    atomic_bool checked;
+    bool is_sound;  // valid once `checked` is set
+};
+void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
+                          const char *name);
+// Runs until follow.stopping is set, the keyspace is deleted, or an error is fatal.
+NODISCARD enum status backup_follower_run(struct backup_follower *self);

@@ -1,0 +1,19 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "live",
+    srcs = glob(["*.c"]),
+    hdrs = ["backup_live.h"],
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/backup/format",
+        "//api/cli/base",
+        "//api/cli/session",
+        "//api/client",
+        "//dataplane/base",
+        "//dataplane/shard",
+        "//txn/command",
+        "//txn/crdt",
+    ],
+)

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+
+lightcone_cc_library(
+    name = "staging",
+    srcs = glob(["*.c"]),
+    hdrs = ["backup_staging.h"],
+    visibility = ["//api/cli:__subpackages__"],
+    deps = [
+        "//api/cli/backup/format",
+        "//api/cli/backup/live",
+        "//api/cli/base",
+        "//api/cli/session",
+        "//api/client",
+        "//dataplane/base",
+        "//dataplane/codec",
+        "//dataplane/hlc",
+        "//txn/command",
+    ],
+)
