@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Takes nodes out of the cluster for good.
+// Takes nodes out of the cluster permanently.
 #include "api/cli/commands.h"
 #include "api/cli/session/operation.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pins lie in the shards. The list joins those of one id.
+// Pins are stored in the shards. The list joins those of one id.
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/retain.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // dev_trips.h - shows the distances of a development cluster: the round trip that the relay adds
-// between each two nodes, and the one that they measure.
+// between each pair of nodes, and the one that they measure.
 // Invariants: a measurement is shown only for two nodes that answer and reach each other now.
 // Ownership:  everything is borrowed.
 // Thread:     one.
@@ -18,7 +18,7 @@ struct dev_shows {
 // Adds "relay" (null without distance) and "round_trips" to the object.
 void dev_trips_json(json_t *object, const struct dev_cluster *cluster,
                     const struct dev_shows *shows);
-// Prints a row for each two nodes, and warns of a relay that does not run. Prints nothing for a
+// Prints a row for each pair of nodes, and warns of a relay that does not run. Prints nothing for a
 // cluster without distance.
 void dev_trips_print(struct cli *cli, const struct dev_cluster *cluster,
                      const struct dev_shows *shows);

@@ -84,7 +84,7 @@ const char *policy_mode(const Lightcone__V1__Keyspace *keyspace) {
     return keyspace->strict ? "strict" : "-";
 }
 
-// --- The catalogue does not record leaders, and a node's hints may be stale, so each shard is asked.
+// --- The catalog does not record leaders, and a node's hints may be stale, so each shard is asked.
 
 enum { POLL_MS = 200 };
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Cuts a line into words, much as a Unix shell does. Where that would change what people mean as
+// Splits a line into words, much as a Unix shell does. Where that would change what people mean as
 // data, the bytes stay: in JSON, and at a quote within a word that is an apostrophe or has no
 // partner.
 #include "api/cli/base/args.h"
@@ -19,7 +19,7 @@ struct cutting {
     bool tuples;
 };
 
-// Returns a blank beyond the end.
+// Returns a space beyond the end.
 static uint8_t ahead(const struct cutting *self, size_t distance) {
     return self->at + distance < self->line.size ? self->line.data[self->at + distance] : ' ';
 }

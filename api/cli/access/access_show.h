@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// access_show.h - grants and tokens for people and programs.
+// access_show.h - prints grants and tokens as text and JSON.
 // Invariants: members of JSON objects are only ever added.
 // Ownership:  messages are borrowed; the caller owns the JSON that it gets.
 // Thread:     one.

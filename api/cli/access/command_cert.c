@@ -179,7 +179,7 @@ static void add_command(struct job *job, const char *words) {
     }
 }
 
-// Adds the commands that issue anew what the CA of that name has not signed, and counts those.
+// Adds the commands that reissue what the CA of that name has not signed, and counts those.
 static size_t add_reissue(struct job *job, const struct cert_list *list, const char *ca) {
     size_t count = 0;
     for (enum tls_kind kind = TLS_NODE; kind <= TLS_USER; kind++) {
@@ -195,7 +195,7 @@ static size_t add_reissue(struct job *job, const struct cert_list *list, const c
     return count;
 }
 
-// Adds what is left of an exchange of the CA. Returns false when none is under way.
+// Adds what is left of a CA rotation. Returns false when none is in progress.
 static bool add_exchange(struct job *job, const char *ca) {
     struct cert_list all = {0};
     size_t ca_count = 0;

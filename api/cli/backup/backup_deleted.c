@@ -39,7 +39,7 @@ static uint64_t deleted_by(const json_t *snapshot, const struct backup_verdict *
 // --- The latest snapshot
 
 struct evidence {
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     uint64_t cutoff;
     struct backup_snapshots at_cutoff;
     struct backup_snapshots latest;
@@ -69,7 +69,7 @@ static bool is_only_backup(const struct evidence *self, const struct backup_verd
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const uint32_t id = (uint32_t)backup_json_number(json_array_get(keyspaces, i), "id");
         if (shard_keyspace_serial(id) != shard_keyspace_serial(home->keyspace_id)) { continue; }
-        if (backup_shelf_newest(self->shelf, home->cluster_id, id, UINT64_MAX) != NULL) {
+        if (backup_inventory_newest(self->inventory, home->cluster_id, id, UINT64_MAX) != NULL) {
             return false;
         }
         has_sibling = true;
@@ -79,10 +79,11 @@ static bool is_only_backup(const struct evidence *self, const struct backup_verd
 
 // Without a follower, only the leap in the ids reveals an unsafe recovery. The survivor's catalog
 // may have been behind, which shortens the leap.
-static bool precedes_recovery(const struct backup_shelf *shelf,
+static bool precedes_recovery(const struct backup_inventory *inventory,
                               const struct backup_verdict *keyspace) {
     const uint32_t serial = shard_keyspace_serial(keyspace->keyspace_id);
-    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+    for (const struct backup_manifest *it = inventory->items;
+         it < inventory->items + inventory->count; it++) {
         if (shard_keyspace_serial(it->keyspace_id) > serial + CATALOG_REBUILD_ID_LEAP / 2 &&
             strcmp(it->cluster_id, keyspace->cluster_id) == 0) {
             return true;
@@ -99,7 +100,7 @@ static enum backup_fate presume(const struct evidence *self,
     if (deleted_by(self->latest.before, keyspace) != UINT64_MAX) { return BACKUP_FATE_UNKNOWN; }
     const bool may_exist = is_listed(self->latest.before, keyspace->keyspace_id) ||
                            self->latest.unreadable.status != STATUS_OK ||
-                           precedes_recovery(self->shelf, keyspace);
+                           precedes_recovery(self->inventory, keyspace);
     return may_exist ? BACKUP_FATE_NEEDED : BACKUP_FATE_UNKNOWN;
 }
 
@@ -182,9 +183,10 @@ static struct candidate candidate_for(struct backup_store *store, struct backup_
 // --- The result
 
 // Any snapshot may show that a keyspace was undeleted, so an unreadable one voids every proof.
-static enum status judge_cluster(struct backup_deleted *self, struct evidence evidence,
+static enum status check_cluster(struct backup_deleted *self, struct evidence evidence,
                                  const char *cluster_id, struct err *err) {
-    const struct backup_history history = {evidence.shelf->store, cluster_id, BACKUP_HISTORY_NAMES};
+    const struct backup_history history = {evidence.inventory->store, cluster_id,
+                                           BACKUP_HISTORY_NAMES};
     struct inquiry inquiry = {mem_alloc_array(self->count, sizeof(struct candidate)),
                               .candidate_count = 0};
     enum status st = backup_history_read(&history, evidence.cutoff, &evidence.at_cutoff, err);
@@ -228,13 +230,14 @@ static size_t position_of(const struct backup_deleted *self, const struct backup
     return at;
 }
 
-enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us,
+enum status backup_deleted_find(const struct backup_inventory *inventory, uint64_t age_us,
                                 struct backup_deleted *out, struct err *err) {
-    *out = (struct backup_deleted){.items = mem_alloc_array(shelf->count + 1, sizeof(*out->items))};
+    *out = (struct backup_deleted){.items =
+                                       mem_alloc_array(inventory->count + 1, sizeof(*out->items))};
     const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
     if (age_us >= now_us) { return STATUS_OK; }
-    for (size_t i = shelf->count; i > 0; i--) {
-        const struct backup_manifest *last = &shelf->items[i - 1];
+    for (size_t i = inventory->count; i > 0; i--) {
+        const struct backup_manifest *last = &inventory->items[i - 1];
         if (last->cluster_id[0] == '\0' || position_of(out, last) < out->count) { continue; }
         struct backup_verdict *it = &out->items[out->count++];
         memcpy(it->cluster_id, last->cluster_id, sizeof(it->cluster_id));
@@ -242,14 +245,14 @@ enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_u
         it->keyspace_id = last->keyspace_id;
         it->timestamp = last->timestamp;
     }
-    const struct evidence evidence = {shelf, .cutoff = hlc_from_wall(now_us - age_us).v};
+    const struct evidence evidence = {inventory, .cutoff = hlc_from_wall(now_us - age_us).v};
     json_t *seen = json_object();
     enum status st = STATUS_OK;
     for (size_t i = 0; i < out->count && st == STATUS_OK; i++) {
         const char *cluster_id = out->items[i].cluster_id;
         if (json_object_get(seen, cluster_id) != NULL) { continue; }
         (void)json_object_set_new_nocheck(seen, cluster_id, json_true());
-        st = judge_cluster(out, evidence, cluster_id, err);
+        st = check_cluster(out, evidence, cluster_id, err);
     }
     json_decref(seen);
     return st;

@@ -2,7 +2,7 @@
 // backup_deleted.h - what has become of the keyspaces in a store, for `backup prune`.
 // Invariants: a keyspace counts as erased only if the latest snapshot of the catalog history lacks
 //             it, and is later than all its backups. Until that erasure, it can be undeleted.
-// Ownership:  arguments are borrowed. The result outlives a reload of the shelf.
+// Ownership:  arguments are borrowed. The result outlives a reload of the inventory.
 // Thread:     one.
 // See:        docs/how-to/backup.md "Remove old backups";
 //             tests/cluster/backup/backup_catalog_test.py
@@ -31,8 +31,8 @@ struct backup_deleted {
     struct err unreadable;  // a snapshot that has prevented a verdict
 };
 
-// The cutoff is `age_us` ago. The caller ends *out, whatever the status.
-NODISCARD enum status backup_deleted_find(const struct backup_shelf *shelf, uint64_t age_us,
+// The cutoff is `age_us` ago. The caller deinitializes *out, whatever the status.
+NODISCARD enum status backup_deleted_find(const struct backup_inventory *inventory, uint64_t age_us,
                                           struct backup_deleted *out, struct err *err);
 void backup_deleted_deinit(struct backup_deleted *self);
 // Returns the verdict on the keyspace of a backup. Never NULL.

@@ -5,13 +5,13 @@
 
 #include <string.h>
 
-static enum cli_exit create_one(struct cli *cli, const struct backup_create *order) {
+static enum cli_exit create_one(struct cli *cli, const struct backup_create *spec) {
     struct backup_manifest backup;
     struct err err = {0};
     enum cli_exit exit = CLI_OK;
-    const enum status st = backup_create(cli, order, &backup, &err);
+    const enum status st = backup_create(cli, spec, &backup, &err);
     if (st != STATUS_OK) {
-        const bool waited = order->session->notice->shown && backup_is_unavailable(st);
+        const bool waited = spec->session->notice->shown && backup_is_unavailable(st);
         const char *hint = waited ? BACKUP_CREATE_LOST_SHARD : NULL;
         exit = cli_fail_err(cli, &err, backup.id[0] != '\0' ? backup_create_hint(st) : hint);
     } else if (cli->format == CLI_JSON) {
@@ -27,21 +27,21 @@ static enum cli_exit run(struct cli *cli) {
     const struct args *args = &cli->args;
     const bool all = args_flag(args, "all");
     struct session session;
-    struct backup_shelf shelf = {0};
+    struct backup_inventory inventory = {0};
     struct err err = {0};
-    const struct backup_create order = {.session = &session,
-                                        .shelf = &shelf,
-                                        .since = args_text(args, "since"),
-                                        .resume = args_flag(args, "resume"),
-                                        .compress = args_flag(args, "compress"),
-                                        .rows_only = args_flag(args, "rows-only"),
-                                        .rate = args_number(args, "rate"),
-                                        .object_size = args_number(args, "object-size")};
+    const struct backup_create spec = {.session = &session,
+                                       .inventory = &inventory,
+                                       .since = args_text(args, "since"),
+                                       .resume = args_flag(args, "resume"),
+                                       .compress = args_flag(args, "compress"),
+                                       .rows_only = args_flag(args, "rows-only"),
+                                       .rate = args_number(args, "rate"),
+                                       .object_size = args_number(args, "object-size")};
     if (all == (args->operand_count > 0)) {
         return cli_usage(cli, "specify either KEYSPACE or --all");
     }
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
-    if (all && order.since != NULL && strcmp(order.since, "last") != 0) {
+    if (all && spec.since != NULL && strcmp(spec.since, "last") != 0) {
         return cli_usage(cli, "with --all, --since must be `last`");
     }
     const char *name = args_operand(args, 0);
@@ -51,19 +51,18 @@ static enum cli_exit run(struct cli *cli) {
     const bool all_homes = session.home != NULL && strchr(name, '@') == NULL;
     struct session_notice notice = {cli, .keyspace = name};
     if (!all) { session.notice = &notice; }
-    if (all_homes && order.since != NULL && strcmp(order.since, "last") != 0) {
+    if (all_homes && spec.since != NULL && strcmp(spec.since, "last") != 0) {
         session_close(&session);
         return cli_usage(cli, "for all homes of a keyspace, --since must be `last`");
     }
     if (backup_alert_expect(cli, &session, &err) != STATUS_OK ||
-        backup_create_open(cli, &shelf, &err) != STATUS_OK) {
+        backup_create_open(cli, &inventory, &err) != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else {
-        exit =
-            all || all_homes ? backup_cluster_create(cli, &order, name) : create_one(cli, &order);
-        backup_alert_confirm(cli, &session, &shelf);
+        exit = all || all_homes ? backup_cluster_create(cli, &spec, name) : create_one(cli, &spec);
+        backup_alert_confirm(cli, &session, &inventory);
     }
-    backup_shelf_deinit(&shelf);
+    backup_inventory_deinit(&inventory);
     session_close(&session);
     return exit;
 }

@@ -10,8 +10,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-static void print_table(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
-                        const json_t *clusters) {
+static void print_table(struct cli *cli, const struct backup_inventory *inventory,
+                        const uint64_t *reaches, const json_t *clusters) {
     static const struct table_column columns[] = {{.title = "ID"},
                                                   {.title = "TIMESTAMP"},
                                                   {.title = "ROWS", .right = true},
@@ -22,8 +22,8 @@ static void print_table(struct cli *cli, const struct backup_shelf *shelf, const
     char text[TEXT_SIZE];
     struct table table;
     table_init(&table, columns, sizeof(columns) / sizeof(columns[0]));
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         table_cell(&table, "%s", it->id);
         table_cell(&table, "%s", text_format_timestamp(it->timestamp, text));
         table_cell(&table, "%" PRIu64, it->state.rows);
@@ -63,11 +63,11 @@ static void print_changes(struct cli *cli, const json_t *changes) {
     }
 }
 
-static void print_json(struct cli *cli, const struct backup_shelf *shelf, const uint64_t *reaches,
-                       const json_t *clusters, json_t *changes) {
+static void print_json(struct cli *cli, const struct backup_inventory *inventory,
+                       const uint64_t *reaches, const json_t *clusters, json_t *changes) {
     json_t *list = json_array();
-    for (size_t i = 0; i < shelf->count; i++) {
-        (void)json_array_append_new(list, backup_manifest_json(&shelf->items[i]));
+    for (size_t i = 0; i < inventory->count; i++) {
+        (void)json_array_append_new(list, backup_manifest_json(&inventory->items[i]));
         cli_json_timestamp(json_array_get(list, i), "restorable_until", reaches[i]);
     }
     json_t *cluster_list = json_array();
@@ -81,39 +81,41 @@ static void print_json(struct cli *cli, const struct backup_shelf *shelf, const 
     }
     json_t *object = json_pack("{s:o,s:o,s:O}", "backups", list, "cluster_backups", cluster_list,
                                "keyspace_changes", changes);
-    cli_json_u64(object, "unreadable", shelf->unreadable);
+    cli_json_u64(object, "unreadable", inventory->unreadable);
     cli_print_json(cli, object);
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct backup_shelf shelf;
+    struct backup_inventory inventory;
     struct err err = {0};
     uint64_t *reaches = NULL;
     json_t *clusters = json_array();
     json_t *changes = json_array();
     enum status st =
-        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
-    if (st == STATUS_OK && shelf.count == 0 && shelf.why.status == STATUS_FAILED_PRECONDITION) {
-        st = err_set(&err, shelf.why.status, "%s", shelf.why.message);  // the key fits none
+        backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false, &inventory, &err);
+    if (st == STATUS_OK && inventory.count == 0 &&
+        inventory.why.status == STATUS_FAILED_PRECONDITION) {
+        st = err_set(&err, inventory.why.status, "%s", inventory.why.message);  // the key fits none
     }
-    if (st == STATUS_OK) { st = backup_log_reaches(&shelf, &reaches, &err); }
-    if (st == STATUS_OK) { st = backup_until_changes(cli, &shelf, changes, &err); }
+    if (st == STATUS_OK) { st = backup_log_reaches(&inventory, &reaches, &err); }
+    if (st == STATUS_OK) { st = backup_until_changes(cli, &inventory, changes, &err); }
     if (st == STATUS_OK) {
-        if (backup_cluster_list(&shelf, clusters, &err) != STATUS_OK && shelf.unreadable++ == 0) {
-            shelf.why = err;
+        if (backup_cluster_list(&inventory, clusters, &err) != STATUS_OK &&
+            inventory.unreadable++ == 0) {
+            inventory.why = err;
         }
         if (cli->format == CLI_JSON) {
-            print_json(cli, &shelf, reaches, clusters, changes);
+            print_json(cli, &inventory, reaches, clusters, changes);
         } else {
-            print_table(cli, &shelf, reaches, clusters);
+            print_table(cli, &inventory, reaches, clusters);
             print_changes(cli, changes);
         }
-        if (shelf.unreadable > 0) { cli_warn(cli, "%s", shelf.why.message); }
+        if (inventory.unreadable > 0) { cli_warn(cli, "%s", inventory.why.message); }
     }
     json_decref(clusters);
     json_decref(changes);
     mem_free(reaches);
-    backup_shelf_deinit(&shelf);
+    backup_inventory_deinit(&inventory);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 

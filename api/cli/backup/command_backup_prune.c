@@ -15,7 +15,7 @@
 
 struct pruning {
     struct cli *cli;
-    struct backup_shelf shelf;
+    struct backup_inventory inventory;
     struct backup_deleted deleted;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
@@ -50,13 +50,13 @@ static bool needs_backup(const struct pruning *self, const struct backup_manifes
 
 static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
     (void)json_object_set_new_nocheck(self->victims, backup->folder,
-                                      json_integer(backup_chain_length(&self->shelf, backup)));
+                                      json_integer(backup_chain_length(&self->inventory, backup)));
 }
 
 // A backup counts towards --keep only if its chain has all its manifests and objects.
 static enum status is_complete(struct pruning *self, const struct backup_manifest *backup,
                                json_t *checked, bool *out) {
-    const uint32_t length = backup_chain_length(&self->shelf, backup);
+    const uint32_t length = backup_chain_length(&self->inventory, backup);
     *out = length > 0;
     for (uint32_t i = 0; i < length && *out; i++) {
         if (json_object_get(checked, backup->folder) == NULL) {
@@ -67,19 +67,19 @@ static enum status is_complete(struct pruning *self, const struct backup_manifes
                                               json_boolean(st == STATUS_OK));
         }
         *out = json_is_true(json_object_get(checked, backup->folder));
-        backup = backup_shelf_find(&self->shelf, backup->parent);
+        backup = backup_inventory_find(&self->inventory, backup->parent);
     }
     return STATUS_OK;
 }
 
 // A renamed keyspace counts under its latest name. Otherwise the last backups under its former name
 // would stay forever, and all the log after them.
-static const char *latest_name(const struct backup_shelf *shelf,
+static const char *latest_name(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup) {
-    return backup->cluster_id[0] == '\0'
-               ? backup->keyspace
-               : backup_shelf_newest(shelf, backup->cluster_id, backup->keyspace_id, UINT64_MAX)
-                     ->keyspace;
+    return backup->cluster_id[0] == '\0' ? backup->keyspace
+                                         : backup_inventory_newest(inventory, backup->cluster_id,
+                                                                   backup->keyspace_id, UINT64_MAX)
+                                               ->keyspace;
 }
 
 static enum status choose(struct pruning *self) {
@@ -87,13 +87,13 @@ static enum status choose(struct pruning *self) {
     json_t *counts = json_object();
     json_t *checked = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = self->shelf.count; i > 0 && st == STATUS_OK; i--) {
-        const struct backup_manifest *it = &self->shelf.items[i - 1];
+    for (size_t i = self->inventory.count; i > 0 && st == STATUS_OK; i--) {
+        const struct backup_manifest *it = &self->inventory.items[i - 1];
         char own[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
         char namesakes[sizeof(own)];
         if (goes_with_keyspace(self, it)) { add_victim(self, it); }
         if (!it->finished || is_victim(self, it)) { continue; }
-        const char *name = latest_name(&self->shelf, it);
+        const char *name = latest_name(&self->inventory, it);
         if (keyspace != NULL && strcmp(name, keyspace) != 0) { continue; }
         (void)snprintf(own, sizeof(own), "%s/%s/%u", it->cluster_id, name, it->keyspace_id);
         (void)snprintf(namesakes, sizeof(namesakes), "%s/%s", it->cluster_id, name);
@@ -116,12 +116,12 @@ static enum status choose(struct pruning *self) {
 
 // A backup is as recent as the last time that only it can restore with the log.
 static enum status spare_log_bases(struct pruning *self) {
-    const struct backup_shelf *shelf = &self->shelf;
+    const struct backup_inventory *inventory = &self->inventory;
     uint64_t *reaches = NULL;
-    const enum status st = backup_log_reaches(shelf, &reaches, &self->err);
-    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
-        const uint64_t next = backup_next_timestamp(shelf, it);
+    const enum status st = backup_log_reaches(inventory, &reaches, &self->err);
+    for (size_t i = 0; i < inventory->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
+        const uint64_t next = backup_next_timestamp(inventory, it);
         const struct backup_manifest last = {.timestamp = next < reaches[i] ? next : reaches[i]};
         if (backup_manifest_age_us(&last) < self->age_us) {
             (void)json_object_del(self->victims, it->folder);
@@ -132,8 +132,10 @@ static enum status spare_log_bases(struct pruning *self) {
 }
 
 // Returns whether the next backup with this keyspace id may be of another keyspace.
-static bool precedes_reuse(const struct backup_shelf *shelf, const struct backup_manifest *backup) {
-    for (const struct backup_manifest *it = backup + 1; it < shelf->items + shelf->count; it++) {
+static bool precedes_reuse(const struct backup_inventory *inventory,
+                           const struct backup_manifest *backup) {
+    for (const struct backup_manifest *it = backup + 1; it < inventory->items + inventory->count;
+         it++) {
         if (backup_may_precede(backup, it)) { return true; }
         if (it->finished && backup_shares_log(it, backup)) { break; }
     }
@@ -141,9 +143,9 @@ static bool precedes_reuse(const struct backup_shelf *shelf, const struct backup
 }
 
 static void spare_undone(struct pruning *self) {
-    for (size_t i = 0; i < self->shelf.count; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
-        if (!it->finished || !is_victim(self, it) || !precedes_reuse(&self->shelf, it)) {
+    for (size_t i = 0; i < self->inventory.count; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
+        if (!it->finished || !is_victim(self, it) || !precedes_reuse(&self->inventory, it)) {
             continue;
         }
         (void)json_object_del(self->victims, it->folder);
@@ -157,12 +159,12 @@ static void spare_undone(struct pruning *self) {
 // Trims the log of this backup up to the oldest backup that stays.
 static enum status trim_log(struct pruning *self, const struct backup_manifest *victim) {
     struct backup_log log;
-    uint64_t until = self->shelf.items[self->shelf.count - 1].timestamp;
+    uint64_t until = self->inventory.items[self->inventory.count - 1].timestamp;
     uint64_t from = 0;
-    for (size_t i = self->shelf.count; i > 0; i--) {
-        const struct backup_manifest *it = &self->shelf.items[i - 1];
+    for (size_t i = self->inventory.count; i > 0; i--) {
+        const struct backup_manifest *it = &self->inventory.items[i - 1];
         if (!it->finished || !backup_shares_log(it, victim)) { continue; }
-        if (it < victim && precedes_reuse(&self->shelf, it)) {
+        if (it < victim && precedes_reuse(&self->inventory, it)) {
             from = it->timestamp;
             break;
         }
@@ -180,8 +182,8 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
 // Removes the log of a deleted keyspace if none of its backups stays. Only they lead to the log, so
 // it goes first: an interrupted run must not leave it behind.
 static enum status remove_log(struct pruning *self, const struct backup_manifest *backup) {
-    for (size_t i = 0; i < self->shelf.count; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         if (backup_shares_log(it, backup) && (it < backup || !is_victim(self, it))) {
             return STATUS_OK;
         }
@@ -198,8 +200,8 @@ static enum status trim_history(struct pruning *self) {
     static const char *const kinds[] = {BACKUP_HISTORY_NAMES, BACKUP_HISTORY_ACCESS};
     json_t *trimmed = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         if (is_victim(self, it) || json_object_get(trimmed, it->cluster_id) != NULL) { continue; }
         (void)json_object_set_new_nocheck(trimmed, it->cluster_id, json_true());
         for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]) && st == STATUS_OK; k++) {
@@ -213,21 +215,21 @@ static enum status trim_history(struct pruning *self) {
 
 // An unreadable backup can depend only on older ones, and its folder's name has its time.
 static enum status spare_ancestors(struct pruning *self) {
-    const struct backup_shelf *shelf = &self->shelf;
-    if (shelf->unreadable_until == UINT64_MAX) {
-        return err_set(&self->err, shelf->why.status,
+    const struct backup_inventory *inventory = &self->inventory;
+    if (inventory->unreadable_until == UINT64_MAX) {
+        return err_set(&self->err, inventory->why.status,
                        "%.190s; it may depend on other backups, so nothing was removed",
-                       shelf->why.message);
+                       inventory->why.message);
     }
-    if (shelf->unreadable_until > self->unreadable_until) {
-        self->unreadable_until = shelf->unreadable_until;
-        backup_cluster_spare_older(self->cli, shelf, shelf->unreadable_until, &shelf->why,
-                                   self->victims);
+    if (inventory->unreadable_until > self->unreadable_until) {
+        self->unreadable_until = inventory->unreadable_until;
+        backup_cluster_spare_older(self->cli, inventory, inventory->unreadable_until,
+                                   &inventory->why, self->victims);
     }
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (is_victim(self, it)) { continue; }
-        while ((it = backup_shelf_find(shelf, it->parent)) != NULL && is_victim(self, it)) {
+        while ((it = backup_inventory_find(inventory, it->parent)) != NULL && is_victim(self, it)) {
             (void)json_object_del(self->victims, it->folder);
         }
     }
@@ -236,17 +238,17 @@ static enum status spare_ancestors(struct pruning *self) {
 
 static enum status mark(struct pruning *self) {
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         if (is_victim(self, it)) { st = backup_folder_mark(it->store, it->folder, &self->err); }
     }
-    if (st == STATUS_OK) { st = backup_shelf_reload(&self->shelf, &self->err); }
+    if (st == STATUS_OK) { st = backup_inventory_reload(&self->inventory, &self->err); }
     return st == STATUS_OK ? spare_ancestors(self) : st;
 }
 
 static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool dry_run) {
-    for (size_t i = 0; i < self->shelf.count; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         const json_t *length = json_object_get(self->victims, it->folder);
         if (length == NULL || json_integer_value(length) != depth) { continue; }
         const enum status st =
@@ -262,39 +264,43 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 
 // Children go before their parents, so an interrupted run leaves only complete chains.
 static enum status prune(struct pruning *self, bool dry_run) {
-    enum status st = backup_deleted_find(&self->shelf, self->age_us, &self->deleted, &self->err);
+    enum status st =
+        backup_deleted_find(&self->inventory, self->age_us, &self->deleted, &self->err);
     if (st == STATUS_OK) { st = choose(self); }
     if (st == STATUS_OK) { spare_undone(self); }
     if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
-        st = backup_cluster_prune(self->cli, &self->shelf, self->age_us, self->victims, &self->err);
+        st = backup_cluster_prune(self->cli, &self->inventory, self->age_us, self->victims,
+                                  &self->err);
     }
     if (st == STATUS_OK) { st = spare_ancestors(self); }
     if (st == STATUS_OK && !dry_run) { st = mark(self); }
-    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK && !dry_run; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK && !dry_run; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         if (goes_with_keyspace(self, it)) { st = remove_log(self, it); }
     }
     for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {
         st = remove_at_depth(self, depth, dry_run);
     }
-    for (size_t i = 0; i < self->shelf.count && st == STATUS_OK && !dry_run; i++) {
-        if (is_victim(self, &self->shelf.items[i])) { st = trim_log(self, &self->shelf.items[i]); }
+    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK && !dry_run; i++) {
+        if (is_victim(self, &self->inventory.items[i])) {
+            st = trim_log(self, &self->inventory.items[i]);
+        }
     }
     if (st == STATUS_OK && !dry_run) { st = trim_history(self); }
-    for (size_t i = 0; i < json_array_size(self->shelf.others) && st == STATUS_OK && !dry_run;
+    for (size_t i = 0; i < json_array_size(self->inventory.others) && st == STATUS_OK && !dry_run;
          i++) {
-        const char *leftover = json_string_value(json_array_get(self->shelf.others, i));
-        st = backup_folder_sweep(self->shelf.store, leftover, &self->err);
+        const char *leftover = json_string_value(json_array_get(self->inventory.others, i));
+        st = backup_folder_sweep(self->inventory.store, leftover, &self->err);
     }
     return st;
 }
 
 static void report_deleted(const struct pruning *self) {
     json_t *counts = json_object();
-    for (size_t i = 0; i < self->shelf.count; i++) {
-        const char *name = name_if(self, &self->shelf.items[i], BACKUP_FATE_ERASED);
-        if (name != NULL && !is_victim(self, &self->shelf.items[i])) {
+    for (size_t i = 0; i < self->inventory.count; i++) {
+        const char *name = name_if(self, &self->inventory.items[i], BACKUP_FATE_ERASED);
+        if (name != NULL && !is_victim(self, &self->inventory.items[i])) {
             cli_json_u64(counts, name, backup_json_number(counts, name) + 1);
         }
     }
@@ -311,8 +317,8 @@ static void report_deleted(const struct pruning *self) {
 }
 
 static void report_missing(const struct pruning *self) {
-    for (size_t i = 0; i < self->shelf.count; i++) {
-        const struct backup_manifest *it = &self->shelf.items[i];
+    for (size_t i = 0; i < self->inventory.count; i++) {
+        const struct backup_manifest *it = &self->inventory.items[i];
         if (name_if(self, it, BACKUP_FATE_MISSING) != NULL && !is_victim(self, it)) {
             cli_warn(self->cli,
                      "kept backup %s: keyspace %s is missing from the catalog, but no deletion was "
@@ -331,14 +337,14 @@ static void report(const struct pruning *self, bool dry_run) {
     }
     report_missing(self);
     report_deleted(self);
-    const size_t kept = self->shelf.count - json_array_size(self->removed);
+    const size_t kept = self->inventory.count - json_array_size(self->removed);
     if (self->cli->format == CLI_TABLE) {
         (void)fprintf(self->cli->out, "backups kept: %zu\n", kept);
         return;
     }
     cli_print_json(self->cli, json_pack("{s:O,s:I,s:b,s:I}", "removed", self->removed, "kept",
                                         (json_int_t)kept, "dry_run", dry_run, "unreadable",
-                                        (json_int_t)self->shelf.unreadable));
+                                        (json_int_t)self->inventory.unreadable));
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -349,14 +355,14 @@ static enum cli_exit run(struct cli *cli) {
     }
     self.victims = json_object();
     self.removed = json_array();
-    enum status st =
-        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &self.shelf, &self.err);
+    enum status st = backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false,
+                                           &self.inventory, &self.err);
     if (st == STATUS_OK) { st = prune(&self, dry_run); }
     if (st == STATUS_OK) { report(&self, dry_run); }
     json_decref(self.victims);
     backup_deleted_deinit(&self.deleted);
     json_decref(self.removed);
-    backup_shelf_deinit(&self.shelf);
+    backup_inventory_deinit(&self.inventory);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);
 }
 

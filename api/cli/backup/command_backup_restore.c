@@ -27,8 +27,8 @@ static void warn_of_break(struct cli *cli, const struct backup_manifest *previou
              backup->id, text_format_timestamp(reach, time));
 }
 
-// `backup` is the item of the shelf that the options of `backup restore` have chosen.
-static void backup_advise(struct cli *cli, const struct backup_shelf *shelf,
+// `backup` is the item of the inventory that the options of `backup restore` have chosen.
+static void backup_advise(struct cli *cli, const struct backup_inventory *inventory,
                           const struct backup_manifest *backup, bool until_latest) {
     const struct backup_manifest *previous = NULL;
     const struct backup_manifest *foreign = NULL;
@@ -37,8 +37,8 @@ static void backup_advise(struct cli *cli, const struct backup_shelf *shelf,
         cli_warn(cli, "warning: the log of %s continues after this backup; --until replays it",
                  backup->keyspace);
     }
-    for (size_t i = 0; i < shelf->count && until_latest; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count && until_latest; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (!it->finished || strcmp(it->keyspace, backup->keyspace) != 0) { continue; }
         const bool same_cluster = strcmp(it->cluster_id, backup->cluster_id) == 0;
         if (it < backup && same_cluster) { previous = it; }
@@ -59,8 +59,8 @@ static bool is_relative(const struct args *args, const char *name) {
            (text[0] == '-' || strcmp(text, "now") == 0 || strcmp(text, "latest") == 0);
 }
 
-// Returns the order without its source.
-static struct backup_restore order_of(const struct args *args) {
+// Returns the spec without its source.
+static struct backup_restore spec_of(const struct args *args) {
     const char *until = args_text(args, "until");
     return (struct backup_restore){
         .ignore_policy = args_flag(args, "ignore-policy"),
@@ -81,14 +81,14 @@ static struct backup_restore order_of(const struct args *args) {
 }
 
 // Returns whether the command means an active-active keyspace, rather than one of its homes.
-static bool means_all_homes(const struct args *args, const struct backup_shelf *shelf,
+static bool means_all_homes(const struct args *args, const struct backup_inventory *inventory,
                             const struct backup_manifest *backup) {
     const char *keyspace = args_text(args, "keyspace");
     if (!shard_is_home(backup->keyspace_id)) { return false; }
     if (args_flag(args, "all")) { return true; }
     if (keyspace != NULL) { return strchr(keyspace, '@') == NULL; }
-    for (size_t i = 0; i < shelf->count && !args_has(args, "backup"); i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count && !args_has(args, "backup"); i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (it->finished && backup_home_is_sibling(it, backup) &&
             it->keyspace_id != backup->keyspace_id) {
             return true;
@@ -97,33 +97,33 @@ static bool means_all_homes(const struct args *args, const struct backup_shelf *
     return false;
 }
 
-static enum cli_exit restore(struct cli *cli, const struct backup_shelf *shelf,
+static enum cli_exit restore(struct cli *cli, const struct backup_inventory *inventory,
                              const struct backup_manifest *of, struct backup_source *rows,
                              struct backup_source *records) {
-    struct backup_restore order = order_of(&cli->args);
-    order.shelf = shelf;
-    order.base = backup_shelf_find(shelf, of->id);
-    order.all_homes = means_all_homes(&cli->args, shelf, of);
-    order.of = of;
-    order.rows = rows;
-    order.records = args_flag(&cli->args, "rows-only") ? NULL : records;
+    struct backup_restore spec = spec_of(&cli->args);
+    spec.inventory = inventory;
+    spec.base = backup_inventory_find(inventory, of->id);
+    spec.all_homes = means_all_homes(&cli->args, inventory, of);
+    spec.of = of;
+    spec.rows = rows;
+    spec.records = args_flag(&cli->args, "rows-only") ? NULL : records;
     char name[BACKUP_NAME_SIZE];
-    if (order.all) { order.into = backup_home_target(of, name); }
-    return backup_restore(cli, &order);
+    if (spec.all) { spec.into = backup_home_target(of, name); }
+    return backup_restore(cli, &spec);
 }
 
 // With --resume, a relative time means that of the first run.
-static enum cli_exit adopt_time(struct cli *cli, const struct backup_shelf *shelf,
+static enum cli_exit adopt_time(struct cli *cli, const struct backup_inventory *inventory,
                                 const struct backup_manifest *backup, uint64_t *at) {
-    struct backup_restore order = order_of(&cli->args);
-    if (!order.resume || !order.relative) { return CLI_OK; }
-    order.of = backup;
+    struct backup_restore spec = spec_of(&cli->args);
+    if (!spec.resume || !spec.relative) { return CLI_OK; }
+    spec.of = backup;
     char name[BACKUP_NAME_SIZE];
-    if (order.all) { order.into = backup_home_target(backup, name); }
-    return backup_resume_find_time(cli, shelf, order, args_has(&cli->args, "until"), at);
+    if (spec.all) { spec.into = backup_home_target(backup, name); }
+    return backup_resume_find_time(cli, inventory, spec, args_has(&cli->args, "until"), at);
 }
 
-static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *shelf,
+static enum cli_exit restore_log(struct cli *cli, const struct backup_inventory *inventory,
                                  const struct backup_manifest *backup, uint64_t until) {
     struct backup_replay replay;
     struct err err = {0};
@@ -135,10 +135,11 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
         return cli_fail_err(cli, &err,
                             "use --rows-only, or choose an earlier backup with --backup");
     }
-    enum cli_exit exit = until == BACKUP_LATEST ? adopt_time(cli, shelf, backup, &until) : CLI_OK;
+    enum cli_exit exit =
+        until == BACKUP_LATEST ? adopt_time(cli, inventory, backup, &until) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
-    exit = backup_replay_open(shelf, backup, until, &replay, &err) == STATUS_OK
-               ? restore(cli, shelf, &replay.state, replay.rows, replay.records)
+    exit = backup_replay_open(inventory, backup, until, &replay, &err) == STATUS_OK
+               ? restore(cli, inventory, &replay.state, replay.rows, replay.records)
                : cli_fail_err(cli, &err, "lightcone backup list DIR");
     if (exit == CLI_OK && until == BACKUP_LATEST && replay.state.timestamp == backup->timestamp) {
         cli_warn(cli, "warning: backup %s has no change log, so later commits are not restored",
@@ -148,18 +149,18 @@ static enum cli_exit restore_log(struct cli *cli, const struct backup_shelf *she
     return exit;
 }
 
-static enum cli_exit restore_backup(struct cli *cli, const struct backup_shelf *shelf,
+static enum cli_exit restore_backup(struct cli *cli, const struct backup_inventory *inventory,
                                     const struct backup_manifest *backup, uint64_t at) {
     struct backup_source *rows = NULL;
     struct err err = {0};
-    backup_advise(cli, shelf, backup, at == BACKUP_LATEST);
-    if (args_has(&cli->args, "until")) { return restore_log(cli, shelf, backup, at); }
-    if (backup_source_open(shelf, backup, &rows, &err) != STATUS_OK) {
+    backup_advise(cli, inventory, backup, at == BACKUP_LATEST);
+    if (args_has(&cli->args, "until")) { return restore_log(cli, inventory, backup, at); }
+    if (backup_source_open(inventory, backup, &rows, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
-    struct backup_source *records = backup_records_open(shelf, backup);
+    struct backup_source *records = backup_records_open(inventory, backup);
     const enum cli_exit exit =
-        restore(cli, shelf, backup, rows, backup->records.saved ? records : NULL);
+        restore(cli, inventory, backup, rows, backup->records.saved ? records : NULL);
     rows->close(rows);
     records->close(records);
     return exit;
@@ -171,15 +172,15 @@ struct wanted {
 };
 
 // Takes the newest that fits, by the name in its manifest.
-static enum status choose_by_name(struct cli *cli, const struct backup_shelf *shelf,
+static enum status choose_by_name(struct cli *cli, const struct backup_inventory *inventory,
                                   const struct wanted *wanted, const struct backup_manifest **out,
                                   struct err *err) {
     const char *id = args_text(&cli->args, "backup");
     const char *keyspace = args_text(&cli->args, "keyspace");
     char other[BACKUP_NAME_SIZE];
     const struct backup_manifest *any = NULL;  // of whichever cluster
-    for (size_t n = 0; n < shelf->count; n++) {
-        const struct backup_manifest *it = &shelf->items[n];
+    for (size_t n = 0; n < inventory->count; n++) {
+        const struct backup_manifest *it = &inventory->items[n];
         char name[BACKUP_NAME_SIZE];
         (void)backup_home_target(it, name);
         if (!it->finished || (id != NULL && strcmp(it->id, id) != 0) ||
@@ -195,7 +196,7 @@ static enum status choose_by_name(struct cli *cli, const struct backup_shelf *sh
                            name);
         }
         any = it;
-        if (backup_origin_fits(it, wanted->origin)) { *out = it; }
+        if (backup_origin_matches(it, wanted->origin)) { *out = it; }
     }
     if (*out == NULL && any != NULL) { return backup_origin_ambiguous(err); }
     return *out != NULL
@@ -206,126 +207,127 @@ static enum status choose_by_name(struct cli *cli, const struct backup_shelf *sh
 }
 
 // A manifest that cannot be read is an error if it may be a better choice.
-static enum status choose(struct cli *cli, const struct backup_shelf *shelf,
+static enum status choose(struct cli *cli, const struct backup_inventory *inventory,
                           const struct wanted *wanted, const struct backup_manifest **out,
                           struct err *err) {
-    const struct backup_until until = {cli, shelf, wanted->origin, wanted->at};
+    const struct backup_until until = {cli, inventory, wanted->origin, wanted->at};
     *out = NULL;
-    enum status st = choose_by_name(cli, shelf, wanted, out, err);
+    enum status st = choose_by_name(cli, inventory, wanted, out, err);
     if (args_has(&cli->args, "until") && (st == STATUS_OK || *out == NULL)) {
         st = backup_until_choose(&until, out, err);
     }
     if (st == STATUS_OK && !args_has(&cli->args, "backup") &&
-        means_all_homes(&cli->args, shelf, *out)) {
-        *out = backup_home_best(shelf, *out, args_has(&cli->args, "until") ? wanted->at : 0);
+        means_all_homes(&cli->args, inventory, *out)) {
+        *out = backup_home_best(inventory, *out, args_has(&cli->args, "until") ? wanted->at : 0);
     }
     const bool is_settled = st == STATUS_OK && (args_has(&cli->args, "backup") ||
-                                                (*out)->timestamp > shelf->unreadable_until);
-    if (shelf->unreadable == 0 || is_settled) { return st; }
-    return err_set(err, shelf->why.status, "%.220s%s", shelf->why.message,
-                   shelf->count > 0 ? "; choose another with --backup" : "");
+                                                (*out)->timestamp > inventory->unreadable_until);
+    if (inventory->unreadable == 0 || is_settled) { return st; }
+    return err_set(err, inventory->why.status, "%.220s%s", inventory->why.message,
+                   inventory->count > 0 ? "; choose another with --backup" : "");
 }
 
 // With --until, a keyspace may have had the name without having a backup under it.
-static enum cli_exit find_origin(struct cli *cli, const struct backup_shelf *shelf,
+static enum cli_exit find_origin(struct cli *cli, const struct backup_inventory *inventory,
                                  struct wanted *wanted) {
     const char *keyspace = args_text(&cli->args, "keyspace");
     if (keyspace == NULL || !args_has(&cli->args, "until") || args_has(&cli->args, "backup")) {
-        return backup_origin_required(cli, shelf, keyspace, wanted->origin);
+        return backup_origin_required(cli, inventory, keyspace, wanted->origin);
     }
-    const struct backup_until until = {cli, shelf, "", wanted->at};
+    const struct backup_until until = {cli, inventory, "", wanted->at};
     return backup_until_clusters(&until, keyspace, wanted->origin) > 1
-               ? backup_origin_required(cli, shelf, NULL, wanted->origin)
+               ? backup_origin_required(cli, inventory, NULL, wanted->origin)
                : CLI_OK;
 }
 
-static enum cli_exit from_shelf(struct cli *cli, const struct backup_shelf *shelf, uint64_t at) {
+static enum cli_exit from_inventory(struct cli *cli, const struct backup_inventory *inventory,
+                                    uint64_t at) {
     if (args_flag(&cli->args, "all")) {
-        return backup_cluster_restore(cli, shelf, at, restore_backup);
+        return backup_cluster_restore(cli, inventory, at, restore_backup);
     }
     struct wanted wanted = {.at = at};
     const struct backup_manifest *backup = NULL;
     struct err err = {0};
-    enum cli_exit exit = find_origin(cli, shelf, &wanted);
+    enum cli_exit exit = find_origin(cli, inventory, &wanted);
     if (exit == CLI_OK && args_has(&cli->args, "at") &&
-        choose(cli, shelf, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
-        exit = adopt_time(cli, shelf, backup, &wanted.at);
+        choose(cli, inventory, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
+        exit = adopt_time(cli, inventory, backup, &wanted.at);
     }
     if (exit != CLI_OK) { return exit; }
-    if (choose(cli, shelf, &wanted, &backup, &err) != STATUS_OK || backup == NULL) {
+    if (choose(cli, inventory, &wanted, &backup, &err) != STATUS_OK || backup == NULL) {
         return cli_fail_err(cli, &err, "lightcone backup list DIR");
     }
     if (!args_has(&cli->args, "until")) {
-        backup_until_advise(&(struct backup_until){cli, shelf, wanted.origin, at}, backup);
+        backup_until_advise(&(struct backup_until){cli, inventory, wanted.origin, at}, backup);
     }
-    return restore_backup(cli, shelf, backup, at);
+    return restore_backup(cli, inventory, backup, at);
 }
 
 static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
-    struct backup_shelf shelf;
+    struct backup_inventory inventory;
     struct err err = {0};
     const enum status st =
-        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err);
+        backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false, &inventory, &err);
     const bool may_be_keyspace =
         st == STATUS_IO && strchr(args_operand(&cli->args, 0), '/') == NULL;
     const enum cli_exit exit =
         st == STATUS_OK
-            ? from_shelf(cli, &shelf, at)
+            ? from_inventory(cli, &inventory, at)
             : cli_fail_err(cli, &err,
                            may_be_keyspace ? "if that is a keyspace, add --from live" : NULL);
-    backup_shelf_deinit(&shelf);
+    backup_inventory_deinit(&inventory);
     return exit;
 }
 
 static const char *misuse_of(const struct args *args) {
-    const struct backup_restore order = order_of(args);
-    if (order.abort && (order.resume || args_flag(args, "all"))) {
+    const struct backup_restore spec = spec_of(args);
+    if (spec.abort && (spec.resume || args_flag(args, "all"))) {
         return "--abort cannot be used with --resume or --all";
     }
     if (args->operand_count == 0 && (args_flag(args, "all") || args_has(args, "at") ||
-                                     args_has(args, "backup") || !(order.resume || order.abort))) {
+                                     args_has(args, "backup") || !(spec.resume || spec.abort))) {
         return "specify a source: DIR, or KEYSPACE with --from live";
     }
     if (args_has(args, "until") && (args->operand_count == 0 || args_has(args, "at") ||
                                     strcmp(args_text(args, "from"), "live") == 0)) {
         return "--until requires DIR and cannot be used with --at or --from live";
     }
-    if (order.all && order.resume && order.relative && !order.latest) {
+    if (spec.all && spec.resume && spec.relative && !spec.latest) {
         return "--all --resume requires the absolute time that the first run printed, not a "
                "relative time";
     }
-    if (order.strict && (order.all || args_has(args, "homes"))) {
+    if (spec.strict && (spec.all || args_has(args, "homes"))) {
         return "--strict cannot be used with --all or --homes";
     }
-    if (order.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
+    if (spec.allow_empty && strcmp(args_text(args, "from"), "live") != 0) {
         return "--allow-empty requires --from live";
     }
-    if (!order.replace && (order.swap || order.include_locks || args_has(args, "effects"))) {
+    if (!spec.replace && (spec.swap || spec.include_locks || args_has(args, "effects"))) {
         return "--swap, --include-locks and --effects require --replace";
     }
-    return order.swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
+    return spec.swap && args_has(args, "effects") ? "--swap cannot be used with --effects" : NULL;
 }
 
 // An unfinished restore is looked for first, since its source may be gone by now.
 static enum cli_exit from_source(struct cli *cli, uint64_t at) {
-    const struct backup_restore order = order_of(&cli->args);
+    const struct backup_restore spec = spec_of(&cli->args);
     const char *source = args_operand(&cli->args, 0);
     const bool live = strcmp(args_text(&cli->args, "from"), "live") == 0;
-    const bool any_time = source == NULL || order.relative;
+    const bool any_time = source == NULL || spec.relative;
     enum cli_exit exit = CLI_OK;
     if (live && (args_has(&cli->args, "backup") || args_has(&cli->args, "keyspace"))) {
         return cli_usage(cli, "--from live cannot be used with --backup or --keyspace");
     }
-    if (live && at == 0 && !order.resume && !order.abort) {
+    if (live && at == 0 && !spec.resume && !spec.abort) {
         return cli_usage(cli, "--from live requires --at");
     }
-    if (order.into != NULL && (live || any_time || order.abort) &&
-        backup_replace_take_over(cli, &order, any_time ? 0 : at, &exit)) {
+    if (spec.into != NULL && (live || any_time || spec.abort) &&
+        backup_replace_take_over(cli, &spec, any_time ? 0 : at, &exit)) {
         return exit;
     }
     if (!live && source != NULL) { return from_backup(cli, at); }
-    return backup_restore_live(cli, &order, source != NULL ? source : order.into, at,
-                               order.resume && (any_time || at == 0));
+    return backup_restore_live(cli, &spec, source != NULL ? source : spec.into, at,
+                               spec.resume && (any_time || at == 0));
 }
 
 static enum cli_exit run(struct cli *cli) {

@@ -41,9 +41,10 @@ static enum status clean(struct cli *cli, const struct backup_manifest *backup, 
 }
 
 // Below cluster version 11 every backup is inexact. An earlier exact one rules that cause out.
-static bool has_lost_pin(const struct backup_shelf *shelf, const struct backup_manifest *backup) {
-    for (size_t i = 0; i < shelf->count && backup->records.inexact; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+static bool has_lost_pin(const struct backup_inventory *inventory,
+                         const struct backup_manifest *backup) {
+    for (size_t i = 0; i < inventory->count && backup->records.inexact; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (it->records.saved && !it->records.inexact && it->timestamp <= backup->timestamp &&
             strcmp(it->cluster_id, backup->cluster_id) == 0) {
             return true;
@@ -60,41 +61,41 @@ struct verdicts {
     struct err first;  // of the bad ones
 };
 
-static void verify(struct cli *cli, const struct backup_shelf *shelf,
+static void verify(struct cli *cli, const struct backup_inventory *inventory,
                    const struct backup_manifest *backup, struct verdicts *out) {
     struct backup_source *source = NULL;
     struct digest digest;
     struct err err = {0};
     enum status st = STATUS_OK;
     if (backup->finished) {
-        st = backup_source_open(shelf, backup, &source, &err);
+        st = backup_source_open(inventory, backup, &source, &err);
         if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, &err); }
         if (st == STATUS_OK) {
-            st = backup_source_drain(cli, backup_records_open(shelf, backup), &digest, &err);
+            st = backup_source_drain(cli, backup_records_open(inventory, backup), &digest, &err);
         }
-        if (st == STATUS_OK) { st = backup_replay_verify(shelf, backup, &err); }
+        if (st == STATUS_OK) { st = backup_replay_verify(inventory, backup, &err); }
     } else if (args_flag(&cli->args, "clean")) {
         st = clean(cli, backup, &err);
     }
     if (st != STATUS_OK && out->bad++ == 0) { out->first = err; }
     if (st == STATUS_OK && backup->finished) {
         (void)json_array_append_new(out->sound, backup_manifest_json(backup));
-        if (backup_origin_fits(backup, out->origin)) { out->newest = backup; }
+        if (backup_origin_matches(backup, out->origin)) { out->newest = backup; }
     }
     if (cli->format == CLI_TABLE && backup->finished) {
         (void)fprintf(cli->out, "%s: %s\n", backup->id, st == STATUS_OK ? "ok" : err.message);
     }
-    if (backup->finished && has_lost_pin(shelf, backup)) {
+    if (backup->finished && has_lost_pin(inventory, backup)) {
         cli_warn(cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
     }
 }
 
 // With --backup, the members of that one are read here.
-static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, const char *only,
-                            struct verdicts *out) {
+static void verify_clusters(struct cli *cli, const struct backup_inventory *inventory,
+                            const char *only, struct verdicts *out) {
     json_t *list = json_array();
     struct err err = {0};
-    if (backup_cluster_list(shelf, list, &err) != STATUS_OK && out->bad++ == 0) {
+    if (backup_cluster_list(inventory, list, &err) != STATUS_OK && out->bad++ == 0) {
         out->first = err;
     }
     for (size_t i = json_array_size(list); i > 0; i--) {
@@ -104,10 +105,11 @@ static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, c
         if (!backup_cluster_is_finished(it) || (only != NULL && strcmp(only, id) != 0)) {
             continue;
         }
-        const bool complete = backup_cluster_check(shelf, it, &err) == STATUS_OK;
+        const bool complete = backup_cluster_check(inventory, it, &err) == STATUS_OK;
         if (!complete && out->bad++ == 0) { out->first = err; }
         for (size_t k = 0; complete && only != NULL && k < json_array_size(keyspaces); k++) {
-            verify(cli, shelf, backup_cluster_member(shelf, it, json_array_get(keyspaces, k)), out);
+            verify(cli, inventory,
+                   backup_cluster_member(inventory, it, json_array_get(keyspaces, k)), out);
         }
         if (cli->format == CLI_TABLE) {
             (void)fprintf(cli->out, "%s: %s\n", id,
@@ -123,21 +125,21 @@ static void verify_clusters(struct cli *cli, const struct backup_shelf *shelf, c
     json_decref(list);
 }
 
-static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shelf) {
+static enum cli_exit verify_all(struct cli *cli, const struct backup_inventory *inventory) {
     const char *only = args_text(&cli->args, "backup");
-    const bool found = only != NULL && backup_shelf_find(shelf, only) != NULL;
-    struct verdicts verdicts = {.bad = !found ? shelf->unreadable : 0, .first = shelf->why};
+    const bool found = only != NULL && backup_inventory_find(inventory, only) != NULL;
+    struct verdicts verdicts = {.bad = !found ? inventory->unreadable : 0, .first = inventory->why};
     enum cli_exit exit = args_flag(&cli->args, "live")
-                             ? backup_origin_required(cli, shelf, NULL, verdicts.origin)
+                             ? backup_origin_required(cli, inventory, NULL, verdicts.origin)
                              : CLI_OK;
     if (exit != CLI_OK) { return exit; }
     verdicts.sound = json_array();
-    for (size_t i = 0; i < shelf->count; i++) {
-        if (only == NULL || strcmp(only, shelf->items[i].id) == 0) {
-            verify(cli, shelf, &shelf->items[i], &verdicts);
+    for (size_t i = 0; i < inventory->count; i++) {
+        if (only == NULL || strcmp(only, inventory->items[i].id) == 0) {
+            verify(cli, inventory, &inventory->items[i], &verdicts);
         }
     }
-    if (!found) { verify_clusters(cli, shelf, only, &verdicts); }
+    if (!found) { verify_clusters(cli, inventory, only, &verdicts); }
     if (verdicts.bad > 0) {
         const bool damaged =
             verdicts.first.status == STATUS_CORRUPT || verdicts.first.status == STATUS_NOT_FOUND;
@@ -159,13 +161,13 @@ static enum cli_exit verify_all(struct cli *cli, const struct backup_shelf *shel
 }
 
 static enum cli_exit run(struct cli *cli) {
-    struct backup_shelf shelf;
+    struct backup_inventory inventory;
     struct err err = {0};
-    const enum cli_exit exit =
-        backup_shelf_open(&cli->args, args_operand(&cli->args, 0), false, &shelf, &err) == STATUS_OK
-            ? verify_all(cli, &shelf)
-            : cli_fail_err(cli, &err, NULL);
-    backup_shelf_deinit(&shelf);
+    const enum cli_exit exit = backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false,
+                                                     &inventory, &err) == STATUS_OK
+                                   ? verify_all(cli, &inventory)
+                                   : cli_fail_err(cli, &err, NULL);
+    backup_inventory_deinit(&inventory);
     return exit;
 }
 

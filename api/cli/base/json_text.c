@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Jansson judges and converts all that is not plain. Plain strings bypass it, for speed.
+// Jansson validates and converts all that is not plain. Plain strings bypass it, for speed.
 #include "api/cli/base/json_text.h"
 
 #include "api/cli/base/text.h"

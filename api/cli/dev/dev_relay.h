@@ -22,7 +22,7 @@ NODISCARD enum status dev_relay_start(const struct dev_cluster *cluster, struct 
 // Ends it and waits for that. DEADLINE_EXCEEDED: it still runs.
 NODISCARD enum status dev_relay_stop(const struct dev_cluster *cluster, struct err *err);
 
-// --- The regions whose places the development cluster knows, and the time between them.
+// --- The known regions, and the latency between them.
 // Invariants: a delay is the same in both directions, 0 within a region, and never less than the
 //             time of light, which nodes take as a floor.
 // Thread:     any.

@@ -13,7 +13,7 @@ enum { CSV_FIELDS_MAX = 16384 };  // as many as a spreadsheet has
 struct csv_dialect {
     char delimiter;
     enum rows_quotes quotes;  // AUTO becomes CSV or NONE at the first field that shows which
-    bool spaced;              // a blank follows each delimiter
+    bool spaced;              // a space follows each delimiter
     bool padded;              // columns are aligned with spaces, which are not data
     bool markdown;            // \| is a bar within a field
 };

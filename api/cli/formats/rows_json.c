@@ -244,7 +244,7 @@ static enum status read_object(struct rows *self, struct slice text, struct rows
 
 // --- Between objects
 
-// Passes blanks, and the byte order marks of files that were joined. Returns the next byte.
+// Skips whitespace, and the byte order marks of files that were joined. Returns the next byte.
 static int next_sign(struct input *input) {
     for (;;) {
         const int c = input_byte(input, 0);

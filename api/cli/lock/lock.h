@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-// --- What `lock` and `elect` share: take the key, run the command, give the key back.
+// --- What `lock` and `elect` share: acquire the lock, run the command, release it.
 // Invariants: the command starts only under the lock. A loss while it ran is never exit code 0.
 // See:        docs/how-to/locks.md
 

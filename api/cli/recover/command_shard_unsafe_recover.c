@@ -50,7 +50,7 @@ static bool lives(const struct recovering *self, const Lightcone__V1__MapGetResp
     return false;
 }
 
-// The log may be a step ahead of the catalogue, so the voters that were ordered count too.
+// The log may be a step ahead of the catalog, so the voters that were ordered count too.
 static bool lacks_majority(const struct recovering *self, const Lightcone__V1__MapGetResponse *map,
                            const Lightcone__V1__Shard *shard) {
     int margins[3] = {0, 0, 0};

@@ -20,7 +20,7 @@ struct remains {
 // Returns a new array.
 json_t *remains_json(struct remains remains);
 void remains_print_table(struct cli *cli, struct remains remains);
-// Names the lost shards, the detached homes and the interrupted restores, each with its way out.
+// Names the lost shards, the detached homes and the interrupted restores, each with its remedy.
 void remains_print_advice(FILE *out, struct remains remains);
 
 // Adds up the plans of single shards by keyspace. It begins zeroed, and borrows from them.

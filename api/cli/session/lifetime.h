@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lifetime.h - when a key ends: as people ask for it, and as rows show it.
+// lifetime.h - key expiry in options and in output.
 // Invariants: a row without an end is printed without a word about ends. A pipe gets none in text
 //             unless --verbose asks, since scripts take the rest of a line for the value.
 // Ownership:  values; a mutation points to its key and value.

@@ -19,7 +19,7 @@ enum { OPERATION_NODES_MAX = 64, OPERATION_BY_SIZE = 64 };
 
 // Prints what differs about the subject, or about everything.
 enum cli_exit operation_show(struct cli *cli, const Lightcone__V1__OpListRequest *subject);
-// Waits until nothing is left to do about the subject, by a catalogue of at least that version.
+// Waits until nothing is left to do about the subject, by a catalog of at least that version.
 enum cli_exit operation_wait(struct cli *cli, const Lightcone__V1__OpListRequest *subject,
                              uint64_t version);
 

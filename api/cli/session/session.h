@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // session.h - from the command line to liblightcone and back: addresses, connections, results and
-// errors told to people and programs.
+// errors as text and JSON.
 // Invariants: whatever returns an exit code other than CLI_OK has reported why.
 // Ownership:  the dispatcher owns cli->session. Whoever opens another session closes it.
 // Thread:     one; callbacks of requests run on the client's thread.

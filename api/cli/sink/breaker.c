@@ -172,7 +172,7 @@ static bool is_isolated(const struct breaker *self, const struct breaker_attempt
 }
 
 // A success beside a failure may be the last one before an outage. An outage gives all requests
-// the same answer, so two kinds of refusal beside it show that the receiver judges each message.
+// the same answer, so two kinds of refusal beside it show that the receiver evaluates each message.
 static bool is_selective(const struct breaker *self, const struct breaker_attempt *attempt) {
     return self->success_ended_ns > attempt->sent_ns &&
            self->latest[BREAKER_REJECTED].failed_ns > attempt->sent_ns &&

@@ -30,7 +30,7 @@ struct etcd_error {
 enum etcd_access {
     ETCD_READ,
     ETCD_WRITE,
-    ETCD_WRITE_OPTIONAL,  // the call goes on without it, so a denial is not audited
+    ETCD_WRITE_OPTIONAL,  // the call continues without it, so a denial is not audited
 };
 
 struct etcd_caller {
@@ -301,7 +301,7 @@ struct etcd_op {
     enum status status;
     struct hlc_ts ts;     // the floor, the snapshot, or the timestamp of the outcome
     uint64_t count;       // of rows, read or counted
-    bool more;            // the scan goes on at `resume`, even after an empty page
+    bool more;            // the scan continues at `resume`, even after an empty page
     struct slice resume;  // the next start, or the next end in reverse
     // Private.
     etcd_op_fn done;

@@ -166,7 +166,7 @@ static void read_history(struct etcd_run *run) {
             return;
         }
     }
-    etcd__enter(run, run->may_write ? etcd__write : etcd__answer);
+    etcd__enter(run, run->may_write ? etcd__write : etcd__build_response);
 }
 
 void etcd__decide(struct etcd_run *run) {

@@ -186,8 +186,8 @@ void etcd__delete_in_batches(struct etcd_run *run);
 bool etcd__list(struct etcd_run *run, struct hlc_ts at, bool is_mixed);
 void etcd__free_items(struct etcd_step *step);
 
-// etcd_answer.c
-void etcd__answer(struct etcd_run *run);
+// etcd_response.c
+void etcd__build_response(struct etcd_run *run);
 // Returns the timestamp at which the response needs the step's keys, or zero.
 struct hlc_ts etcd__shown_at(const struct etcd_run *run, const struct etcd_step *step);
 void etcd__respond(struct etcd_run *run);
@@ -382,7 +382,7 @@ bool etcd__cursor_has_batch(const struct etcd_cursor *self);
 void etcd__cursor_leave(struct etcd_cursor *self);
 // Leaves the source, drops the queue, and wakes the consumer.
 void etcd__cursor_detach(struct etcd_cursor *self);
-// Detaches it for good. A new cursor can start after `timestamp`.
+// Detaches it permanently. A new cursor can start after `timestamp`.
 void etcd__cursor_end(struct etcd_cursor *self, struct hlc_ts timestamp);
 
 // --- Waits for the next change of a key or range.
@@ -417,7 +417,7 @@ void etcd_wait_cancel(struct etcd_wait *wait);
 
 enum { ETCD_LEASE_BATCH_MAX = (COMMAND_READ_KEYS_MAX - 1) / 2 };
 
-// --- etcd_lease_store.c ---
+// etcd_lease_store.c
 
 // Prepares an op that may use the reserves of full pools.
 void etcd__system_op_init(struct etcd_op *op, struct etcd *etcd, uint32_t keyspace, void *ctx);
@@ -432,7 +432,7 @@ int64_t etcd__leases_take(struct etcd_op *op, struct etcd_lease *leases, uint32_
 void etcd__reserved_scan(struct etcd_op *op, uint8_t kind, struct slice from, uint32_t limit,
                          etcd_op_fn done);
 
-// --- etcd_lease_index.c ---
+// etcd_lease_index.c
 
 struct etcd_index_entry {
     struct slice index_key;
@@ -480,7 +480,7 @@ void etcd__index_release(struct etcd_index_page *self);
 // Also stops the op and rewinds. The page can be used again.
 void etcd__index_reset(struct etcd_index_page *self);
 
-// --- etcd_revoke.c ---
+// etcd_revoke.c
 
 struct etcd_revocation {
     struct etcd_index_page page;  // first
@@ -501,19 +501,19 @@ struct etcd_revocation {
 // Deletes a lease and its keys. To stop or free it, reset the page.
 void etcd__revoke(struct etcd_revocation *self, etcd_op_fn done);
 
-// --- etcd_lease_prune.c ---
+// etcd_lease_prune.c
 
 // Keeps deleting the stale index rows of a keyspace.
 struct etcd_pruner *etcd__pruner_create(struct etcd *etcd, uint32_t keyspace);
 void etcd__pruner_destroy(struct etcd_pruner *self);
 
-// --- etcd_lease_repair.c ---
+// etcd_lease_repair.c
 
 // Repairs the leases of a keyspace after each unsafe recovery.
 struct etcd_repair *etcd__repair_create(struct etcd *etcd, uint32_t keyspace);
 void etcd__repair_destroy(struct etcd_repair *self);
 
-// --- For etcd.c ---
+// For etcd.c
 
 void etcd__keeper_create(struct etcd *etcd);
 void etcd__keeper_destroy(struct etcd *etcd);

@@ -206,7 +206,7 @@ static void begin_batch(void *ctx) {
                 (self->count++ - at) * sizeof(self->leases[0]));
         self->leases[at].id = id;
     }
-    // Overload must not stop renewals while the keeper goes on.
+    // Overload must not stop renewals while the keeper continues.
     etcd__system_op_init(&self->op, self->etcd, keyspace, self);
     self->op.is_required = true;
     self->op.deadline_ns = etcd_now(self->etcd) + ETCD_ATTEMPT_NS;

@@ -158,7 +158,7 @@ static enum status keep_rows(struct etcd_index_page *self) {
     return w.status == STATUS_OK ? STATUS_OK : STATUS_OVERLOADED;
 }
 
-// A scan ends with its shard, but the page goes on, so that one commit can revoke a small lease.
+// A scan ends with its shard, but the page continues, so that one commit can revoke a small lease.
 static void on_index(struct etcd_op *op) {
     struct etcd_index_page *self = (struct etcd_index_page *)op;
     if (op->status == STATUS_OK) { op->status = keep_rows(self); }

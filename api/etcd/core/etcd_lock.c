@@ -85,7 +85,7 @@ static void proceed(struct etcd_contender *self, uint64_t at_ns) {
     if (!self->is_calling) { timer_by(self->etcd->config.timers, &self->timer, at_ns); }
 }
 
-// A running request goes on, since the withdrawal needs its result.
+// A running request continues, since the withdrawal needs its result.
 static void end_call(struct etcd_contender *self, ProtobufCMessage *response,
                      const struct etcd_error *error) {
     struct etcd_call *call = self->call;

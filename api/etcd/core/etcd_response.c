@@ -28,13 +28,13 @@ struct hlc_ts etcd__shown_at(const struct etcd_run *run, const struct etcd_step 
     const bool shows_keys = step->kind == ETCD_STEP_RANGE ||
                             (step->kind == ETCD_STEP_DELETE && step->state.writes) ||
                             (step->kind == ETCD_STEP_PUT && step->request.put->prev_kv);
-    if (!shows_keys || run->phase != etcd__answer) { return HLC_ZERO; }
+    if (!shows_keys || run->phase != etcd__build_response) { return HLC_ZERO; }
     if (run->commit.v == 0) { return run->snapshot; }
     return is_written_by(step, run->steps, step) && !is_mixed(run, step) ? run->commit
                                                                          : etcd__before_commit(run);
 }
 
-void etcd__answer(struct etcd_run *run) {
+void etcd__build_response(struct etcd_run *run) {
     for (; run->step < run->end; run->step++) {
         if (etcd__is_historical(run->step)) { continue; }
         const struct hlc_ts at = etcd__shown_at(run, run->step);

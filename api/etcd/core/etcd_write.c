@@ -187,7 +187,7 @@ static void on_committed(struct etcd_op *op) {
         for (struct etcd_step *step = run->steps; step < run->end; step++) {
             if (step->state.is_validated) { step->state.row_at = etcd__before_commit(run); }
         }
-        etcd__enter(run, etcd__answer);
+        etcd__enter(run, etcd__build_response);
     }
 }
 
@@ -241,6 +241,6 @@ void etcd__write(struct etcd_run *run) {
     if (keys_size > 0) {
         commit(run, keys_size);
     } else {
-        etcd__enter(run, etcd__answer);
+        etcd__enter(run, etcd__build_response);
     }
 }

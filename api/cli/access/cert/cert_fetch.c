@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Asks a port for its certificate. A server presents it before it judges the client's, so the
+// Asks a port for its certificate. A server presents it before it verifies the client's, so the
 // caller needs none.
 #include "api/cli/access/cert/cert_internal.h"
 #include "dataplane/base/assert.h"

@@ -165,7 +165,7 @@ static const char *draft_of(const char *dir, const struct cert_file *file, char 
     return cert__path(dir, name, out);
 }
 
-// A file keeps its owner, and a key that its group may read: a running node goes on reading it.
+// A file keeps its owner, and a key that its group may read: a running node keeps reading it.
 static enum status write_draft(const char *dir, const struct cert_file *file, struct err *err) {
     char draft[PATH_MAX];
     char target[PATH_MAX];

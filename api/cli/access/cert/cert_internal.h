@@ -52,7 +52,7 @@ NODISCARD enum status cert__fail(const char *path, int code, struct err *err);
 NODISCARD enum status cert__check_dir(const char *dir, struct err *err);
 // Makes the folder and those above it.
 NODISCARD enum status cert__make_dir(const char *dir, struct err *err);
-// Waits for the folder's lock, which closing *fd gives back.
+// Waits for the folder's lock, which closing *fd releases.
 NODISCARD enum status cert__lock(const char *dir, int *fd, struct err *err);
 // Reads one certificate at least. NOT_FOUND without the file.
 NODISCARD enum status cert__read_all(const char *path, STACK_OF(X509) * *out, struct err *err);

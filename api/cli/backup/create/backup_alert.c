@@ -112,22 +112,22 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
 }
 
 void backup_alert_confirm(struct cli *cli, const struct session *session,
-                          struct backup_shelf *shelf) {
+                          struct backup_inventory *inventory) {
     if (!args_has(&cli->args, "alert-after")) { return; }
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     struct err err = {0};
     json_t *known = json_object();
-    for (size_t i = 0; i < shelf->count; i++) {
-        if (shelf->items[i].finished) {
-            (void)json_object_set_new_nocheck(known, shelf->items[i].folder, json_true());
+    for (size_t i = 0; i < inventory->count; i++) {
+        if (inventory->items[i].finished) {
+            (void)json_object_set_new_nocheck(known, inventory->items[i].folder, json_true());
         }
     }
-    shelf->skipped = known;
-    enum status st = backup_origin_ask(session, cluster_id, &err);
-    if (st == STATUS_OK) { st = backup_shelf_reload(shelf, &err); }
+    inventory->skipped = known;
+    enum status st = backup_origin_fetch(session, cluster_id, &err);
+    if (st == STATUS_OK) { st = backup_inventory_reload(inventory, &err); }
     if (st != STATUS_OK) { cli_warn(cli, "warning: cannot set the backup alert: %s", err.message); }
-    for (size_t i = 0; i < shelf->count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         const struct session target = {session->client, .keyspace = it->keyspace_id};
         if (it->finished && json_object_get(known, it->folder) == NULL &&
             strcmp(it->cluster_id, cluster_id) == 0 &&
@@ -135,7 +135,7 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
             record_schedule(cli, &target, it->keyspace, it->timestamp);
         }
     }
-    shelf->skipped = NULL;
+    inventory->skipped = NULL;
     json_decref(known);
 }
 

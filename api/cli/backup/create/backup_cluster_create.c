@@ -18,7 +18,7 @@
 
 struct saving {
     struct cli *cli;
-    const struct backup_create *order;
+    const struct backup_create *spec;
     const char *only;  // the active-active keyspace to save; NULL = the cluster
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     json_t *cluster;
@@ -32,7 +32,7 @@ struct saving {
 };
 
 static struct session session_of(const struct saving *self, size_t place) {
-    struct session session = *self->order->session;
+    struct session session = *self->spec->session;
     session.keyspace = (uint32_t)backup_json_number(json_array_get(self->keyspaces, place), "id");
     return session;
 }
@@ -42,7 +42,7 @@ static const char *name_of(const struct saving *self, size_t place) {
 }
 
 static const struct backup_manifest *saved_before(const struct saving *self, size_t place) {
-    return backup_cluster_member(self->order->shelf, self->cluster,
+    return backup_cluster_member(self->spec->inventory, self->cluster,
                                  json_array_get(self->keyspaces, place));
 }
 
@@ -58,7 +58,7 @@ static void adopt(struct saving *self, json_t *cluster) {
 static enum status write_file(struct saving *self) {
     return self->only != NULL
                ? STATUS_OK
-               : backup_cluster_write(self->order->shelf->store, self->cluster, &self->err);
+               : backup_cluster_write(self->spec->inventory->store, self->cluster, &self->err);
 }
 
 // Fails with the keyspace's own error if it is the last one.
@@ -76,7 +76,7 @@ static enum status pin_one(struct saving *self, size_t place, uint64_t at, uint6
     struct session session = session_of(self, place);
     session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
     struct backup_manifest moment = {
-        .timestamp = at, .pin = self->pin, .pin_effects = !self->order->rows_only};
+        .timestamp = at, .pin = self->pin, .pin_effects = !self->spec->rows_only};
     // A deleted keyspace would still take a pin.
     enum status st = at != 0 ? backup_describe(&session, &moment, &self->err) : STATUS_OK;
     if (moment.recovered_at > at) {
@@ -115,7 +115,7 @@ static enum status pin_after_replication(struct saving *self) {
     }
     if (first == json_array_size(self->keyspaces)) { return STATUS_OK; }
     (void)json_object_set_new(self->cluster, "positions",
-                              backup_home_positions(self->order->session,
+                              backup_home_positions(self->spec->session,
                                                     self->only != NULL ? self->only : "",
                                                     self->timestamp));
     return pin_from(self, first, 0);
@@ -135,7 +135,7 @@ static void give_up(struct saving *self) {
 static enum status list_keyspaces(struct saving *self) {
     ARENA_SCOPE;
     const Lightcone__V1__KeyspaceListResponse *list =
-        CALL(self->order->session, KeyspaceList, NULL, &self->err, BACKUP_CATALOG);
+        CALL(self->spec->session, KeyspaceList, NULL, &self->err, BACKUP_CATALOG);
     if (list == NULL) { return self->err.status; }
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
@@ -159,7 +159,7 @@ static enum status list_keyspaces(struct saving *self) {
 
 static enum status read_catalog(struct saving *self) {
     ARENA_SCOPE;
-    const struct session *session = self->order->session;
+    const struct session *session = self->spec->session;
     Lightcone__V1__ClusterSettingsResponse *list =
         CALL(session, ClusterSettings, NULL, &self->err, BACKUP_CATALOG);
     if (list == NULL) { return self->err.status; }
@@ -189,7 +189,7 @@ static enum status describe(struct saving *self) {
 
 static void inherit_catalog(struct saving *self) {
     json_t *list = json_array();
-    (void)!backup_cluster_list(self->order->shelf, list, &(struct err){0});
+    (void)!backup_cluster_list(self->spec->inventory, list, &(struct err){0});
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *it = json_array_get(list, i);
         if (strcmp(backup_json_text(it, "cluster_id"), self->cluster_id) != 0) { continue; }
@@ -207,9 +207,9 @@ static enum status survey(struct saving *self, bool *should_repeat) {
     if (st == STATUS_OK) { st = pin_after_replication(self); }
     if (st != STATUS_OK || self->only != NULL) { return st; }
     const uint64_t pinned_stale_ns = self->cli->stale_ns;
-    const uint64_t version = backup_catalog_version(self->order->session, CALL_PREFERS_FRESH);
+    const uint64_t version = backup_catalog_version(self->spec->session, CALL_PREFERS_FRESH);
     st = read_catalog(self);
-    backup_stale_mark(self->order->session, self->cluster, version, stale_ns);
+    backup_stale_mark(self->spec->session, self->cluster, version, stale_ns);
     if (self->cli->stale_ns != stale_ns) {
         *should_repeat = self->cli->stale_ns == pinned_stale_ns;
         inherit_catalog(self);
@@ -217,7 +217,7 @@ static enum status survey(struct saving *self, bool *should_repeat) {
     return st;
 }
 
-static enum status begin_anew(struct saving *self) {
+static enum status begin_again(struct saving *self) {
     char id[BACKUP_ID_SIZE];
     bool should_repeat = false;
     enum status st = survey(self, &should_repeat);
@@ -236,10 +236,10 @@ static enum status begin_anew(struct saving *self) {
 
 // Without a CLUSTER file, the newest backup of a home has the timestamp and the pin.
 static enum status adopt_homes(struct saving *self) {
-    const struct backup_shelf *shelf = self->order->shelf;
+    const struct backup_inventory *inventory = self->spec->inventory;
     const struct backup_manifest *newest = NULL;
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         char name[BACKUP_NAME_SIZE];
         if (strcmp(backup_home_target(it, name), self->only) == 0 &&
             !backup_is_foreign(it, self->cluster_id) &&
@@ -258,7 +258,7 @@ static enum status adopt_homes(struct saving *self) {
 
 static void adopt_cluster(struct saving *self) {
     json_t *list = json_array();
-    if (backup_cluster_list(self->order->shelf, list, &self->err) != STATUS_OK) {
+    if (backup_cluster_list(self->spec->inventory, list, &self->err) != STATUS_OK) {
         cli_warn(self->cli, "%s", self->err.message);
     }
     for (size_t i = 0; i < json_array_size(list); i++) {
@@ -300,16 +300,16 @@ static enum status save(struct saving *self, size_t place) {
     session.notice = &(struct session_notice){self->cli, .keyspace = name_of(self, place)};
     const struct backup_manifest *before = saved_before(self, place);
     struct backup_manifest backup = {0};
-    struct backup_create order = *self->order;
-    order.session = &session;
-    order.pin = self->pin;
-    order.timestamp = self->timestamp;
-    order.takes_pin = true;
-    order.on_row = renew_waiting;
-    order.ctx = self;
-    order.positions = json_object_get(self->cluster, "positions");
+    struct backup_create spec = *self->spec;
+    spec.session = &session;
+    spec.pin = self->pin;
+    spec.timestamp = self->timestamp;
+    spec.takes_pin = true;
+    spec.on_row = renew_waiting;
+    spec.ctx = self;
+    spec.positions = json_object_get(self->cluster, "positions");
     const enum status st =
-        before != NULL ? STATUS_OK : backup_create(self->cli, &order, &backup, &self->err);
+        before != NULL ? STATUS_OK : backup_create(self->cli, &spec, &backup, &self->err);
     if (st == STATUS_OK) {
         const struct backup_manifest *saved = before != NULL ? before : &backup;
         (void)json_array_append_new(self->backups, backup_manifest_json(saved));
@@ -362,12 +362,12 @@ static void report(const struct saving *self) {
     cli_print_json(self->cli, object);
 }
 
-enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order,
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *spec,
                                     const char *only) {
-    struct saving self = {cli, order, only, .backups = json_array()};
-    enum status st = backup_origin_ask(order->session, self.cluster_id, &self.err);
-    if (st == STATUS_OK && order->resume) { st = resume(&self); }
-    if (st == STATUS_OK && self.cluster == NULL) { st = begin_anew(&self); }
+    struct saving self = {cli, spec, only, .backups = json_array()};
+    enum status st = backup_origin_fetch(spec->session, self.cluster_id, &self.err);
+    if (st == STATUS_OK && spec->resume) { st = resume(&self); }
+    if (st == STATUS_OK && self.cluster == NULL) { st = begin_again(&self); }
     if (st == STATUS_OK) { st = save_all(&self); }
     if (st == STATUS_OK) { report(&self); }
     // A restore has fenced that time. Without its pins, the next --resume starts again.

@@ -24,7 +24,7 @@
 
 struct creating {
     struct cli *cli;
-    const struct backup_create *order;
+    const struct backup_create *spec;
     struct backup_manifest *backup;
     bool owns_pin;
     struct backup_writer *writer;
@@ -38,13 +38,13 @@ uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp) {
 }
 
 static enum status pin(const struct creating *self, struct backup_manifest *backup) {
-    backup->pin_effects = !backup->records.saved && !self->order->rows_only;
-    return self->owns_pin ? backup_keep_pin(self->order->session, backup, self->err) : STATUS_OK;
+    backup->pin_effects = !backup->records.saved && !self->spec->rows_only;
+    return self->owns_pin ? backup_keep_pin(self->spec->session, backup, self->err) : STATUS_OK;
 }
 
 static void release(const struct creating *self, const struct backup_manifest *backup) {
     struct err why;
-    if (retain_release(self->order->session, backup->pin, &why) != STATUS_OK) {
+    if (retain_release(self->spec->session, backup->pin, &why) != STATUS_OK) {
         cli_warn(self->cli, "the backup's pin remains for up to a day (see `pin list`): %s",
                  why.message);
     }
@@ -53,11 +53,11 @@ static void release(const struct creating *self, const struct backup_manifest *b
 // --- The beginning
 
 static const struct backup_manifest *latest(const struct creating *self, bool finished) {
-    const struct backup_create *order = self->order;
-    for (size_t i = order->shelf->count; i > 0; i--) {
-        const struct backup_manifest *it = &order->shelf->items[i - 1];
+    const struct backup_create *spec = self->spec;
+    for (size_t i = spec->inventory->count; i > 0; i--) {
+        const struct backup_manifest *it = &spec->inventory->items[i - 1];
         const bool fits =
-            finished ? it->finished : order->timestamp == 0 || it->timestamp == order->timestamp;
+            finished ? it->finished : spec->timestamp == 0 || it->timestamp == spec->timestamp;
         if (fits && strcmp(it->keyspace, self->backup->keyspace) == 0 &&
             !backup_is_foreign(it, self->backup->cluster_id)) {
             return it->finished == finished ? it : NULL;
@@ -67,11 +67,11 @@ static const struct backup_manifest *latest(const struct creating *self, bool fi
 }
 
 static enum status choose_parent(struct creating *self) {
-    const char *since = self->order->since;
+    const char *since = self->spec->since;
     if (since == NULL) { return STATUS_OK; }
     const bool last = strcmp(since, "last") == 0;
     const struct backup_manifest *parent =
-        last ? latest(self, true) : backup_shelf_find(self->order->shelf, since);
+        last ? latest(self, true) : backup_inventory_find(self->spec->inventory, since);
     if (parent == NULL && !last) {
         return err_set(self->err, STATUS_NOT_FOUND, "--since: the directory has no backup %.100s",
                        since);
@@ -80,7 +80,7 @@ static enum status choose_parent(struct creating *self) {
         cli_warn(self->cli, "this is a full backup: %s is from another cluster", parent->id);
         return STATUS_OK;
     }
-    const uint32_t length = parent != NULL ? backup_chain_length(self->order->shelf, parent) : 0;
+    const uint32_t length = parent != NULL ? backup_chain_length(self->spec->inventory, parent) : 0;
     if (length == 0 || length >= BACKUP_CHAIN_MAX) {
         cli_warn(self->cli, "this is a full backup: %s",
                  parent == NULL ? "there is no previous backup"
@@ -95,12 +95,11 @@ static enum status choose_parent(struct creating *self) {
 // A home's backup should have every commit that any home acknowledged before the backup began.
 static enum status note_positions(struct creating *self) {
     struct backup_manifest *backup = self->backup;
-    json_t *positions = json_incref((json_t *)self->order->positions);
+    json_t *positions = json_incref((json_t *)self->spec->positions);
     enum status st = STATUS_OK;
-    if (self->order->timestamp == 0) {
+    if (self->spec->timestamp == 0) {
         json_decref(positions);
-        positions =
-            backup_home_positions(self->order->session, backup->keyspace, backup->timestamp);
+        positions = backup_home_positions(self->spec->session, backup->keyspace, backup->timestamp);
         backup->timestamp = 0;
         st = pin(self, backup);
     }
@@ -110,14 +109,14 @@ static enum status note_positions(struct creating *self) {
     return st;
 }
 
-static enum status begin_anew(struct creating *self) {
-    const struct backup_create *order = self->order;
+static enum status begin_again(struct creating *self) {
+    const struct backup_create *spec = self->spec;
     struct backup_manifest *backup = self->backup;
     // The manifest must not name a pin that the caller keeps: `--resume` would release it.
-    backup->pin = self->owns_pin ? order->pin : backup_pin_alias(order->pin, order->timestamp);
-    backup->timestamp = order->timestamp;
-    backup->store = order->shelf->store;
-    backup->compressed = order->compress;
+    backup->pin = self->owns_pin ? spec->pin : backup_pin_alias(spec->pin, spec->timestamp);
+    backup->timestamp = spec->timestamp;
+    backup->store = spec->inventory->store;
+    backup->compressed = spec->compress;
     backup->salted =
         backup->compressed || backup->store->key.size > 0 || backup->store->advisory_locks;
     enum status st = choose_parent(self);
@@ -128,7 +127,7 @@ static enum status begin_anew(struct creating *self) {
     if (st == STATUS_OK) { st = backup_folder_lock(backup, self->err); }
     if (st == STATUS_OK) { st = backup_manifest_write(backup, self->err); }
     if (st == STATUS_OK) { return st; }
-    if (order->pin == 0 && backup->timestamp != 0) { release(self, backup); }
+    if (spec->pin == 0 && backup->timestamp != 0) { release(self, backup); }
     backup->id[0] = '\0';
     return st;
 }
@@ -137,7 +136,7 @@ static enum status discard(struct creating *self, const struct backup_manifest *
                            const char *why, bool keeps_pin) {
     cli_warn(self->cli, "restarting backup %s: %s", found->id, why);
     const enum status st =
-        keeps_pin ? STATUS_OK : retain_release(self->order->session, found->pin, self->err);
+        keeps_pin ? STATUS_OK : retain_release(self->spec->session, found->pin, self->err);
     return st == STATUS_OK ? backup_folder_remove(found, self->err) : st;
 }
 
@@ -147,7 +146,7 @@ static enum status check_resumable(const struct backup_manifest *backup, struct 
                : backup_mode_check(backup, err);
 }
 
-// Leaves the backup without an id when there is none that can go on.
+// Leaves the backup without an id when there is none that can continue.
 static enum status resume(struct creating *self) {
     const struct backup_manifest *found = latest(self, false);
     if (found == NULL || found->keyspace_id != self->backup->keyspace_id) { return STATUS_OK; }
@@ -159,7 +158,7 @@ static enum status resume(struct creating *self) {
     backup.recovered_at = self->backup->recovered_at;
     if (st == STATUS_OK && check_resumable(&backup, &why) != STATUS_OK) {
         backup_manifest_deinit(&backup);
-        return discard(self, found, why.message, found->pin == self->order->pin);
+        return discard(self, found, why.message, found->pin == self->spec->pin);
     }
     if (st == STATUS_OK) { st = pin(self, &backup); }
     backup_manifest_deinit(st == STATUS_OK ? self->backup : &backup);
@@ -175,7 +174,8 @@ static enum status confirm_parent(struct creating *self) {
     if (backup->parent[0] == '\0' || backup->object_count > 0 || backup->records.saved) {
         return STATUS_OK;
     }
-    const struct backup_manifest *parent = backup_shelf_find(self->order->shelf, backup->parent);
+    const struct backup_manifest *parent =
+        backup_inventory_find(self->spec->inventory, backup->parent);
     bool stays = false;
     const enum status st =
         parent != NULL ? backup_folder_stays(parent, &stays, self->err) : STATUS_OK;
@@ -187,25 +187,26 @@ static enum status confirm_parent(struct creating *self) {
 
 static enum status describe(struct creating *self, struct backup_manifest *out) {
     const uint64_t stale_ns = self->cli->stale_ns;
-    const enum status st = backup_describe(self->order->session, out, self->err);
-    backup_stale_mark(self->order->session, out->definition, out->map_version, stale_ns);
+    const enum status st = backup_describe(self->spec->session, out, self->err);
+    backup_stale_mark(self->spec->session, out->definition, out->map_version, stale_ns);
     return st;
 }
 
 static enum status begin(struct creating *self) {
-    const struct backup_create *order = self->order;
-    if (order->object_size > order->shelf->store->object_size_max) {
+    const struct backup_create *spec = self->spec;
+    if (spec->object_size > spec->inventory->store->object_size_max) {
         return err_set(self->err, STATUS_INVALID_ARGUMENT,
                        "--object-size: this destination allows at most %" PRIu64,
-                       order->shelf->store->object_size_max);
+                       spec->inventory->store->object_size_max);
     }
-    enum status st = backup_origin_ask(order->session, self->backup->cluster_id, self->err);
+    enum status st = backup_origin_fetch(spec->session, self->backup->cluster_id, self->err);
     if (st == STATUS_OK) { st = describe(self, self->backup); }
-    backup_stale_inherit(self->backup, backup_shelf_newest(order->shelf, self->backup->cluster_id,
-                                                           self->backup->keyspace_id, UINT64_MAX));
-    home_warn_if_incomplete(self->cli, order->session->client, self->backup->keyspace);
-    if (st == STATUS_OK && order->resume) { st = resume(self); }
-    if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_anew(self); }
+    backup_stale_inherit(self->backup,
+                         backup_inventory_newest(spec->inventory, self->backup->cluster_id,
+                                                 self->backup->keyspace_id, UINT64_MAX));
+    home_warn_if_incomplete(self->cli, spec->session->client, self->backup->keyspace);
+    if (st == STATUS_OK && spec->resume) { st = resume(self); }
+    if (st == STATUS_OK && self->backup->id[0] == '\0') { st = begin_again(self); }
     return st == STATUS_OK ? confirm_parent(self) : st;
 }
 
@@ -219,12 +220,12 @@ static enum status step_parent(struct creating *self) {
 static enum status open_parent(struct creating *self) {
     if (self->backup->parent[0] == '\0') { return STATUS_OK; }
     const struct backup_manifest *parent =
-        backup_shelf_find(self->order->shelf, self->backup->parent);
+        backup_inventory_find(self->spec->inventory, self->backup->parent);
     if (parent == NULL) {
         return err_set(self->err, STATUS_NOT_FOUND, "its parent %s is missing",
                        self->backup->parent);
     }
-    enum status st = backup_source_open(self->order->shelf, parent, &self->parent, self->err);
+    enum status st = backup_source_open(self->spec->inventory, parent, &self->parent, self->err);
     for (bool done = st != STATUS_OK; !done;) {
         st = step_parent(self);
         done = st != STATUS_OK || self->old.key.size == 0 ||
@@ -262,13 +263,13 @@ static enum status write_row(struct creating *self, const struct backup_row *row
 // A follower's pin is older than the backup, but only later moved to its timestamp. Reading the
 // rows needs no quorum, and a backup is most needed when that has just been lost.
 static enum status check_history(const struct creating *self) {
-    const struct backup_create *order = self->order;
+    const struct backup_create *spec = self->spec;
     const uint64_t at = self->backup->timestamp;
-    const struct backup_pin_state held = {self->owns_pin ? self->backup->pin : order->pin,
+    const struct backup_pin_state held = {self->owns_pin ? self->backup->pin : spec->pin,
                                           .at_min = self->owns_pin ? 0 : at,
                                           .skips_unavailable = true};
-    const enum status st = backup_check_recovery(order->session, at, self->err);
-    return st == STATUS_OK ? backup_check_pin(order->session, held, self->err) : st;
+    const enum status st = backup_check_recovery(spec->session, at, self->err);
+    return st == STATUS_OK ? backup_check_pin(spec->session, held, self->err) : st;
 }
 
 static enum status copy(struct creating *self) {
@@ -276,8 +277,8 @@ static enum status copy(struct creating *self) {
                                      .pin = self->owns_pin ? self->backup->pin : 0,
                                      .definition = self->backup->definition};
     struct backup_source *live =
-        backup_live_open(self->order->session, &moment, bytes_slice(self->backup->last_key));
-    struct backup_pace pace = {.rate = self->order->rate};
+        backup_live_open(self->spec->session, &moment, bytes_slice(self->backup->last_key));
+    struct backup_throttle throttle = {.rate = self->spec->rate};
     struct progress progress;
     progress_init(&progress, self->cli, "rows");
     enum status st = open_parent(self);
@@ -286,9 +287,9 @@ static enum status copy(struct creating *self) {
         st = live->next(live, &row, self->err);
         if (st == STATUS_OK) { st = write_gone(self, row.key); }
         if (st != STATUS_OK || row.key.size == 0) { break; }
-        if (self->order->on_row != NULL) { self->order->on_row(self->order->ctx); }
+        if (self->spec->on_row != NULL) { self->spec->on_row(self->spec->ctx); }
         st = write_row(self, &row);
-        backup_pace(&pace, &row);
+        backup_throttle(&throttle, &row);
         progress_show(&progress, self->backup->state.rows, 0);
     }
     progress_end(&progress);
@@ -306,7 +307,7 @@ static enum status copy(struct creating *self) {
 // Returns the time of the parent's newest outcome, if it can supply the outcomes up to there.
 static uint64_t last_inherited(const struct creating *self) {
     const struct backup_manifest *parent =
-        backup_shelf_find(self->order->shelf, self->backup->parent);
+        backup_inventory_find(self->spec->inventory, self->backup->parent);
     const bool has = parent != NULL && parent->records.saved && !parent->records.inexact &&
                      parent->keyspace_id == self->backup->keyspace_id &&
                      parent->timestamp > self->backup->recovered_at &&
@@ -322,9 +323,9 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
     uint64_t last = 0;
     *out_valid = inherited == 0;
     self->backup->records.outcomes_after = inherited != 0 ? inherited - 1 : 0;
-    struct backup_source *live = backup_records_of(self->order->session, self->backup);
-    struct backup_writer *writer = backup_writer_create(view, self->order->object_size);
-    struct backup_pace pace = {.rate = self->order->rate};
+    struct backup_source *live = backup_records_of(self->spec->session, self->backup);
+    struct backup_writer *writer = backup_writer_create(view, self->spec->object_size);
+    struct backup_throttle throttle = {.rate = self->spec->rate};
     struct progress progress;
     enum status st = STATUS_OK;
     progress_init(&progress, self->cli, "records");
@@ -340,7 +341,7 @@ static enum status copy_records(struct creating *self, struct backup_manifest *v
         }
         backup_row_digest(&view->state, &row);
         st = backup_writer_add(writer, &row, self->err);
-        backup_pace(&pace, &row);
+        backup_throttle(&throttle, &row);
         progress_show(&progress, view->state.rows, 0);
     }
     progress_end(&progress);
@@ -378,7 +379,7 @@ static enum status refresh_definition(struct creating *self) {
 static enum status save_records(struct creating *self) {
     struct backup_manifest *backup = self->backup;
     struct backup_records *records = &backup->records;
-    if (records->saved || self->order->rows_only) { return STATUS_OK; }
+    if (records->saved || self->spec->rows_only) { return STATUS_OK; }
     enum status st = refresh_definition(self);
     struct backup_manifest view = backup_manifest_records(backup);
     bool valid = false;
@@ -397,7 +398,7 @@ static enum status save_records(struct creating *self) {
     if (records->inexact) {
         cli_warn(self->cli, "warning: backup %s is inexact: " BACKUP_RECORDS_INEXACT, backup->id);
         // The pin may be lost, but no row depends on it yet.
-        if (self->owns_pin) { (void)!backup_pin(self->order->session, backup, self->err); }
+        if (self->owns_pin) { (void)!backup_pin(self->spec->session, backup, self->err); }
     }
     (void)!pin(self, backup);  // a journal that stays only costs space
     return STATUS_OK;
@@ -405,28 +406,28 @@ static enum status save_records(struct creating *self) {
 
 // --- The whole
 
-enum status backup_create(struct cli *cli, const struct backup_create *order,
+enum status backup_create(struct cli *cli, const struct backup_create *spec,
                           struct backup_manifest *out, struct err *err) {
-    struct creating self = {cli, order, out, .owns_pin = order->pin == 0 || order->takes_pin,
+    struct creating self = {cli, spec, out, .owns_pin = spec->pin == 0 || spec->takes_pin,
                             .err = err};
     *out = (struct backup_manifest){0};
     enum status st = begin(&self);
     if (st != STATUS_OK) { return st; }
     st = save_records(&self);
     if (st == STATUS_OK && out->object_count == 0) {
-        st = backup_home_read_progress(order->session, out, err);
+        st = backup_home_read_progress(spec->session, out, err);
     }
     if (st != STATUS_OK) { return st; }
-    self.writer = backup_writer_create(out, order->object_size);
+    self.writer = backup_writer_create(out, spec->object_size);
     st = copy(&self);
     backup_writer_destroy(self.writer);
     if (st == STATUS_OK && self.owns_pin) { release(&self, out); }
     return st;
 }
 
-enum status backup_create_open(struct cli *cli, struct backup_shelf *out, struct err *err) {
+enum status backup_create_open(struct cli *cli, struct backup_inventory *out, struct err *err) {
     const enum status st =
-        backup_shelf_open(&cli->args, args_text(&cli->args, "to"), true, out, err);
+        backup_inventory_open(&cli->args, args_text(&cli->args, "to"), true, out, err);
     if (st != STATUS_OK) { return st; }
     // A forgotten --key-file must not put plain rows among encrypted backups.
     if (out->why.status == STATUS_FAILED_PRECONDITION) {

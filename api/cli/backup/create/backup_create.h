@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_create.h - saves one keyspace at one timestamp.
 // Invariants: creating prints only warnings and progress, and reads no option.
-// Ownership:  the order is borrowed. The shelf is not reloaded, so it lacks the new backup.
+// Ownership:  the spec is borrowed. The inventory is not reloaded, so it lacks the new backup.
 // See:        docs/how-to/backup.md; tests/cluster/backup/backup_test.py
 #pragma once
 
@@ -25,7 +25,7 @@
 
 struct backup_create {
     const struct session *session;  // of the keyspace
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     const char *since;  // "last" or an id; NULL = a full backup
     bool resume;
     bool compress;
@@ -41,21 +41,21 @@ struct backup_create {
     void (*on_row)(void *ctx);  // may be NULL
     void *ctx;
 };
-// The caller ends *out, whatever the status. out->id is empty if there is nothing to resume.
-NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *order,
+// The caller deinitializes *out, whatever the status. out->id is empty if there is nothing to resume.
+NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *spec,
                                     struct backup_manifest *out, struct err *err);
 // Returns the id that a manifest records in place of a pin that the caller keeps.
 uint64_t backup_pin_alias(uint64_t pin, uint64_t timestamp);
 // Opens the store that --to names for writing, and checks that its backups use the same key.
-NODISCARD enum status backup_create_open(struct cli *cli, struct backup_shelf *out,
+NODISCARD enum status backup_create_open(struct cli *cli, struct backup_inventory *out,
                                          struct err *err);
 void backup_create_print(struct cli *cli, const struct backup_manifest *backup);
 // Returns the advice for a backup that has begun and failed.
 const char *backup_create_hint(enum status failure);
 
-// `backup create --all`. The order's session has no keyspace. Reports the result or the failure.
+// `backup create --all`. The spec's session has no keyspace. Reports the result or the failure.
 // With `only`, saves the homes of that keyspace in the same way, without a CLUSTER file.
-enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *order,
+enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *spec,
                                     const char *only);
 
 // Release 0.3 saves only the values of records. Both fail with FAILED_PRECONDITION if it wrote the
@@ -79,11 +79,11 @@ void backup_alert_take_over(const struct session *session, struct backup_store *
 
 // Both do nothing without --alert-after, and apply to the session's keyspace, or to all if it has
 // none. The first starts the clock before a backup, unless it is running. The second reloads the
-// shelf after a backup, and reports the backups that are new on it.
+// inventory after a backup, and reports the backups that are new in it.
 NODISCARD enum status backup_alert_expect(struct cli *cli, const struct session *session,
                                           struct err *err);
 void backup_alert_confirm(struct cli *cli, const struct session *session,
-                          struct backup_shelf *shelf);
+                          struct backup_inventory *inventory);
 
 // Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
 // Each has "id", "kind", "saved_until", and "due" if it is scheduled.

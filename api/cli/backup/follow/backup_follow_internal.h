@@ -108,8 +108,8 @@ struct backup_shared {
     json_t *owners;  // guarded by owners_lock: the keyspace id of each backup folder seen so far
 };
 // Notes whose backups these are, so that a follower need not read the manifests of the others. A
-// complete shelf replaces what was known.
-void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf,
+// complete inventory replaces what was known.
+void backup_shared_learn(struct backup_shared *self, const struct backup_inventory *inventory,
                          bool is_complete);
 
 // Returns whether no retry can help.
@@ -130,7 +130,7 @@ struct backup_follower {
     // Private.
     struct backup_shared *shared;
     struct session session;
-    struct backup_store *store;  // apart from a shelf's, because each holds only one lock
+    struct backup_store *store;  // apart from an inventory's, because each holds only one lock
     struct backup_log log;
     uint64_t dead_end;    // the log cannot continue from this timestamp, or from below it
     uint64_t first_base;  // the timestamp of the first backup that it has begun

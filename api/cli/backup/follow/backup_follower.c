@@ -33,13 +33,13 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
 
 // --- The backups of this keyspace
 
-void backup_shared_learn(struct backup_shared *self, const struct backup_shelf *shelf,
+void backup_shared_learn(struct backup_shared *self, const struct backup_inventory *inventory,
                          bool is_complete) {
     (void)pthread_mutex_lock(&self->owners_lock);
     if (is_complete) { (void)json_object_clear(self->owners); }
-    for (size_t i = 0; i < shelf->count; i++) {
-        (void)json_object_set_new_nocheck(self->owners, shelf->items[i].folder,
-                                          json_integer(shelf->items[i].keyspace_id));
+    for (size_t i = 0; i < inventory->count; i++) {
+        (void)json_object_set_new_nocheck(self->owners, inventory->items[i].folder,
+                                          json_integer(inventory->items[i].keyspace_id));
     }
     (void)pthread_mutex_unlock(&self->owners_lock);
 }
@@ -63,12 +63,12 @@ static enum status open_store(const struct backup_follower *self, struct backup_
     return backup_store_open(args, args_text(args, "to"), true, out, err);
 }
 
-static enum status open_shelf(const struct backup_follower *self, struct backup_shelf *out,
-                              struct err *err) {
+static enum status open_inventory(const struct backup_follower *self, struct backup_inventory *out,
+                                  struct err *err) {
     json_t *foreign = foreign_folders(self);
-    *out = (struct backup_shelf){.skipped = foreign};
+    *out = (struct backup_inventory){.skipped = foreign};
     enum status st = open_store(self, &out->store, err);
-    if (st == STATUS_OK) { st = backup_shelf_reload(out, err); }
+    if (st == STATUS_OK) { st = backup_inventory_reload(out, err); }
     backup_shared_learn(self->shared, out, false);
     out->skipped = NULL;
     json_decref(foreign);
@@ -87,28 +87,28 @@ static struct backup_manifest subject_in(const struct backup_follower *self,
 // Returns the backup that the end of the log depends on, or a later one that this command has
 // begun. NULL: a new one is needed.
 static const struct backup_manifest *find_base(const struct backup_follower *self,
-                                               const struct backup_shelf *shelf,
+                                               const struct backup_inventory *inventory,
                                                const struct backup_log *log) {
     const struct backup_manifest subject = subject_in(self, NULL);
-    for (size_t i = shelf->count; i > 0; i--) {
-        const struct backup_manifest *it = &shelf->items[i - 1];
+    for (size_t i = inventory->count; i > 0; i--) {
+        const struct backup_manifest *it = &inventory->items[i - 1];
         const bool is_own = it->pin == backup_pin_alias(log->pin, it->timestamp);
         const bool fits =
             (it->finished && it->timestamp <= log->end) || (is_own && it->timestamp >= log->end);
         if (!backup_shares_log(it, &subject) || !fits) { continue; }
         const uint64_t reach = backup_log_reach(log, it->timestamp);
         const bool usable =
-            reach >= log->end && reach > self->dead_end && backup_chain_length(shelf, it) > 0;
+            reach >= log->end && reach > self->dead_end && backup_chain_length(inventory, it) > 0;
         return usable ? it : NULL;
     }
     return NULL;
 }
 
-static enum status probe_chain(const struct backup_shelf *shelf, const struct backup_manifest *it,
-                               struct err *err) {
+static enum status probe_chain(const struct backup_inventory *inventory,
+                               const struct backup_manifest *it, struct err *err) {
     // An incremental backup supplies what an older CLI left out of its parents.
     enum status st = it != NULL ? backup_mode_check(it, err) : STATUS_OK;
-    for (; it != NULL && st == STATUS_OK; it = backup_shelf_find(shelf, it->parent)) {
+    for (; it != NULL && st == STATUS_OK; it = backup_inventory_find(inventory, it->parent)) {
         st = backup_folder_probe(it, err);
     }
     return st;
@@ -116,7 +116,8 @@ static enum status probe_chain(const struct backup_shelf *shelf, const struct ba
 
 // Sets *base to NULL if a file of it or of its parents has expired or been archived, or if it or
 // the log lacks the metadata of records.
-static enum status check_base(struct backup_follower *self, const struct backup_shelf *shelf,
+static enum status check_base(struct backup_follower *self,
+                              const struct backup_inventory *inventory,
                               const struct backup_manifest **base) {
     const char *name = self->follow.keyspace;
     if (*base == NULL && self->log.end > self->dead_end) {
@@ -125,32 +126,32 @@ static enum status check_base(struct backup_follower *self, const struct backup_
                  "unreadable; taking a new backup",
                  name);
     }
-    enum status st = probe_chain(shelf, *base, &self->err);
+    enum status st = probe_chain(inventory, *base, &self->err);
     if (st == STATUS_OK && *base != NULL) {
         st = backup_mode_check_log(&self->log, *base, &self->err);
     }
-    if (st == STATUS_OK || st == STATUS_UNAVAILABLE || shelf->store->refused) { return st; }
+    if (st == STATUS_OK || st == STATUS_UNAVAILABLE || inventory->store->refused) { return st; }
     cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
              self->err.message);
     *base = NULL;
     return STATUS_OK;
 }
 
-static enum status take_backup(struct backup_follower *self, const struct backup_shelf *shelf,
-                               bool resume) {
+static enum status take_backup(struct backup_follower *self,
+                               const struct backup_inventory *inventory, bool resume) {
     struct cli *cli = self->follow.cli;
-    const struct backup_create order = {.session = &self->session,
-                                        .shelf = shelf,
-                                        .resume = resume,
-                                        .compress = args_flag(&cli->args, "compress"),
-                                        .rate = args_number(&cli->args, "rate"),
-                                        .object_size = BACKUP_OBJECT_SIZE,
-                                        .pin = self->log.pin,
-                                        .timestamp = self->follow.base};
+    const struct backup_create spec = {.session = &self->session,
+                                       .inventory = inventory,
+                                       .resume = resume,
+                                       .compress = args_flag(&cli->args, "compress"),
+                                       .rate = args_number(&cli->args, "rate"),
+                                       .object_size = BACKUP_OBJECT_SIZE,
+                                       .pin = self->log.pin,
+                                       .timestamp = self->follow.base};
     struct backup_manifest backup = {0};
     self->backing_up = true;
     (void)pthread_mutex_lock(&self->shared->backup_lock);
-    const enum status st = backup_create(cli, &order, &backup, &self->err);
+    const enum status st = backup_create(cli, &spec, &backup, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     if (st == STATUS_OK) {
         cli_warn(cli, "backup %s: %" PRIu64 " rows", backup.id, backup.state.rows);
@@ -165,7 +166,7 @@ static enum status take_backup(struct backup_follower *self, const struct backup
 // Only a new pin waits until no in-place restore is in progress, so a temporary one finds the
 // present. The log's own pin is never released, since that would also end the alert.
 // It moves past a dead end at once, or the next process would find it renewed and continue there.
-static enum status pin_anew(struct backup_follower *self, uint64_t *out_present) {
+static enum status pin_again(struct backup_follower *self, uint64_t *out_present) {
     const uint64_t at = self->dead_end != 0 ? self->dead_end + 1 : 0;
     enum status st = backup_follow_pin(&self->follow, at, out_present, &self->err);
     if (st == STATUS_SNAPSHOT_TOO_OLD) {
@@ -190,16 +191,17 @@ static enum status pin_anew(struct backup_follower *self, uint64_t *out_present)
 // follower start another attempt, which decides.
 static void *check(void *ctx) {
     struct backup_follower *self = ctx;
-    struct backup_shelf shelf;
+    struct backup_inventory inventory;
     struct backup_log log = {0};
     struct err err = {0};
-    enum status st = open_shelf(self, &shelf, &err);
-    const struct backup_manifest subject = subject_in(self, shelf.store);
+    enum status st = open_inventory(self, &inventory, &err);
+    const struct backup_manifest subject = subject_in(self, inventory.store);
     if (st == STATUS_OK) { st = backup_log_open(&log, &subject, &err); }
-    const struct backup_manifest *base = st == STATUS_OK ? find_base(self, &shelf, &log) : NULL;
-    self->is_sound = base != NULL && log.pin != 0 && probe_chain(&shelf, base, &err) == STATUS_OK;
+    const struct backup_manifest *base = st == STATUS_OK ? find_base(self, &inventory, &log) : NULL;
+    self->is_sound =
+        base != NULL && log.pin != 0 && probe_chain(&inventory, base, &err) == STATUS_OK;
     backup_log_deinit(&log);
-    backup_shelf_deinit(&shelf);
+    backup_inventory_deinit(&inventory);
     self->checked = true;
     return NULL;
 }
@@ -246,37 +248,37 @@ static enum status claim_log(struct backup_follower *self) {
     return STATUS_OK;
 }
 
-static enum status prepare(struct backup_follower *self, const struct backup_shelf *shelf) {
+static enum status prepare(struct backup_follower *self, const struct backup_inventory *inventory) {
     struct backup_follow *follow = &self->follow;
     uint64_t present = 0;
     enum status st = claim_log(self);
     if (st != STATUS_OK) { return st; }
-    const struct backup_manifest *base = find_base(self, shelf, &self->log);
-    st = check_base(self, shelf, &base);
+    const struct backup_manifest *base = find_base(self, inventory, &self->log);
+    st = check_base(self, inventory, &base);
     // While the log is being written, the pin holds its end. A backup from there leaves no gap.
     if (self->announced && follow->saved == self->log.end) { present = self->log.end; }
     const bool is_new_chain = base == NULL && present == 0;
-    if (st == STATUS_OK && is_new_chain) { st = pin_anew(self, &present); }
+    if (st == STATUS_OK && is_new_chain) { st = pin_again(self, &present); }
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
     st = is_new_chain ? backup_follow_pin(follow, follow->saved, &present, &self->err)
                       : backup_follow_renew(follow, &self->err);
     if (st != STATUS_OK || (base != NULL && base->finished)) { return st; }
-    return take_backup(self, shelf, base != NULL);
+    return take_backup(self, inventory, base != NULL);
 }
 
 static enum status attempt(struct backup_follower *self) {
     struct backup_follow *follow = &self->follow;
-    struct backup_shelf shelf = {0};
+    struct backup_inventory inventory = {0};
     char time[TEXT_SIZE];
     self->check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
     // This also makes sure that it is still the same cluster.
     enum status st = backup_recorder_reach(follow->recorder, UINT64_MAX, &self->err);
-    if (st == STATUS_OK) { st = open_shelf(self, &shelf, &self->err); }
+    if (st == STATUS_OK) { st = open_inventory(self, &inventory, &self->err); }
     if (st == STATUS_OK) { st = backup_home_update_version(&self->session, &self->err); }
-    if (st == STATUS_OK) { st = prepare(self, &shelf); }
-    backup_shelf_deinit(&shelf);
+    if (st == STATUS_OK) { st = prepare(self, &inventory); }
+    backup_inventory_deinit(&inventory);
     if (st != STATUS_OK) { return st; }
     if (!self->announced) {
         cli_warn(follow->cli, "saving the changes of %s after %s", follow->keyspace,
@@ -302,13 +304,13 @@ static enum status complete_log(struct backup_follower *self) {
     const struct backup_manifest subject = subject_in(self, self->store);
     enum status st = backup_log_open(&self->log, &subject, &self->err);
     if (st != STATUS_OK || !needs_last_segment(self)) { return st; }
-    struct backup_shelf shelf;
-    st = open_shelf(self, &shelf, &self->err);
+    struct backup_inventory inventory;
+    st = open_inventory(self, &inventory, &self->err);
     if (st == STATUS_OK) { st = claim_log(self); }
     const struct backup_manifest *base =
-        st == STATUS_OK ? find_base(self, &shelf, &self->log) : NULL;
+        st == STATUS_OK ? find_base(self, &inventory, &self->log) : NULL;
     self->follow.base = base != NULL && base->finished ? base->timestamp : 0;
-    backup_shelf_deinit(&shelf);
+    backup_inventory_deinit(&inventory);
     if (self->follow.base == 0) { return st; }
     self->follow.saved = backup_log_reach(&self->log, self->follow.base);
     self->follow.stopping = true;

@@ -256,12 +256,12 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
 // Reads every manifest, which also checks the key. Repeating that forgets the pruned ones.
 static enum status survey(struct followers *self, struct err *err) {
     struct backup_shared *shared = &self->shared;
-    struct backup_shelf shelf;
-    enum status st = backup_create_open(shared->cli, &shelf, err);
-    if (st == STATUS_OK) { backup_shared_learn(shared, &shelf, true); }
-    backup_shelf_deinit(&shelf);
+    struct backup_inventory inventory;
+    enum status st = backup_create_open(shared->cli, &inventory, err);
+    if (st == STATUS_OK) { backup_shared_learn(shared, &inventory, true); }
+    backup_inventory_deinit(&inventory);
     if (st == STATUS_OK && !self->started) {
-        st = backup_origin_ask(&shared->session, shared->cluster_id, err);
+        st = backup_origin_fetch(&shared->session, shared->cluster_id, err);
     }
     if (st == STATUS_OK || self->started) { self->survey_ns = progress_now_ns() + SURVEY_NS; }
     return st;

@@ -40,7 +40,7 @@ NODISCARD enum status backup_json_decode(const struct backup_key *key, const cha
                                          struct slice text, json_t **out, struct err *err);
 
 // --- What one backup consists of.
-// Invariants: a backup exists once its MANIFEST does. Until then the same text lies in `progress`,
+// Invariants: a backup exists once its MANIFEST does. Until then the same text is in `progress`,
 //             and names only objects that are durable.
 // Ownership:  a manifest owns all that it points to, except its store.
 
@@ -156,9 +156,9 @@ NODISCARD enum status backup_folder_remove(const struct backup_manifest *backup,
 
 // --- All backups of a store, finished or not, the oldest first.
 // Invariants: a backup that exists throughout a read is listed, or counted as unreadable.
-// Ownership:  a shelf owns its store and its manifests. The caller ends it, whatever the status.
+// Ownership:  an inventory owns its store and its manifests. The caller deinitializes it, whatever the status.
 
-struct backup_shelf {
+struct backup_inventory {
     struct backup_store *store;
     struct backup_manifest *items;
     size_t count;
@@ -174,17 +174,19 @@ struct backup_shelf {
 };
 
 // Opens the store as backup_store_open does, and reads its manifests.
-NODISCARD enum status backup_shelf_open(const struct args *args, const char *location, bool create,
-                                        struct backup_shelf *out, struct err *err);
+NODISCARD enum status backup_inventory_open(const struct args *args, const char *location,
+                                            bool create, struct backup_inventory *out,
+                                            struct err *err);
 // Reads the manifests again, which invalidates pointers to them.
-NODISCARD enum status backup_shelf_reload(struct backup_shelf *self, struct err *err);
-void backup_shelf_deinit(struct backup_shelf *self);
+NODISCARD enum status backup_inventory_reload(struct backup_inventory *self, struct err *err);
+void backup_inventory_deinit(struct backup_inventory *self);
 // Finds a finished backup; NULL = none has this id.
-const struct backup_manifest *backup_shelf_find(const struct backup_shelf *self, const char *id);
+const struct backup_manifest *backup_inventory_find(const struct backup_inventory *self,
+                                                    const char *id);
 // Returns the newest finished backup of a keyspace at or before a timestamp, or NULL.
-const struct backup_manifest *backup_shelf_newest(const struct backup_shelf *self,
-                                                  const char *cluster_id, uint32_t keyspace_id,
-                                                  uint64_t at);
+const struct backup_manifest *backup_inventory_newest(const struct backup_inventory *self,
+                                                      const char *cluster_id, uint32_t keyspace_id,
+                                                      uint64_t at);
 // Returns a timestamp that the backup in this folder is not later than, judging by its name and by
 // why it cannot be read. UINT64_MAX if that is not known.
 uint64_t backup_folder_time(const char *folder, enum status why);
@@ -223,14 +225,14 @@ struct backup_source {
 };
 
 // Opens the state that a backup and its parents hold. NOT_FOUND: a parent is missing.
-NODISCARD enum status backup_source_open(const struct backup_shelf *shelf,
+NODISCARD enum status backup_source_open(const struct backup_inventory *inventory,
                                          const struct backup_manifest *backup,
                                          struct backup_source **out, struct err *err);
 // Reads all rows for their digest, and closes the source.
 NODISCARD enum status backup_source_drain(struct cli *cli, struct backup_source *source,
                                           struct digest *out, struct err *err);
 // Returns how many backups that reads, up to one more than BACKUP_CHAIN_MAX; 0 = one is missing.
-uint32_t backup_chain_length(const struct backup_shelf *shelf,
+uint32_t backup_chain_length(const struct backup_inventory *inventory,
                              const struct backup_manifest *backup);
 
 struct backup_writer;
@@ -244,7 +246,7 @@ NODISCARD enum status backup_writer_finish(struct backup_writer *self, struct er
 // Drops an object that is not full.
 void backup_writer_destroy(struct backup_writer *self);
 
-// --- The form of an object, for its writer and its reader.
+// --- The layout of an object, for its writer and its reader.
 // Invariants: an object is a run of blocks, and a block a run of whole rows.
 // Ownership:  see backup_rows.h.
 
@@ -287,7 +289,7 @@ struct backup_sum {
     EVP_MD_CTX *context;
 };
 void backup_sum_add(struct backup_sum *self, struct slice bytes);
-// Begins anew afterwards.
+// Starts over afterwards.
 void backup_sum_end(struct backup_sum *self, char out[BACKUP_SHA256_TEXT_SIZE]);
 void backup_sum_deinit(struct backup_sum *self);
 
@@ -311,7 +313,7 @@ struct backup_source *backup_sort_finish(struct backup_sort *self, struct backup
 // --- The segments that `backup follow` has written for one keyspace of one cluster.
 // Invariants: a segment has every change in (from, to]. Segments may overlap, and continue any
 //             backup of their keyspace.
-// Ownership:  a log borrows its store. The caller ends it, whatever the status.
+// Ownership:  a log borrows its store. The caller deinitializes it, whatever the status.
 // See:        docs/how-to/backup.md "Point-in-time recovery"
 
 enum { BACKUP_LOG_NAME_SIZE = 96 };
@@ -342,7 +344,7 @@ NODISCARD enum status backup_log_open(struct backup_log *self, const struct back
 void backup_log_deinit(struct backup_log *self);
 bool backup_shares_log(const struct backup_manifest *a, const struct backup_manifest *b);
 // Returns the time of the next finished backup that shares this one's log, or UINT64_MAX.
-uint64_t backup_next_timestamp(const struct backup_shelf *shelf,
+uint64_t backup_next_timestamp(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup);
 // Locks the folder if the store has locks, and gives the log a pin id if it has none:
 // `former_pin`, or a new one for 0.
@@ -357,9 +359,9 @@ const struct backup_segment *backup_log_next(const struct backup_log *self,
 uint64_t backup_log_reach(const struct backup_log *self, uint64_t after);
 // Returns that for a backup, or its timestamp if the log cannot be listed.
 uint64_t backup_reach(const struct backup_manifest *backup);
-// Returns that for every backup of the shelf, by its index. The caller frees *out, whatever the
+// Returns that for every backup of the inventory, by its index. The caller frees *out, whatever the
 // status.
-NODISCARD enum status backup_log_reaches(const struct backup_shelf *shelf, uint64_t **out,
+NODISCARD enum status backup_log_reaches(const struct backup_inventory *inventory, uint64_t **out,
                                          struct err *err);
 // Removes the segments that lie between `from` and `until`.
 NODISCARD enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64_t until,
@@ -481,7 +483,7 @@ NODISCARD enum status backup_history_trim(const struct backup_history *self, uin
 
 // --- Which keyspaces a cluster had at a given time, and under which names.
 // Invariants: keyspaces that are not deleted have distinct names.
-// Ownership:  the caller ends the result. Its sources are borrowed.
+// Ownership:  the caller deinitializes the result. Its sources are borrowed.
 // See:        tests/unit/api/cli/backup_names_test.c
 
 struct backup_name {
@@ -506,7 +508,7 @@ struct backup_names {
 // and "version". Its "unchanged_until" is the last time at which its writer saw the previous list,
 // and "confirmed_until" the last for this one. It is "unstamped" below cluster version 12.
 struct backup_name_sources {
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     const char *cluster_id;
     const struct backup_snapshots *snapshots;
     const json_t *cluster;  // a cluster backup at or before the time; may be NULL

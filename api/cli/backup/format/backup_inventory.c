@@ -40,7 +40,7 @@ static bool is_log(const char *folder) {
 }
 
 // Fails only if the store is unreachable: one bad manifest must not hide the other backups.
-static enum status add(struct backup_shelf *self, const char *folder, struct err *err) {
+static enum status add(struct backup_inventory *self, const char *folder, struct err *err) {
     struct backup_manifest *item = &self->items[self->count];
     struct err why = {0};
     *item = (struct backup_manifest){.store = self->store};
@@ -63,7 +63,8 @@ static enum status add(struct backup_shelf *self, const char *folder, struct err
     return STATUS_OK;
 }
 
-static enum status add_skipped_parents(struct backup_shelf *self, json_t *names, struct err *err) {
+static enum status add_skipped_parents(struct backup_inventory *self, json_t *names,
+                                       struct err *err) {
     enum status st = STATUS_OK;
     for (size_t i = 0; i < self->count && st == STATUS_OK; i++) {
         const char *parent = self->items[i].parent;
@@ -74,23 +75,23 @@ static enum status add_skipped_parents(struct backup_shelf *self, json_t *names,
     return st;
 }
 
-static void reset(struct backup_shelf *self) {
+static void reset(struct backup_inventory *self) {
     for (size_t i = 0; i < self->count; i++) {
         backup_manifest_deinit(&self->items[i]);
     }
     mem_free(self->items);
     json_decref(self->others);
-    *self = (struct backup_shelf){.store = self->store, .skipped = self->skipped};
+    *self = (struct backup_inventory){.store = self->store, .skipped = self->skipped};
 }
 
-static bool may_be_backup(const struct backup_shelf *self, void *entry) {
+static bool may_be_backup(const struct backup_inventory *self, void *entry) {
     const char *name = json_object_iter_key(entry);
     return json_is_true(json_object_iter_value(entry)) && name[0] != '.' &&
            strcmp(name, "lost+found") != 0 && json_object_get(self->skipped, name) == NULL;
 }
 
 // Returns the first entry whose manifest the store has no memory for.
-static void *prefetch_manifests(struct backup_shelf *self, json_t *names, void *it) {
+static void *prefetch_manifests(struct backup_inventory *self, json_t *names, void *it) {
     const struct backup_range range = {0, MANIFEST_PREFETCH_SIZE};
     for (; it != NULL; it = json_object_iter_next(names, it)) {
         const struct backup_path path = {json_object_iter_key(it), BACKUP_MANIFEST_FILE};
@@ -102,7 +103,7 @@ static void *prefetch_manifests(struct backup_shelf *self, json_t *names, void *
     return it;
 }
 
-enum status backup_shelf_reload(struct backup_shelf *self, struct err *err) {
+enum status backup_inventory_reload(struct backup_inventory *self, struct err *err) {
     json_t *names = json_object();
     enum status st = self->store->list(self->store, "", names, err);
     reset(self);
@@ -124,11 +125,11 @@ enum status backup_shelf_reload(struct backup_shelf *self, struct err *err) {
     return st;
 }
 
-enum status backup_shelf_open(const struct args *args, const char *location, bool create,
-                              struct backup_shelf *out, struct err *err) {
-    *out = (struct backup_shelf){0};
+enum status backup_inventory_open(const struct args *args, const char *location, bool create,
+                                  struct backup_inventory *out, struct err *err) {
+    *out = (struct backup_inventory){0};
     enum status st = backup_store_open(args, location, create, &out->store, err);
-    if (st == STATUS_OK) { st = backup_shelf_reload(out, err); }
+    if (st == STATUS_OK) { st = backup_inventory_reload(out, err); }
     if (st != STATUS_OK || create || !out->inside_backup) { return st; }
     return err_set(
         err, STATUS_NOT_FOUND,
@@ -136,12 +137,13 @@ enum status backup_shelf_open(const struct args *args, const char *location, boo
         "verify only this backup, add --backup ID");
 }
 
-void backup_shelf_deinit(struct backup_shelf *self) {
+void backup_inventory_deinit(struct backup_inventory *self) {
     reset(self);
     if (self->store != NULL) { self->store->close(self->store); }
 }
 
-const struct backup_manifest *backup_shelf_find(const struct backup_shelf *self, const char *id) {
+const struct backup_manifest *backup_inventory_find(const struct backup_inventory *self,
+                                                    const char *id) {
     for (size_t i = 0; i < self->count; i++) {
         if (self->items[i].finished && strcmp(self->items[i].id, id) == 0) {
             return &self->items[i];
@@ -150,9 +152,9 @@ const struct backup_manifest *backup_shelf_find(const struct backup_shelf *self,
     return NULL;
 }
 
-const struct backup_manifest *backup_shelf_newest(const struct backup_shelf *self,
-                                                  const char *cluster_id, uint32_t keyspace_id,
-                                                  uint64_t at) {
+const struct backup_manifest *backup_inventory_newest(const struct backup_inventory *self,
+                                                      const char *cluster_id, uint32_t keyspace_id,
+                                                      uint64_t at) {
     for (size_t i = self->count; i > 0; i--) {
         const struct backup_manifest *it = &self->items[i - 1];
         if (it->finished && it->timestamp <= at && it->keyspace_id == keyspace_id &&

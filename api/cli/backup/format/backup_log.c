@@ -77,9 +77,10 @@ bool backup_shares_log(const struct backup_manifest *a, const struct backup_mani
     return a->keyspace_id == b->keyspace_id && strcmp(a->cluster_id, b->cluster_id) == 0;
 }
 
-uint64_t backup_next_timestamp(const struct backup_shelf *shelf,
+uint64_t backup_next_timestamp(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup) {
-    for (const struct backup_manifest *it = backup + 1; it < shelf->items + shelf->count; it++) {
+    for (const struct backup_manifest *it = backup + 1; it < inventory->items + inventory->count;
+         it++) {
         if (it->finished && backup_shares_log(it, backup)) { return it->timestamp; }
     }
     return UINT64_MAX;
@@ -127,16 +128,17 @@ uint64_t backup_reach(const struct backup_manifest *backup) {
     return reach;
 }
 
-enum status backup_log_reaches(const struct backup_shelf *shelf, uint64_t **out, struct err *err) {
+enum status backup_log_reaches(const struct backup_inventory *inventory, uint64_t **out,
+                               struct err *err) {
     enum status st = STATUS_OK;
-    *out = mem_alloc_array(shelf->count + 1, sizeof(**out));
-    for (size_t first = 0; first < shelf->count && st == STATUS_OK; first++) {
+    *out = mem_alloc_array(inventory->count + 1, sizeof(**out));
+    for (size_t first = 0; first < inventory->count && st == STATUS_OK; first++) {
         struct backup_log log;
         if ((*out)[first] != 0) { continue; }
-        st = backup_log_open(&log, &shelf->items[first], err);
-        for (size_t i = first; i < shelf->count; i++) {
-            const struct backup_manifest *it = &shelf->items[i];
-            if (!backup_shares_log(it, &shelf->items[first])) { continue; }
+        st = backup_log_open(&log, &inventory->items[first], err);
+        for (size_t i = first; i < inventory->count; i++) {
+            const struct backup_manifest *it = &inventory->items[i];
+            if (!backup_shares_log(it, &inventory->items[first])) { continue; }
             (*out)[i] = it->finished ? backup_log_reach(&log, it->timestamp) : it->timestamp;
         }
         backup_log_deinit(&log);

@@ -94,8 +94,8 @@ static void add_list(struct backup_names *self, const json_t *list) {
 
 static void add_manifests(struct backup_names *self, const struct backup_name_sources *sources,
                           uint64_t at) {
-    for (size_t i = 0; i < sources->shelf->count; i++) {
-        const struct backup_manifest *it = &sources->shelf->items[i];
+    for (size_t i = 0; i < sources->inventory->count; i++) {
+        const struct backup_manifest *it = &sources->inventory->items[i];
         if (it->timestamp > at || strcmp(it->cluster_id, sources->cluster_id) != 0) { continue; }
         struct backup_name item = {.id = it->keyspace_id, .seen = it->timestamp};
         memcpy(item.name, it->keyspace, sizeof(item.name));
@@ -115,9 +115,10 @@ struct interval {
 
 // Returns the first backup of a keyspace after the time, unless the next snapshot comes first.
 static const struct backup_manifest *next_backup(const struct interval *self, uint32_t id) {
-    const struct backup_shelf *shelf = self->sources->shelf;
+    const struct backup_inventory *inventory = self->sources->inventory;
     const uint64_t end = backup_json_number(self->sources->snapshots->after, "timestamp");
-    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+    for (const struct backup_manifest *it = inventory->items;
+         it < inventory->items + inventory->count; it++) {
         if (it->keyspace_id == id && it->timestamp > self->at &&
             strcmp(it->cluster_id, self->sources->cluster_id) == 0) {
             return end == 0 || it->timestamp < end ? it : NULL;

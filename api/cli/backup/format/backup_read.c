@@ -267,30 +267,30 @@ static void close_chain(struct backup_source *source) {
     mem_free(source);
 }
 
-uint32_t backup_chain_length(const struct backup_shelf *shelf,
+uint32_t backup_chain_length(const struct backup_inventory *inventory,
                              const struct backup_manifest *backup) {
     uint32_t count = 1;
     for (; backup->parent[0] != '\0' && count <= BACKUP_CHAIN_MAX; count++) {
-        backup = backup_shelf_find(shelf, backup->parent);
+        backup = backup_inventory_find(inventory, backup->parent);
         if (backup == NULL) { return 0; }
     }
     return count;
 }
 
-enum status backup_source_open(const struct backup_shelf *shelf,
+enum status backup_source_open(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup, struct backup_source **out,
                                struct err *err) {
-    const uint32_t count = backup_chain_length(shelf, backup);
+    const uint32_t count = backup_chain_length(inventory, backup);
     if (count == 0) {
-        while (backup_shelf_find(shelf, backup->parent) != NULL) {
-            backup = backup_shelf_find(shelf, backup->parent);
+        while (backup_inventory_find(inventory, backup->parent) != NULL) {
+            backup = backup_inventory_find(inventory, backup->parent);
         }
         return err_set(err, STATUS_NOT_FOUND, "backup %s: its parent %s is missing", backup->id,
                        backup->parent);
     }
     struct chain *self = mem_alloc(sizeof(*self) + count * sizeof(self->readers[0]));
     self->source = (struct backup_source){next, rewind_chain, close_chain};
-    for (; self->count < count; backup = backup_shelf_find(shelf, backup->parent)) {
+    for (; self->count < count; backup = backup_inventory_find(inventory, backup->parent)) {
         self->readers[self->count++].manifest = backup;
         self->size += backup_manifest_size(backup);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// An object gets its name when it is whole and durable; only then `progress` lists it.
+// An object gets its name when it is complete and durable; only then `progress` lists it.
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"

@@ -144,7 +144,7 @@ static enum status begin_home(struct backup_home_handover *self, size_t place, s
     if (st == STATUS_OK && !fence.is_raised) { st = copy(self, place, err); }
     self->homes[place].is_serving = st == STATUS_OK;
     self->homes[place].lineage = fence.plan.lineage;
-    if (!self->source->order.swap || !backup_is_unavailable(st)) { return st; }
+    if (!self->source->spec.swap || !backup_is_unavailable(st)) { return st; }
     cli_warn(self->to->cli,
              "warning: %s is unavailable, so its current outbox messages and transaction "
              "outcomes stay in the replaced keyspace",
@@ -164,14 +164,14 @@ static uint32_t identity(const struct backup_home_handover *self, const char *cl
 }
 
 static struct backup_home source_home(const struct backup_home_handover *self, size_t place) {
-    const struct backup_manifest *of = self->source->order.of;
+    const struct backup_manifest *of = self->source->spec.of;
     ASSERT(place <= self->source->count);
     return place < self->source->count ? self->source->items[place].home
                                        : backup_home_named(of->keyspace_id, of->keyspace);
 }
 
 // A recovery may have rolled back the outbox of a detached home.
-static bool has_whole_outbox(const struct backup_home_handover *self, size_t place) {
+static bool has_complete_outbox(const struct backup_home_handover *self, size_t place) {
     return self->homes[place].is_serving && !self->old->items[place].detached;
 }
 
@@ -180,7 +180,7 @@ static uint64_t superseded_until(const struct backup_home_handover *self, uint32
     uint64_t until = 0;
     for (size_t i = 0; i < self->old->count; i++) {
         const struct backup_lineage *lineage = &self->homes[i].lineage;
-        if (!has_whole_outbox(self, i)) { continue; }
+        if (!has_complete_outbox(self, i)) { continue; }
         if (identity(self, self->cluster_id, self->old->items[i].id) == source) {
             return UINT64_MAX;
         }
@@ -227,15 +227,15 @@ static struct backup_lineage lineage_of(const struct backup_home_handover *self,
     struct backup_lineage lineage = {0};
     for (size_t i = 0; i <= self->source->count; i++) {
         const struct backup_home home = source_home(self, i);
-        if (backup_home_records_place(self->to, home.region) != place) { continue; }
-        const uint32_t source = identity(self, self->source->order.of->cluster_id, home.id);
+        if (backup_home_records_index(self->to, home.region) != place) { continue; }
+        const uint32_t source = identity(self, self->source->spec.of->cluster_id, home.id);
         add_ancestor(&lineage, (struct backup_ancestor){
                                    source, self->source->imported[backup_home_index(home.id)]});
     }
     for (size_t i = 0; i < self->old->count; i++) {
         const struct backup_home *home = &self->old->items[i];
-        if (!has_whole_outbox(self, i) ||
-            backup_home_records_place(self->to, home->region) != place) {
+        if (!has_complete_outbox(self, i) ||
+            backup_home_records_index(self->to, home->region) != place) {
             continue;
         }
         add_ancestor(&lineage, (struct backup_ancestor){identity(self, self->cluster_id, home->id),
@@ -255,14 +255,14 @@ enum status backup_home_handover_check(const struct backup_home_handover *self, 
     enum status st = backup_keyspace_id(self->to->session, staging, &id, err);
     for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
         st = inspect_home(self, i, id, &(struct fence){0}, err);
-        if (self->source->order.swap && backup_is_unavailable(st)) { st = STATUS_OK; }
+        if (self->source->spec.swap && backup_is_unavailable(st)) { st = STATUS_OK; }
     }
     return st;
 }
 
 // The load may have taken hours. The swap checks this too, but fails with the target fenced.
 static enum status check_same_homes(const struct backup_home_handover *self, struct err *err) {
-    const char *target = self->source->order.into;
+    const char *target = self->source->spec.into;
     struct backup_homes now;
     const enum status st = backup_home_list(self->to->session, target, &now, err);
     bool is_same = now.count == self->old->count;
@@ -277,8 +277,8 @@ static enum status check_same_homes(const struct backup_home_handover *self, str
 }
 
 enum status backup_home_handover_begin(struct backup_home_handover *self, struct err *err) {
-    const struct backup_manifest *of = self->source->order.of;
-    enum status st = backup_origin_ask(self->to->session, self->cluster_id, err);
+    const struct backup_manifest *of = self->source->spec.of;
+    enum status st = backup_origin_fetch(self->to->session, self->cluster_id, err);
     for (size_t i = 0; i < self->old->count && st == STATUS_OK; i++) {
         st = begin_home(self, i, err);
     }

@@ -17,7 +17,7 @@ struct loading {
     struct backup_home_load *load;
     bool knows_stocks;
     struct pipeline *pipeline;
-    struct backup_pace pace;
+    struct backup_throttle throttle;
     struct err *err;
 };
 
@@ -30,8 +30,8 @@ static bool says_stocks(const struct backup_manifest *backup) {
 }
 
 // A log may continue a backup that was taken before the cluster was upgraded.
-static bool knows_stocks(const struct backup_restore *order) {
-    return says_stocks(order->of) && says_stocks(order->base != NULL ? order->base : order->of);
+static bool knows_stocks(const struct backup_restore *spec) {
+    return says_stocks(spec->of) && says_stocks(spec->base != NULL ? spec->base : spec->of);
 }
 
 static void decide_stock(struct loading *self, struct backup_row *row) {
@@ -137,7 +137,7 @@ static enum status write_row(struct loading *self, const struct backup_row *row,
         return err_set(self->err, STATUS_FAILED_PRECONDITION,
                        "the source has expiring keys, which an active-active keyspace cannot hold");
     }
-    backup_pace(&self->pace, row);
+    backup_throttle(&self->throttle, row);
     if (is_counter(row)) {
         int64_t wanted = 0;
         int64_t has = 0;
@@ -159,7 +159,7 @@ static enum status write_row(struct loading *self, const struct backup_row *row,
 
 static enum status write_rows(struct loading *self, struct backup_source *staged) {
     struct backup_home_load *load = self->load;
-    struct backup_source *rows = load->order->rows;
+    struct backup_source *rows = load->spec->rows;
     const bool compares = load->resumes;
     struct backup_row present = {0};
     struct backup_row row;
@@ -189,7 +189,7 @@ static enum status write_rows(struct loading *self, struct backup_source *staged
 static enum status write_all(struct loading *self) {
     const struct backup_home_load *load = self->load;
     const struct pipeline_options options = {
-        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->pace.rate != 0};
+        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->throttle.rate != 0};
     enum status st = bulk_create(load->cli, load->session, options, &self->pipeline, self->err);
     if (st != STATUS_OK) { return st; }
     struct backup_source *staged = backup_live_open(load->session, NULL, SLICE_EMPTY);
@@ -229,7 +229,7 @@ static enum status read_back(struct loading *self) {
 }
 
 enum status backup_home_load(struct backup_home_load *self, struct err *err) {
-    struct loading loading = {self, knows_stocks(self->order), .pace.rate = self->order->rate,
+    struct loading loading = {self, knows_stocks(self->spec), .throttle.rate = self->spec->rate,
                               .err = err};
     enum status st =
         self->resumes ? backup_home_converge(self->session, self->homes, err) : STATUS_OK;

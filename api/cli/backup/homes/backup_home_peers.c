@@ -16,50 +16,51 @@
 // --- Opening
 
 // Backups of release 0.3 do not list the homes, so all that have a backup count.
-static void list_saved(const struct backup_restore *order, struct backup_homes *out) {
-    const struct backup_manifest *of = order->of;
+static void list_saved(const struct backup_restore *spec, struct backup_homes *out) {
+    const struct backup_manifest *of = spec->of;
     backup_definition_homes(of->definition, out);
     const bool is_listed = out->count > 0;
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS && !is_listed; number++) {
         const uint32_t id = shard_home_keyspace(shard_keyspace_serial(of->keyspace_id), number);
-        const struct backup_manifest *it = backup_home_newest(order->shelf, of, id, of->timestamp);
+        const struct backup_manifest *it =
+            backup_home_newest(spec->inventory, of, id, of->timestamp);
         if (it != NULL) { out->items[out->count++] = backup_home_named(id, it->keyspace); }
     }
 }
 
-void backup_home_saved(const struct backup_restore *order, struct backup_homes *out) {
+void backup_home_saved(const struct backup_restore *spec, struct backup_homes *out) {
     *out = (struct backup_homes){0};
-    if (order->shelf != NULL) {
-        list_saved(order, out);
+    if (spec->inventory != NULL) {
+        list_saved(spec, out);
     } else {
-        backup_definition_homes(order->of->definition, out);
+        backup_definition_homes(spec->of->definition, out);
     }
 }
 
 // Reads the rows once, so that a damaged backup is left out as a whole.
-static enum status open_saved(struct cli *cli, const struct backup_restore *order,
+static enum status open_saved(struct cli *cli, const struct backup_restore *spec,
                               struct backup_home_peer *peer, struct err *err) {
     const struct backup_manifest *backup =
-        backup_home_newest(order->shelf, order->of, peer->home.id, order->of->timestamp);
+        backup_home_newest(spec->inventory, spec->of, peer->home.id, spec->of->timestamp);
     if (backup == NULL) {
         return err_set(err, STATUS_NOT_FOUND, "there is no backup of it up to that time");
     }
     enum status st = STATUS_OK;
     if (args_has(&cli->args, "until")) {
-        st = backup_replay_open(order->shelf, backup,
-                                backup_home_reach(backup, order->of->timestamp), &peer->saved, err);
+        st = backup_replay_open(spec->inventory, backup,
+                                backup_home_reach(backup, spec->of->timestamp), &peer->saved, err);
         peer->rows = peer->saved.rows;
         peer->records = peer->saved.records;
     } else {
-        st = backup_source_open(order->shelf, backup, &peer->rows, err);
-        peer->records = backup_records_open(order->shelf, backup);
+        st = backup_source_open(spec->inventory, backup, &peer->rows, err);
+        peer->records = backup_records_open(spec->inventory, backup);
     }
     if (st != STATUS_OK) { return st; }
     peer->of = peer->saved.rows != NULL ? &peer->saved.state : backup;
     peer->base = backup;
     backup_stale_warn(cli, peer->of->definition, backup->keyspace);
     struct backup_source *rows = NULL;
-    st = backup_source_open(order->shelf, backup, &rows, err);
+    st = backup_source_open(spec->inventory, backup, &rows, err);
     return st == STATUS_OK ? backup_source_drain(cli, rows, &(struct digest){0}, err) : st;
 }
 
@@ -122,7 +123,7 @@ static json_t *command_for(const struct backup_manifest *of, uint64_t at) {
 // An heir may have sold the stock of a removed home again, so its backup is not merged.
 static void warn_of_removed(struct cli *cli, const struct backup_home_peers *self,
                             const struct backup_homes *homes) {
-    const struct backup_manifest *of = self->order.of;
+    const struct backup_manifest *of = self->spec.of;
     uint32_t listed = 0;
     for (size_t i = 0; i < homes->count; i++) {
         listed |= 1U << shard_home_number(homes->items[i].id);
@@ -130,7 +131,7 @@ static void warn_of_removed(struct cli *cli, const struct backup_home_peers *sel
     for (uint32_t number = 0; number < SHARD_HOME_NUMBERS; number++) {
         const uint32_t id = shard_home_keyspace(shard_keyspace_serial(of->keyspace_id), number);
         const struct backup_manifest *it =
-            backup_home_newest(self->order.shelf, of, id, of->timestamp);
+            backup_home_newest(self->spec.inventory, of, id, of->timestamp);
         if (it == NULL || (listed >> number & 1) != 0) { continue; }
         const uint64_t reach = backup_home_reach(it, of->timestamp);
         if (reach <= backup_home_join_position(&self->join, id)) { continue; }
@@ -144,32 +145,32 @@ static void warn_of_removed(struct cli *cli, const struct backup_home_peers *sel
 }
 
 enum status backup_home_peers_open(struct cli *cli, const struct session *session,
-                                   const struct backup_restore *order,
+                                   const struct backup_restore *spec,
                                    struct backup_home_peers **out, struct err *err) {
     struct backup_home_peers *self = *out = mem_alloc(sizeof(*self));
     struct backup_homes homes;
     char name[BACKUP_NAME_SIZE];
-    self->order = *order;
-    self->order.rows = &self->join.source;
-    self->order.concurrent = &self->join.concurrent;
-    backup_home_join_init(&self->join, order->of, order->rows);
-    if (!shard_is_home(order->of->keyspace_id)) { return STATUS_OK; }
-    backup_home_saved(order, &homes);
+    self->spec = *spec;
+    self->spec.rows = &self->join.source;
+    self->spec.concurrent = &self->join.concurrent;
+    backup_home_join_init(&self->join, spec->of, spec->rows);
+    if (!shard_is_home(spec->of->keyspace_id)) { return STATUS_OK; }
+    backup_home_saved(spec, &homes);
     enum status st =
-        order->shelf != NULL
+        spec->inventory != NULL
             ? STATUS_OK
-            : backup_home_list(session, backup_home_target(order->of, name), &homes, err);
+            : backup_home_list(session, backup_home_target(spec->of, name), &homes, err);
     for (size_t i = 0; i < homes.count && st == STATUS_OK; i++) {
-        if (homes.items[i].id == order->of->keyspace_id) { continue; }
+        if (homes.items[i].id == spec->of->keyspace_id) { continue; }
         struct backup_home_peer *peer = &self->items[self->count++];
         peer->home = homes.items[i];
-        st = order->shelf != NULL ? open_saved(cli, order, peer, err)
-                                  : open_live(session, order->of->timestamp, peer, err);
+        st = spec->inventory != NULL ? open_saved(cli, spec, peer, err)
+                                     : open_live(session, spec->of->timestamp, peer, err);
         peer->is_merged =
             st == STATUS_OK && backup_home_join_add(&self->join, peer->of, peer->rows);
         st = tolerate(peer, st, err);
     }
-    if (st == STATUS_OK && order->shelf != NULL) { warn_of_removed(cli, self, &homes); }
+    if (st == STATUS_OK && spec->inventory != NULL) { warn_of_removed(cli, self, &homes); }
     return st;
 }
 
@@ -248,21 +249,21 @@ static enum status import(struct backup_home_peers *self, const struct backup_ho
 }
 
 // Reads the saved records once, so that an error of the import is never taken for damage.
-static enum status check_records(struct cli *cli, const struct backup_restore *order,
+static enum status check_records(struct cli *cli, const struct backup_restore *spec,
                                  struct backup_home_peer *peer, struct err *err) {
-    if (order->shelf == NULL || args_flag(&cli->args, "rows-only")) { return STATUS_OK; }
-    const enum status st = backup_source_drain(cli, backup_records_open(order->shelf, peer->base),
-                                               &(struct digest){0}, err);
+    if (spec->inventory == NULL || args_flag(&cli->args, "rows-only")) { return STATUS_OK; }
+    const enum status st = backup_source_drain(
+        cli, backup_records_open(spec->inventory, peer->base), &(struct digest){0}, err);
     peer->lacks_records = st != STATUS_OK;
     return tolerate(peer, st, err);
 }
 
 static enum status finish_peer(struct backup_home_peers *self, const struct backup_home_records *to,
                                struct backup_home_peer *peer, json_t *item, struct err *err) {
-    const struct backup_restore *order = &self->order;
+    const struct backup_restore *spec = &self->spec;
     const uint64_t position = max_u64(
         backup_home_join_position(&self->join, peer->home.id),
-        backup_home_position(order->base != NULL ? order->base : order->of, peer->home.region));
+        backup_home_position(spec->base != NULL ? spec->base : spec->of, peer->home.region));
     const uint64_t saved = peer->of != NULL ? peer->of->timestamp : 0;
     const uint64_t superseded = to->superseded[backup_home_index(peer->home.id)];
     const bool is_kept = superseded == UINT64_MAX;
@@ -270,12 +271,12 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     struct difference difference = {0};
     ASSERT_IF(peer->is_merged, position >= saved);
     enum status st = is_readable && saved > position
-                         ? compare(order->rows, peer, position, &difference, err)
+                         ? compare(spec->rows, peer, position, &difference, err)
                          : STATUS_OK;
     const bool is_doubtful = saved > position && (!is_readable || difference.rows.count > 0 ||
                                                   difference.equal_counters.count > 0);
     peer->lacks_records = peer->of == NULL;
-    if (st == STATUS_OK && superseded < saved) { st = check_records(to->cli, order, peer, err); }
+    if (st == STATUS_OK && superseded < saved) { st = check_records(to->cli, spec, peer, err); }
     if (st == STATUS_OK && !peer->lacks_records) {
         st = import(self, to, peer, is_doubtful ? position : UINT64_MAX, err);
     }
@@ -293,7 +294,7 @@ static enum status finish_peer(struct backup_home_peers *self, const struct back
     cli_json_bool(item, "merged", peer->is_merged);
     cli_json_timestamp(item, "replicated_until", position);
     cli_json_timestamp(item, "timestamp", saved);
-    cli_json_bool(item, "current", saved == order->of->timestamp);
+    cli_json_bool(item, "current", saved == spec->of->timestamp);
     cli_json_bool(item, "outbox_kept", is_kept);
     cli_json_bool(item, "records_lost", loses_records);
     cli_json_bool(item, "retries_refused", is_doubtful && !is_kept && !loses_records);
@@ -322,7 +323,7 @@ static void warn_of_concurrent(struct cli *cli, const struct backup_key_list *va
 enum status backup_home_peers_finish(struct backup_home_peers *self,
                                      const struct backup_home_records *to, json_t *report,
                                      struct err *err) {
-    const struct backup_home_peer first = {.of = self->order.of, .records = self->order.records};
+    const struct backup_home_peer first = {.of = self->spec.of, .records = self->spec.records};
     enum status st = import(self, to, &first, UINT64_MAX, err);
     for (size_t i = 0; i < self->count && st == STATUS_OK; i++) {
         json_t *item = json_pack("{s:s}", "home", self->items[i].home.name);

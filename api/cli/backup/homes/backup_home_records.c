@@ -10,7 +10,7 @@ uint32_t backup_home_index(uint32_t keyspace) {
     return shard_is_home(keyspace) ? shard_home_number(keyspace) : 0;
 }
 
-size_t backup_home_records_place(const struct backup_home_records *self, const char *region) {
+size_t backup_home_records_index(const struct backup_home_records *self, const char *region) {
     const struct backup_home *local = backup_home_in(self->to, region);
     return local != NULL ? (size_t)(local - self->to->items) : 0;
 }
@@ -111,7 +111,7 @@ enum status backup_home_import_source(const struct backup_home_records *self,
              "warning: saved messages of %s that may have been delivered since: %" PRIu64
              "; they are %s in region %s%s",
              of->keyspace, filter.messages, is_drained ? "dead letters" : "pending again",
-             self->to->items[backup_home_records_place(self, from.region)].region,
+             self->to->items[backup_home_records_index(self, from.region)].region,
              is_drained ? ", so retry them if that home was removed with --force" : "");
     return STATUS_OK;
 }

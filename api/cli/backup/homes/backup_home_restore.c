@@ -22,7 +22,7 @@ enum { VOTERS_DEFAULT = 3 };
 
 struct restoring {
     struct cli *cli;
-    const struct backup_restore *order;
+    const struct backup_restore *spec;
     struct session session;  // of the staging home that takes the rows
     char name[BACKUP_NAME_SIZE];
     struct backup_homes staging;
@@ -45,7 +45,7 @@ static enum status check_old_homes(struct restoring *self) {
                        "--replace with an active-active keyspace requires cluster version 12: run "
                        "`lightcone cluster upgrade`, or delete the keyspace first");
     }
-    for (size_t i = 0; i < self->old.count && !self->order->swap; i++) {
+    for (size_t i = 0; i < self->old.count && !self->spec->swap; i++) {
         if (self->old.items[i].reachable) { continue; }
         return err_set(&self->err, STATUS_FAILED_PRECONDITION,
                        "home %s is unreachable or initializing, and may accept writes later: "
@@ -56,12 +56,12 @@ static enum status check_old_homes(struct restoring *self) {
 }
 
 static enum status find_target(struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    enum status st = backup_home_list(&self->session, order->into, &self->old, &self->err);
+    const struct backup_restore *spec = self->spec;
+    enum status st = backup_home_list(&self->session, spec->into, &self->old, &self->err);
     if (st != STATUS_OK || self->old.count == 0) { return st; }
-    if (!order->replace) {
+    if (!spec->replace) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "keyspace %s exists: choose another name, or use --replace", order->into);
+                       "keyspace %s exists: choose another name, or use --replace", spec->into);
     }
     const struct session first = backup_home_session(&self->session, &self->old.items[0]);
     st = check_old_homes(self);
@@ -72,9 +72,9 @@ static enum status find_target(struct restoring *self) {
 
 // The catalog lowers the number of voters in a region that is too small for them.
 static json_t *policy_of(const struct restoring *self) {
-    const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->order->of;
+    const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->spec->of;
     const json_t *saved = json_object_get(model->definition, "policy");
-    if (saved == NULL || self->order->ignore_policy || !shard_is_home(model->keyspace_id)) {
+    if (saved == NULL || self->spec->ignore_policy || !shard_is_home(model->keyspace_id)) {
         return NULL;
     }
     json_t *policy = json_copy((json_t *)saved);
@@ -93,13 +93,13 @@ static enum status create(struct restoring *self, const struct backup_homes *reg
     }
     request.name = self->name;
     request.everywhere = true;
-    const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->order->of;
+    const struct backup_manifest *model = self->old.count > 0 ? &self->replaced : self->spec->of;
     Lightcone__V1__KeyspaceOptions options;
     request.options = backup_definition_provenance(&self->session, model->definition, &options);
     request.homes = (char *)text_string(&list);
-    request.replicas = self->order->replicas;
-    request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
-    request.n_splits = backup_staging_cuts(self->order->of, regions->count, request.splits);
+    request.replicas = self->spec->replicas;
+    request.splits = mem_alloc_array(self->spec->of->cut_count + 1, sizeof(*request.splits));
+    request.n_splits = backup_staging_split_keys(self->spec->of, regions->count, request.splits);
     const enum status st =
         backup_definition_create(self->cli, &self->session, policy, request, &self->err);
     mem_free(request.splits);
@@ -114,11 +114,11 @@ static enum status open_staging(struct restoring *self, const struct backup_home
     for (size_t i = 0; i < regions->count; i++) {
         longest = max_u64(longest, strlen(regions->items[i].region));
     }
-    backup_staging_home_name(self->order, longest, self->name);
+    backup_staging_home_name(self->spec, longest, self->name);
     enum status st = backup_home_handover_check(&self->handover, self->name, &self->err);
     if (st == STATUS_OK) { st = create(self, regions); }
     self->resumes = st == STATUS_ALREADY_EXISTS;
-    if (self->resumes && !self->order->resume) {
+    if (self->resumes && !self->spec->resume) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
                        "this restore was already started: use --resume or --abort");
     }
@@ -131,19 +131,18 @@ static enum status open_staging(struct restoring *self, const struct backup_home
 }
 
 static struct backup_plan plan_of(const struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    return (struct backup_plan){.timestamp = order->of->timestamp,
-                                .flags =
-                                    (uint8_t)((order->all && order->replace) * BACKUP_PLAN_ALL +
-                                              order->latest * BACKUP_PLAN_LATEST),
+    const struct backup_restore *spec = self->spec;
+    return (struct backup_plan){.timestamp = spec->of->timestamp,
+                                .flags = (uint8_t)((spec->all && spec->replace) * BACKUP_PLAN_ALL +
+                                                   spec->latest * BACKUP_PLAN_LATEST),
                                 .rows = self->load.rows.rows,
                                 .bytes = self->load.rows.bytes,
-                                .source = backup_staging_source(order->of)};
+                                .source = backup_staging_source(spec->of)};
 }
 
 static enum status add_definition(struct restoring *self) {
-    const json_t *saved = self->order->of->definition;
-    backup_stale_warn(self->cli, saved, self->order->of->keyspace);
+    const json_t *saved = self->spec->of->definition;
+    backup_stale_warn(self->cli, saved, self->spec->of->keyspace);
     enum status st = backup_definition_add_topics(&self->session, saved, true, &self->err);
     if (st != STATUS_OK) { return st; }
     // A swap moves the target's grants.
@@ -168,7 +167,7 @@ static enum status amend(struct restoring *self, uint64_t after, uint64_t until,
 }
 
 static enum status add_records(struct restoring *self) {
-    const struct backup_restore *order = self->order;
+    const struct backup_restore *spec = self->spec;
     enum status st =
         self->resumes ? amend(self, 0, UINT64_MAX, AMENDMENT(SKIP), &(uint64_t){0}) : STATUS_OK;
     if (st == STATUS_OK) { st = backup_home_handover_begin(&self->handover, &self->err); }
@@ -178,11 +177,11 @@ static enum status add_records(struct restoring *self) {
     }
     if (st == STATUS_OK) { st = backup_home_handover_finish(&self->handover, &self->err); }
     self->report.previous = self->handover.frozen;
-    if (st != STATUS_OK || self->old.count == 0 || order->keep_effects) { return st; }
-    const uint64_t at = order->of->timestamp;
+    if (st != STATUS_OK || self->old.count == 0 || spec->keep_effects) { return st; }
+    const uint64_t at = spec->of->timestamp;
     st = amend(self, at, UINT64_MAX, AMENDMENT(BURY), &self->report.dead_letters);
     // A source from before an earlier restore undoes that restore.
-    if (st != STATUS_OK || (order->shelf != NULL && !self->handover.is_related)) { return st; }
+    if (st != STATUS_OK || (spec->inventory != NULL && !self->handover.is_related)) { return st; }
     return amend(self, 0, at, AMENDMENT(BACK), &self->report.requeued);
 }
 
@@ -198,17 +197,17 @@ static enum status give_name(struct restoring *self) {
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     operation_name_operator(by);
     request.keyspace = self->name;
-    request.name = (char *)self->order->into;
+    request.name = (char *)self->spec->into;
     request.replace = self->old.count > 0;
     request.replaced_ids = copied;
     request.n_replaced_ids = self->old.count;
     request.by = by;
-    request.retention_ms = self->order->of->retention_ms;
+    request.retention_ms = self->spec->of->retention_ms;
     request.keep_all = request.retention_ms == 0;
     Lightcone__V1__KeyspaceOptions options;
     if (!request.replace) {
         request.options = backup_definition_options(self->cli, &self->session,
-                                                    self->order->of->definition, &options);
+                                                    self->spec->of->definition, &options);
     }
     Lightcone__V1__KeyspaceAlterResponse *response =
         CALL(&self->session, KeyspaceAlter, &request, &self->err, BACKUP_RETRY);
@@ -240,7 +239,7 @@ static enum status fill(struct restoring *self) {
 // The floor may make the homes scan each other, although they are equal.
 static void await_streaming(struct restoring *self) {
     struct backup_homes named;
-    enum status st = backup_home_list(&self->session, self->order->into, &named, &self->err);
+    enum status st = backup_home_list(&self->session, self->spec->into, &named, &self->err);
     if (st == STATUS_OK && named.count > 1) {
         st = backup_home_converge(&self->session, &named, &self->err);
     }
@@ -248,11 +247,11 @@ static void await_streaming(struct restoring *self) {
     cli_warn(
         self->cli,
         "warning: the homes are complete, but not replicating; see `lightcone keyspace show %s`",
-        self->order->into);
+        self->spec->into);
 }
 
 static void print_result(struct restoring *self) {
-    const struct backup_restore *order = self->order;
+    const struct backup_restore *spec = self->spec;
     const struct backup_plan plan = plan_of(self);
     if (self->load.unknown_counters > 0) {
         cli_warn(self->cli,
@@ -262,31 +261,31 @@ static void print_result(struct restoring *self) {
                  self->load.unknown_counters);
     }
     const uint64_t omitted =
-        order->base != NULL ? backup_json_number(order->base->definition, "rows_with_others") : 0;
-    if (omitted > 0 && order->concurrent->count == 0) {
+        spec->base != NULL ? backup_json_number(spec->base->definition, "rows_with_others") : 0;
+    if (omitted > 0 && spec->concurrent->count == 0) {
         cli_warn(self->cli, "warning: rows whose concurrent values the backup lacks: %" PRIu64,
                  omitted);
     }
     self->report.homes = &self->staging;
     self->report.stocks = self->load.stocks;
     self->report.swapped = self->old.count > 0;
-    backup_report_print(self->cli, order, &plan, &self->report);
+    backup_report_print(self->cli, spec, &plan, &self->report);
 }
 
 enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *source,
                                   const struct session *session,
                                   const struct backup_homes *regions) {
-    const struct backup_restore *order = &source->order;
-    struct restoring self = {cli, order, *session, .source = source,
+    const struct backup_restore *spec = &source->spec;
+    struct restoring self = {cli, spec, *session, .source = source,
                              .report.other_homes = json_array()};
-    self.load = (struct backup_home_load){cli, order, &self.session, .homes = &self.staging};
+    self.load = (struct backup_home_load){cli, spec, &self.session, .homes = &self.staging};
     self.records = (struct backup_home_records){cli, &self.session, .to = &self.staging};
     self.handover =
         (struct backup_home_handover){source, &self.old, &self.records, .plan = plan_of(&self)};
     enum status st = find_target(&self);
-    if (st == STATUS_OK && order->resume) {
+    if (st == STATUS_OK && spec->resume) {
         const struct session target = backup_home_session(session, &self.old.items[0]);
-        st = backup_resume_check(cli, &target, order, &self.err);
+        st = backup_resume_check(cli, &target, spec, &self.err);
     }
     if (st == STATUS_OK) { st = open_staging(&self, regions); }
     if (st == STATUS_OK) { st = fill(&self); }
@@ -298,10 +297,10 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
     } else {
         if (self.handover.frozen != 0) {
             cli_warn_always(cli, "warning: %s is unavailable until you resume or abort the restore",
-                            order->into);
+                            spec->into);
         }
         source->keeps_pins = self.staging.count > 0;
-        exit = self.staging.count > 0 ? backup_report_failure(cli, order, &self.err)
+        exit = self.staging.count > 0 ? backup_report_failure(cli, spec, &self.err)
                                       : cli_fail_err(cli, &self.err, NULL);
     }
     json_decref(self.report.other_homes);
@@ -321,12 +320,12 @@ static void release_pins(const struct session *session, const struct backup_live
 }
 
 // The staging keyspace goes first, so that no other run can swap it in once the target is writable.
-static enum status abort_restore(struct cli *cli, const struct backup_restore *order,
+static enum status abort_restore(struct cli *cli, const struct backup_restore *spec,
                                  struct session home, const struct backup_staging *staging,
                                  struct err *err) {
     struct backup_homes homes;
     bool found = staging->id != 0;
-    enum status st = backup_home_list(&home, order->into, &homes, err);
+    enum status st = backup_home_list(&home, spec->into, &homes, err);
     if (st == STATUS_OK && found) { st = backup_staging_delete(&home, staging, "", err); }
     if (st != STATUS_OK) { return st; }
     for (size_t i = 0; i < homes.count; i++) {
@@ -342,23 +341,23 @@ static enum status abort_restore(struct cli *cli, const struct backup_restore *o
                             homes.items[i].name);
         }
     }
-    const struct backup_live_pin pin = backup_staging_find_pin(&home, order->into, staging);
+    const struct backup_live_pin pin = backup_staging_find_pin(&home, spec->into, staging);
     release_pins(&home, &pin);
-    return found ? STATUS_OK
-                 : err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s",
-                           order->into);
+    return found
+               ? STATUS_OK
+               : err_set(err, STATUS_NOT_FOUND, "found no unfinished restore of %.63s", spec->into);
 }
 
-enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *spec,
                                 const struct session *session,
                                 const struct backup_staging *staging) {
     struct err err = {0};
-    if (strchr(order->into, '@') != NULL) {
+    if (strchr(spec->into, '@') != NULL) {
         return cli_usage(cli, "--abort applies to all homes: name the keyspace without its region");
     }
-    if (abort_restore(cli, order, *session, staging, &err) != STATUS_OK) {
+    if (abort_restore(cli, spec, *session, staging, &err) != STATUS_OK) {
         return cli_fail_err(cli, &err, "lightcone keyspace list");
     }
-    backup_report_print(cli, order, &staging->plan, &(struct backup_report){.aborted = true});
+    backup_report_print(cli, spec, &staging->plan, &(struct backup_report){.aborted = true});
     return CLI_OK;
 }

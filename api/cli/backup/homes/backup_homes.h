@@ -55,8 +55,8 @@ struct backup_home_records {
 
 // Returns the home number, or 0 for an ordinary keyspace.
 uint32_t backup_home_index(uint32_t keyspace);
-// Returns the place in `to` of the home that takes the messages of a region.
-size_t backup_home_records_place(const struct backup_home_records *self, const char *region);
+// Returns the index in `to` of the home that takes the messages of a region.
+size_t backup_home_records_index(const struct backup_home_records *self, const char *region);
 // Imports one home's records. They go to the home in its region. Without one, the first home takes
 // its messages, and all take its outcomes.
 NODISCARD enum status backup_home_import(const struct backup_home_records *self,
@@ -71,7 +71,7 @@ NODISCARD enum status backup_home_import_source(const struct backup_home_records
 
 // --- All homes of a restore's source: their merged rows, their records, and what is lost.
 // Invariants: each other home is merged, or compared, or reported as unreadable.
-// Ownership:  the caller closes the peers, whatever the status. They borrow the order.
+// Ownership:  the caller closes the peers, whatever the status. They borrow the spec.
 
 // Another home of the source, at the restored time or as close before it as possible.
 struct backup_home_peer {
@@ -93,7 +93,7 @@ struct backup_home_peer {
 // All fields are read-only.
 struct backup_home_peers {
     bool keeps_pins;  // of live homes, because a resumed restore must merge the same rows
-    struct backup_restore order;  // with the merged rows
+    struct backup_restore spec;  // with the merged rows
     struct backup_home_join join;
     size_t count;
     struct backup_home_peer items[SHARD_HOME_NUMBERS];
@@ -101,10 +101,10 @@ struct backup_home_peers {
 };
 
 // Lists the homes that the source had, as far as that is known.
-void backup_home_saved(const struct backup_restore *order, struct backup_homes *out);
-// Opens the other homes of the order's source. An ordinary keyspace has none.
+void backup_home_saved(const struct backup_restore *spec, struct backup_homes *out);
+// Opens the other homes of the spec's source. An ordinary keyspace has none.
 NODISCARD enum status backup_home_peers_open(struct cli *cli, const struct session *session,
-                                             const struct backup_restore *order,
+                                             const struct backup_restore *spec,
                                              struct backup_home_peers **out, struct err *err);
 void backup_home_peers_close(struct backup_home_peers *self);
 // Imports the records of all homes, once the rows are restored. Adds an item to the array `report`
@@ -121,7 +121,7 @@ NODISCARD enum status backup_home_peers_finish(struct backup_home_peers *self,
 // Lists the regions of the new homes, which have no ids yet; none = the keyspace is ordinary.
 // FAILED_PRECONDITION: no saved region has a live node.
 NODISCARD enum status backup_home_regions(struct cli *cli, const struct session *session,
-                                          const struct backup_restore *order,
+                                          const struct backup_restore *spec,
                                           struct backup_homes *out, struct err *err);
 
 // --- Restores into an active-active keyspace.
@@ -133,6 +133,6 @@ enum cli_exit backup_home_restore(struct cli *cli, struct backup_home_peers *sou
                                   const struct session *session,
                                   const struct backup_homes *regions);
 // Deletes the staging keyspace of such a restore, if any, and lifts its fences. Reports likewise.
-enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_home_abort(struct cli *cli, const struct backup_restore *spec,
                                 const struct session *session,
                                 const struct backup_staging *staging);

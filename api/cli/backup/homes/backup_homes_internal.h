@@ -13,7 +13,7 @@
 
 struct backup_home_load {
     struct cli *cli;
-    const struct backup_restore *order;
+    const struct backup_restore *spec;
     const struct session *session;  // of the home that takes the rows
     const struct backup_homes *homes;
     bool resumes;
@@ -49,7 +49,7 @@ struct backup_home_handover {
     uint64_t frozen;  // above all commits of the old homes
     // Private.
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
-    struct backup_old_home homes[SHARD_HOME_NUMBERS];  // by place in `old`
+    struct backup_old_home homes[SHARD_HOME_NUMBERS];  // by index in `old`
 };
 
 // Refuses a target that another restore has fenced. The staging keyspace need not exist yet.

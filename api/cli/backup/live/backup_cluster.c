@@ -43,14 +43,14 @@ static enum status read_file(struct backup_store *store, const char *folder, jso
 }
 
 // One damaged file must not hide the others.
-enum status backup_cluster_list_some(const struct backup_shelf *shelf, json_t *list,
+enum status backup_cluster_list_some(const struct backup_inventory *inventory, json_t *list,
                                      uint64_t *unreadable_until, struct err *err) {
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < json_array_size(shelf->others) && st != STATUS_UNAVAILABLE; i++) {
-        const char *folder = json_string_value(json_array_get(shelf->others, i));
+    for (size_t i = 0; i < json_array_size(inventory->others) && st != STATUS_UNAVAILABLE; i++) {
+        const char *folder = json_string_value(json_array_get(inventory->others, i));
         struct err why = {0};
         if (slice_has_prefix(slice_from_string(folder), SLICE_LITERAL(BACKUP_CLUSTER_PREFIX)) &&
-            read_file(shelf->store, folder, list, &why) != STATUS_OK) {
+            read_file(inventory->store, folder, list, &why) != STATUS_OK) {
             *err = why;
             st = why.status;
             const uint64_t time =
@@ -61,8 +61,9 @@ enum status backup_cluster_list_some(const struct backup_shelf *shelf, json_t *l
     return st;
 }
 
-enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list, struct err *err) {
-    return backup_cluster_list_some(shelf, list, &(uint64_t){0}, err);
+enum status backup_cluster_list(const struct backup_inventory *inventory, json_t *list,
+                                struct err *err) {
+    return backup_cluster_list_some(inventory, list, &(uint64_t){0}, err);
 }
 
 enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
@@ -83,11 +84,11 @@ bool backup_cluster_is_finished(const json_t *cluster) {
 
 // --- Members
 
-const struct backup_manifest *backup_cluster_member(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_cluster_member(const struct backup_inventory *inventory,
                                                     const json_t *cluster, const json_t *keyspace) {
     const uint64_t timestamp = backup_json_number(cluster, "timestamp");
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (it->finished && it->timestamp == timestamp &&
             it->keyspace_id == backup_json_number(keyspace, "id") &&
             strcmp(it->cluster_id, backup_json_text(cluster, "cluster_id")) == 0) {
@@ -97,14 +98,14 @@ const struct backup_manifest *backup_cluster_member(const struct backup_shelf *s
     return NULL;
 }
 
-enum status backup_cluster_check(const struct backup_shelf *shelf, const json_t *cluster,
+enum status backup_cluster_check(const struct backup_inventory *inventory, const json_t *cluster,
                                  struct err *err) {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
     enum status st = STATUS_OK;
     for (size_t i = 0; i < json_array_size(keyspaces) && st == STATUS_OK; i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        const struct backup_manifest *it = backup_cluster_member(shelf, cluster, keyspace);
-        uint32_t length = it != NULL ? backup_chain_length(shelf, it) : 0;
+        const struct backup_manifest *it = backup_cluster_member(inventory, cluster, keyspace);
+        uint32_t length = it != NULL ? backup_chain_length(inventory, it) : 0;
         if (length == 0) {
             return err_set(err, STATUS_NOT_FOUND,
                            "backup %s: a backup of keyspace %s is missing or unreadable",
@@ -112,7 +113,7 @@ enum status backup_cluster_check(const struct backup_shelf *shelf, const json_t 
         }
         for (; length > 0 && st == STATUS_OK; length--) {
             st = backup_folder_check(it, err);
-            it = backup_shelf_find(shelf, it->parent);
+            it = backup_inventory_find(inventory, it->parent);
         }
     }
     return st;
@@ -120,21 +121,21 @@ enum status backup_cluster_check(const struct backup_shelf *shelf, const json_t 
 
 // --- Pruning
 
-static void spare_members(const struct backup_shelf *shelf, const json_t *cluster,
+static void spare_members(const struct backup_inventory *inventory, const json_t *cluster,
                           json_t *victims) {
     const json_t *keyspaces = json_object_get(cluster, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const struct backup_manifest *member =
-            backup_cluster_member(shelf, cluster, json_array_get(keyspaces, i));
+            backup_cluster_member(inventory, cluster, json_array_get(keyspaces, i));
         if (member != NULL) { (void)json_object_del(victims, member->folder); }
     }
 }
 
-void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shelf, uint64_t until,
-                                const struct err *why, json_t *victims) {
+void backup_cluster_spare_older(struct cli *cli, const struct backup_inventory *inventory,
+                                uint64_t until, const struct err *why, json_t *victims) {
     size_t spared = 0;
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         spared += it->timestamp <= until && json_object_del(victims, it->folder) == 0;
     }
     if (spared == 0) {
@@ -167,15 +168,16 @@ static enum status remove_file(struct cli *cli, struct backup_store *store, cons
     return st;
 }
 
-enum status backup_cluster_prune(struct cli *cli, const struct backup_shelf *shelf, uint64_t age_us,
-                                 json_t *victims, struct err *err) {
-    const bool removes = !args_has(&cli->args, "keyspace") && shelf->unreadable_until != UINT64_MAX;
+enum status backup_cluster_prune(struct cli *cli, const struct backup_inventory *inventory,
+                                 uint64_t age_us, json_t *victims, struct err *err) {
+    const bool removes =
+        !args_has(&cli->args, "keyspace") && inventory->unreadable_until != UINT64_MAX;
     json_t *list = json_array();
     json_t *counts = json_object();  // of the complete ones that stay, by cluster id
     uint64_t unreadable_until = 0;
-    enum status st = backup_cluster_list_some(shelf, list, &unreadable_until, err);
+    enum status st = backup_cluster_list_some(inventory, list, &unreadable_until, err);
     if (st != STATUS_OK && unreadable_until != UINT64_MAX) {
-        backup_cluster_spare_older(cli, shelf, unreadable_until, err, victims);
+        backup_cluster_spare_older(cli, inventory, unreadable_until, err, victims);
         st = STATUS_OK;
     }
     for (size_t i = 0; i < json_array_size(list) && st == STATUS_OK; i++) {
@@ -184,12 +186,12 @@ enum status backup_cluster_prune(struct cli *cli, const struct backup_shelf *she
         const uint64_t kept = backup_json_number(counts, series);
         const bool enough = kept >= args_number(&cli->args, "keep");
         if (removes && enough && is_older(it, age_us)) {
-            st = remove_file(cli, shelf->store, backup_json_text(it, "id"), err);
+            st = remove_file(cli, inventory->store, backup_json_text(it, "id"), err);
             continue;
         }
-        spare_members(shelf, it, victims);
+        spare_members(inventory, it, victims);
         if (!enough && backup_cluster_is_finished(it) &&
-            backup_cluster_check(shelf, it, err) == STATUS_OK) {
+            backup_cluster_check(inventory, it, err) == STATUS_OK) {
             cli_json_u64(counts, series, kept + 1);
         }
     }

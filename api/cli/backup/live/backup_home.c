@@ -70,11 +70,11 @@ bool backup_home_is_sibling(const struct backup_manifest *a, const struct backup
            strcmp(a->cluster_id, b->cluster_id) == 0;
 }
 
-const struct backup_manifest *backup_home_newest(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_home_newest(const struct backup_inventory *inventory,
                                                  const struct backup_manifest *backup,
                                                  uint32_t home, uint64_t at) {
-    for (size_t i = shelf->count; i > 0; i--) {
-        const struct backup_manifest *it = &shelf->items[i - 1];
+    for (size_t i = inventory->count; i > 0; i--) {
+        const struct backup_manifest *it = &inventory->items[i - 1];
         if (it->finished && it->keyspace_id == home && it->timestamp <= at &&
             backup_home_is_sibling(it, backup)) {
             return it;
@@ -116,7 +116,7 @@ static bool has_more(const struct backup_manifest *a, const struct backup_manife
     return lead != 0 ? lead > 0 : a->state.rows > b->state.rows;
 }
 
-const struct backup_manifest *backup_home_best(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_home_best(const struct backup_inventory *inventory,
                                                const struct backup_manifest *backup,
                                                uint64_t until) {
     if (!shard_is_home(backup->keyspace_id)) { return backup; }
@@ -126,7 +126,7 @@ const struct backup_manifest *backup_home_best(const struct backup_shelf *shelf,
         const uint32_t home =
             shard_home_keyspace(shard_keyspace_serial(backup->keyspace_id), number);
         const struct backup_manifest *it =
-            backup_home_newest(shelf, backup, home, until != 0 ? until : backup->timestamp);
+            backup_home_newest(inventory, backup, home, until != 0 ? until : backup->timestamp);
         if (it == NULL || home == backup->keyspace_id) { continue; }
         const uint64_t reach = until != 0 ? backup_home_reach(it, until) : it->timestamp;
         if (reach > furthest || (reach == furthest && has_more(it, best))) {
@@ -137,15 +137,15 @@ const struct backup_manifest *backup_home_best(const struct backup_shelf *shelf,
     return best;
 }
 
-void backup_home_group(const struct backup_shelf *shelf, const struct backup_manifest **members,
-                       uint64_t until) {
+void backup_home_group(const struct backup_inventory *inventory,
+                       const struct backup_manifest **members, uint64_t until) {
     size_t count = 0;
     for (size_t i = 0; members[i] != NULL; i++) {
         size_t earlier = 0;
         while (earlier < count && !backup_home_is_sibling(members[earlier], members[i])) {
             earlier++;
         }
-        if (earlier == count) { members[count++] = backup_home_best(shelf, members[i], until); }
+        if (earlier == count) { members[count++] = backup_home_best(inventory, members[i], until); }
     }
     members[count] = NULL;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A read at a closed timestamp sees each transaction whole or not at all, at any replica. So a
-// backup locks nothing, and a scan that breaks goes on behind its last key.
+// backup locks nothing, and a scan that breaks resumes after its last key.
 #include "api/cli/backup/live/backup_live.h"
 
 #include "api/cli/base/progress.h"
@@ -27,7 +27,7 @@ enum {
     PACE_STEPS = 100,  // a second
 };
 
-void backup_pace(struct backup_pace *self, const struct backup_row *row) {
+void backup_throttle(struct backup_throttle *self, const struct backup_row *row) {
     self->owed += row->key.size + row->value.size;
     if (self->rate == 0 || self->owed < self->rate / PACE_STEPS) { return; }
     const uint64_t now_ns = progress_now_ns();

@@ -48,14 +48,14 @@ static inline bool backup_has_version(const struct session *session, uint32_t ve
     }
 
 // Slows its caller down to a rate. All zero but for `rate` at first.
-struct backup_pace {
+struct backup_throttle {
     uint64_t rate;  // 0 = none
     uint64_t owed;  // bytes that are not paid for
     uint64_t due_ns;
 };
-void backup_pace(struct backup_pace *self, const struct backup_row *row);
+void backup_throttle(struct backup_throttle *self, const struct backup_row *row);
 
-// Fills in name, id, retention, ttl, cuts and definition of the session's keyspace.
+// Fills in name, id, retention, ttl, split keys and definition of the session's keyspace.
 NODISCARD enum status backup_describe(const struct session *session, struct backup_manifest *out,
                                       struct err *err);
 // SNAPSHOT_TOO_OLD: the keyspace was recovered after `at`, so that snapshot may have changed.
@@ -98,7 +98,7 @@ NODISCARD enum status backup_keep_pin(const struct session *session, struct back
 // Returns whether to retry a read that was first sent at begin_ns, and pauses if so.
 bool backup_retries(enum status st, uint64_t begin_ns);
 
-// Opens the rows of the session's keyspace behind `after`. They are those at backup->timestamp, or
+// Opens the rows of the session's keyspace after `after`. They are those at backup->timestamp, or
 // without a backup the newest of each page. They have their state if the backup has a progress.
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after);
@@ -115,7 +115,7 @@ NODISCARD enum status backup_keyspace_id(const struct session *session, const ch
 // Invariants: a record is a row with an opaque key and value; its version is when it changed.
 //             Sources yield records in any order, and may repeat one. The state at a time, plus the
 //             newest change of each key up to T, is the state at T.
-// Ownership:  the caller closes a source; it borrows the session, the shelf and the manifest.
+// Ownership:  the caller closes a source; it borrows the session, the inventory and the manifest.
 // See:        docs/internals/protocols/backup.md
 
 #define BACKUP_OUTCOME_KEPT_US (UINT64_C(24) * 3600 * 1000000)
@@ -128,7 +128,7 @@ struct backup_source *backup_records_changed(const struct session *session,
                                              const struct fan_range *range, uint64_t after,
                                              uint64_t at);
 // Opens the state that a backup holds; it is empty for those of older releases.
-struct backup_source *backup_records_open(const struct backup_shelf *shelf,
+struct backup_source *backup_records_open(const struct backup_inventory *inventory,
                                           const struct backup_manifest *backup);
 
 // Opens the outcomes among the records. Closing it leaves them open.
@@ -209,7 +209,7 @@ NODISCARD enum status backup_home_list(const struct session *session, const char
 // Returns whether both are backups of homes of one keyspace.
 bool backup_home_is_sibling(const struct backup_manifest *a, const struct backup_manifest *b);
 // Returns the newest finished backup up to `at` of a home of this backup's keyspace, or NULL.
-const struct backup_manifest *backup_home_newest(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_home_newest(const struct backup_inventory *inventory,
                                                  const struct backup_manifest *backup,
                                                  uint32_t home, uint64_t at);
 // Returns the time up to `until` that the backup and its log can restore.
@@ -218,12 +218,12 @@ uint64_t backup_home_reach(const struct backup_manifest *backup, uint64_t until)
 uint64_t backup_home_position(const struct backup_manifest *backup, const char *region);
 // Returns the sibling, or the backup itself, that lacks the least. It has the same timestamp unless
 // `until` is set, in which case logs count.
-const struct backup_manifest *backup_home_best(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_home_best(const struct backup_inventory *inventory,
                                                const struct backup_manifest *backup,
                                                uint64_t until);
 // Reduces the NULL-terminated members of `restore --all` to the best home of each keyspace.
-void backup_home_group(const struct backup_shelf *shelf, const struct backup_manifest **members,
-                       uint64_t until);
+void backup_home_group(const struct backup_inventory *inventory,
+                       const struct backup_manifest **members, uint64_t until);
 
 // --- Saves what a restore needs to merge the homes: their replication progress.
 // Invariants: a manifest has a progress only if all of its rows have their state.
@@ -239,10 +239,10 @@ NODISCARD enum status backup_home_update_version(struct session *session, struct
 // Adds the progress at its timestamp to the description of such a home.
 NODISCARD enum status backup_home_read_progress(const struct session *session,
                                                 struct backup_manifest *of, struct err *err);
-// Returns false if the home cannot be merged. Otherwise the caller ends *out, which was zero.
+// Returns false if the home cannot be merged. Otherwise the caller deinitializes *out, which was zero.
 bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress *out);
 
-// Decodes the entries of a row. The caller ends *out, also after CORRUPT.
+// Decodes the entries of a row. The caller deinitializes *out, also after CORRUPT.
 NODISCARD enum status backup_home_entries(const struct backup_row *row, uint32_t home,
                                           struct crdt *out);
 // Returns whether a scanned row holds only the remains of a deleted counter.
@@ -317,16 +317,17 @@ void backup_definition_merge_topics(json_t *definition, const json_t *other);
 // See:        docs/how-to/backup.md "Several clusters"; tests/cluster/backup/backup_store_test.py
 
 // Returns the id of the session's cluster.
-NODISCARD enum status backup_origin_ask(const struct session *session,
-                                        char out[BACKUP_CLUSTER_ID_SIZE], struct err *err);
+NODISCARD enum status backup_origin_fetch(const struct session *session,
+                                          char out[BACKUP_CLUSTER_ID_SIZE], struct err *err);
 bool backup_is_foreign(const struct backup_manifest *backup, const char *cluster_id);
 
 // Returns the id that a backup must have to be chosen: the connected cluster's if several have
 // backups of `keyspace` (NULL = any) and --backup is not given, else "". Reports a failure.
-NODISCARD enum cli_exit backup_origin_required(struct cli *cli, const struct backup_shelf *shelf,
+NODISCARD enum cli_exit backup_origin_required(struct cli *cli,
+                                               const struct backup_inventory *inventory,
                                                const char *keyspace,
                                                char out[BACKUP_CLUSTER_ID_SIZE]);
-bool backup_origin_fits(const struct backup_manifest *backup, const char *required);
+bool backup_origin_matches(const struct backup_manifest *backup, const char *required);
 // Sets the error for when no backup fits.
 enum status backup_origin_ambiguous(struct err *err);
 
@@ -364,30 +365,32 @@ void backup_stale_warn(struct cli *cli, const json_t *part, const char *name);
 #define BACKUP_CLUSTER_PREFIX "cluster."
 
 // Appends the store's cluster backups to an array, the newest first.
-NODISCARD enum status backup_cluster_list(const struct backup_shelf *shelf, json_t *list,
+NODISCARD enum status backup_cluster_list(const struct backup_inventory *inventory, json_t *list,
                                           struct err *err);
 // Likewise. If some cannot be read, none of those is later than *unreadable_until.
-NODISCARD enum status backup_cluster_list_some(const struct backup_shelf *shelf, json_t *list,
-                                               uint64_t *unreadable_until, struct err *err);
+NODISCARD enum status backup_cluster_list_some(const struct backup_inventory *inventory,
+                                               json_t *list, uint64_t *unreadable_until,
+                                               struct err *err);
 NODISCARD enum status backup_cluster_write(struct backup_store *store, const json_t *cluster,
                                            struct err *err);
 bool backup_cluster_is_finished(const json_t *cluster);
 // Returns the finished backup of an item of its "keyspaces", or NULL.
-const struct backup_manifest *backup_cluster_member(const struct backup_shelf *shelf,
+const struct backup_manifest *backup_cluster_member(const struct backup_inventory *inventory,
                                                     const json_t *cluster, const json_t *keyspace);
 // NOT_FOUND, CORRUPT: a member lacks a manifest or an object.
-NODISCARD enum status backup_cluster_check(const struct backup_shelf *shelf, const json_t *cluster,
-                                           struct err *err);
+NODISCARD enum status backup_cluster_check(const struct backup_inventory *inventory,
+                                           const json_t *cluster, struct err *err);
 
 // Removes the cluster backups that the options of `backup prune` let go, and deletes the members of
 // all others from `victims`, an object whose keys are folders. It also spares the backups that
 // an unreadable one may consist of.
-NODISCARD enum status backup_cluster_prune(struct cli *cli, const struct backup_shelf *shelf,
+NODISCARD enum status backup_cluster_prune(struct cli *cli,
+                                           const struct backup_inventory *inventory,
                                            uint64_t age_us, json_t *victims, struct err *err);
 
 // Deletes the backups up to a timestamp from `victims`, since an unreadable one may need them.
-void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shelf, uint64_t until,
-                                const struct err *why, json_t *victims);
+void backup_cluster_spare_older(struct cli *cli, const struct backup_inventory *inventory,
+                                uint64_t until, const struct err *why, json_t *victims);
 
 // --- The keyspaces and homes that a cluster backup lacks because they were unavailable.
 // Invariants: the CLUSTER file lists each under "missing" instead of "keyspaces".
@@ -396,7 +399,7 @@ void backup_cluster_spare_older(struct cli *cli, const struct backup_shelf *shel
 // `until_ns`.
 NODISCARD enum status backup_missing_probe(const struct session *session, uint64_t until_ns,
                                            struct err *err);
-// Moves the keyspace at this place of the cluster backup to the missing ones.
+// Moves the keyspace at this index of the cluster backup to the missing ones.
 void backup_missing_add(json_t *cluster, size_t place, const struct err *why);
 // Adds those of another cluster backup's keyspaces that this one does not list at all.
 void backup_missing_add_unknown(json_t *cluster, const json_t *others);
@@ -406,5 +409,5 @@ json_t *backup_missing_names(const json_t *cluster);
 const char *backup_missing_text(const json_t *cluster, struct buf *out);
 // Warns of the keyspaces that the NULL-terminated members of `restore --all` leave out, and returns
 // a new array of their names. A keyspace counts as restored if any of its homes is.
-json_t *backup_missing_warn(struct cli *cli, const struct backup_shelf *shelf,
+json_t *backup_missing_warn(struct cli *cli, const struct backup_inventory *inventory,
                             const json_t *cluster, const struct backup_manifest *const *members);

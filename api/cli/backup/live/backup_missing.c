@@ -87,12 +87,12 @@ static bool is_of(const struct backup_manifest *backup, const json_t *cluster, u
            strcmp(backup->cluster_id, backup_json_text(cluster, "cluster_id")) == 0;
 }
 
-static void warn(struct cli *cli, const struct backup_shelf *shelf, const json_t *cluster,
+static void warn(struct cli *cli, const struct backup_inventory *inventory, const json_t *cluster,
                  uint32_t keyspace, const char *name) {
     const struct backup_manifest *newest = NULL;
     char time[TEXT_SIZE];
-    for (size_t i = 0; i < shelf->count; i++) {
-        const struct backup_manifest *it = &shelf->items[i];
+    for (size_t i = 0; i < inventory->count; i++) {
+        const struct backup_manifest *it = &inventory->items[i];
         if (it->finished && is_of(it, cluster, keyspace)) { newest = it; }
     }
     if (newest == NULL) {
@@ -108,7 +108,7 @@ static void warn(struct cli *cli, const struct backup_shelf *shelf, const json_t
              name, text_format_timestamp(newest->timestamp, time), newest->id, name);
 }
 
-json_t *backup_missing_warn(struct cli *cli, const struct backup_shelf *shelf,
+json_t *backup_missing_warn(struct cli *cli, const struct backup_inventory *inventory,
                             const json_t *cluster, const struct backup_manifest *const *members) {
     const json_t *missing = json_object_get(cluster, "missing");
     json_t *names = json_array();
@@ -123,7 +123,7 @@ json_t *backup_missing_warn(struct cli *cli, const struct backup_shelf *shelf,
         }
         if (*member != NULL || shard_keyspace_serial(id) == previous) { continue; }
         previous = shard_keyspace_serial(id);
-        warn(cli, shelf, cluster, id, backup_home_base(backup_json_text(it, "name"), name));
+        warn(cli, inventory, cluster, id, backup_home_base(backup_json_text(it, "name"), name));
         (void)json_array_append_new(names, json_string(name));
     }
     return names;

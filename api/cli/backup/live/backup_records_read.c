@@ -8,7 +8,7 @@
 
 struct stored {
     struct backup_source source;  // first
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     const struct backup_manifest *newest;
     const struct backup_manifest *current;  // NULL after the last
     struct backup_manifest view;            // of its records
@@ -27,7 +27,7 @@ static enum status go_to_parent(struct stored *self, struct err *err) {
     const bool needed =
         after.v != 0 && hlc_add_us(after, BACKUP_OUTCOME_KEPT_US).v >= self->newest->timestamp;
     const struct backup_manifest *parent =
-        needed ? backup_shelf_find(self->shelf, child->parent) : NULL;
+        needed ? backup_inventory_find(self->inventory, child->parent) : NULL;
     if (needed && (parent == NULL || parent->timestamp >= child->timestamp)) {
         return err_set(err, STATUS_NOT_FOUND, "backup %s: its parent %s is missing", child->id,
                        child->parent);
@@ -39,7 +39,8 @@ static enum status go_to_parent(struct stored *self, struct err *err) {
 static enum status read_row(struct stored *self, struct backup_row *out, struct err *err) {
     if (self->objects == NULL) {
         self->view = backup_manifest_records(self->current);
-        const enum status st = backup_source_open(self->shelf, &self->view, &self->objects, err);
+        const enum status st =
+            backup_source_open(self->inventory, &self->view, &self->objects, err);
         if (st != STATUS_OK) { return st; }
     }
     ASSERT(self->objects != NULL);
@@ -75,10 +76,11 @@ static void close_stored(struct backup_source *source) {
     mem_free(source);
 }
 
-struct backup_source *backup_records_open(const struct backup_shelf *shelf,
+struct backup_source *backup_records_open(const struct backup_inventory *inventory,
                                           const struct backup_manifest *backup) {
     struct stored *self = mem_alloc(sizeof(*self));
-    *self = (struct stored){{next, rewind_stored, close_stored}, shelf, backup, .current = backup};
+    *self =
+        (struct stored){{next, rewind_stored, close_stored}, inventory, backup, .current = backup};
     return &self->source;
 }
 

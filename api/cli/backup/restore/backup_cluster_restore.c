@@ -16,7 +16,7 @@
 
 struct restoring {
     struct cli *cli;
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     struct session session;
     char origin[BACKUP_CLUSTER_ID_SIZE];  // that the backup must have; empty = any
     uint64_t at;
@@ -33,14 +33,15 @@ struct restoring {
 };
 
 static struct backup_until until_of(const struct restoring *self) {
-    return (struct backup_until){self->cli, self->shelf, self->origin, self->at};
+    return (struct backup_until){self->cli, self->inventory, self->origin, self->at};
 }
 
 // `backup follow --all` writes no cluster backup, so with --until the backup of any keyspace stands
 // for its cluster. Returns the id of the cluster backup that --backup names, or NULL.
 static const char *resolve_backup_option(struct restoring *self) {
     const char *id = args_text(&self->cli->args, "backup");
-    const struct backup_manifest *backup = id != NULL ? backup_shelf_find(self->shelf, id) : NULL;
+    const struct backup_manifest *backup =
+        id != NULL ? backup_inventory_find(self->inventory, id) : NULL;
     if (backup == NULL || backup->cluster_id[0] == '\0' || !args_has(&self->cli->args, "until")) {
         return id;
     }
@@ -55,7 +56,7 @@ static enum status choose(struct restoring *self, uint64_t at) {
     const char *id = resolve_backup_option(self);
     json_t *list = json_array();
     uint64_t unreadable_until = 0;
-    enum status st = backup_cluster_list_some(self->shelf, list, &unreadable_until, &self->err);
+    enum status st = backup_cluster_list_some(self->inventory, list, &unreadable_until, &self->err);
     bool any = false;
     for (size_t i = 0; i < json_array_size(list) && self->cluster == NULL; i++) {
         json_t *it = json_array_get(list, i);
@@ -103,10 +104,10 @@ static enum status find_members(struct restoring *self) {
         mem_alloc_array(json_array_size(keyspaces) + 1, sizeof(struct backup_manifest *));
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         self->members[i] =
-            backup_cluster_member(self->shelf, self->cluster, json_array_get(keyspaces, i));
+            backup_cluster_member(self->inventory, self->cluster, json_array_get(keyspaces, i));
     }
-    self->missing = backup_missing_warn(self->cli, self->shelf, self->cluster, self->members);
-    return backup_cluster_check(self->shelf, self->cluster, &self->err);
+    self->missing = backup_missing_warn(self->cli, self->inventory, self->cluster, self->members);
+    return backup_cluster_check(self->inventory, self->cluster, &self->err);
 }
 
 static uint64_t time_of(const struct restoring *self, const struct backup_manifest *member) {
@@ -219,13 +220,13 @@ static enum cli_exit restore_member(struct restoring *self, size_t index,
                  name, text_format_timestamp(at, (char[TEXT_SIZE]){0}));
         (void)json_array_append_new(self->incomplete, json_string(name));
     }
-    if (cli->format == CLI_TABLE) { return restore(cli, self->shelf, backup, at); }
+    if (cli->format == CLI_TABLE) { return restore(cli, self->inventory, backup, at); }
     char *text = NULL;
     size_t size = 0;
     FILE *out = cli->out;
     cli->out = open_memstream(&text, &size);
     if (cli->out == NULL) { FATAL("out of memory"); }
-    const enum cli_exit exit = restore(cli, self->shelf, backup, at);
+    const enum cli_exit exit = restore(cli, self->inventory, backup, at);
     (void)fclose(cli->out);
     cli->out = out;
     (void)json_array_append_new(json_object_get(self->report, "keyspaces"),
@@ -262,7 +263,7 @@ static enum status restore_settings(struct restoring *self) {
 static enum status restore_grants(struct restoring *self) {
     const json_t *grants = json_object_get(self->cluster, "grants");
     char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
-    enum status st = backup_origin_ask(&self->session, cluster_id, &self->err);
+    enum status st = backup_origin_fetch(&self->session, cluster_id, &self->err);
     self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
     if (st == STATUS_OK && self->is_own) {
         st = backup_grants_warn(self->cli, &self->session, grants, &self->err);
@@ -295,8 +296,9 @@ static const json_t *newer_of(const json_t *best, const json_t *other) {
 
 // A key stays lost when the data goes back in time, so this takes the cluster's newest list.
 static json_t *newest_revocations(const struct restoring *self) {
-    const struct backup_history history = {
-        self->shelf->store, backup_json_text(self->cluster, "cluster_id"), BACKUP_HISTORY_ACCESS};
+    const struct backup_history history = {self->inventory->store,
+                                           backup_json_text(self->cluster, "cluster_id"),
+                                           BACKUP_HISTORY_ACCESS};
     struct backup_snapshots snapshots;
     struct err err;
     json_t *list = json_array();
@@ -305,7 +307,7 @@ static json_t *newest_revocations(const struct restoring *self) {
         is_complete = false;
         err = snapshots.unreadable;
     }
-    if (backup_cluster_list(self->shelf, list, &err) != STATUS_OK || !is_complete) {
+    if (backup_cluster_list(self->inventory, list, &err) != STATUS_OK || !is_complete) {
         cli_warn_always(self->cli, "warning: certificate revocations may be missed: %s",
                         err.message);
     }
@@ -377,17 +379,17 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     return lacking > 0 ? CLI_PARTIAL : CLI_OK;
 }
 
-enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
-                                     backup_cluster_restore_fn restore) {
-    struct restoring self = {.cli = cli, .shelf = shelf, .at = at};
-    enum cli_exit exit = backup_origin_required(cli, shelf, NULL, self.origin);
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_inventory *inventory,
+                                     uint64_t at, backup_cluster_restore_fn restore) {
+    struct restoring self = {.cli = cli, .inventory = inventory, .at = at};
+    enum cli_exit exit = backup_origin_required(cli, inventory, NULL, self.origin);
     if (exit == CLI_OK) { exit = session_open(cli, &(struct session_options){0}, &self.session); }
     if (exit != CLI_OK) { return exit; }
     enum status st = choose(&self, at);
     self.incomplete = json_array();
     if (st == STATUS_OK) { st = find_members(&self); }
     if (st == STATUS_OK) {
-        backup_home_group(shelf, self.members, args_has(&cli->args, "until") ? at : 0);
+        backup_home_group(inventory, self.members, args_has(&cli->args, "until") ? at : 0);
     }
     if (st == STATUS_OK) { st = check_target(&self); }
     const char *hint =

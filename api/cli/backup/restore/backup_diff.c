@@ -56,7 +56,7 @@ enum status backup_diff_list(struct backup_diff *self, struct backup_keys *out, 
 struct pass {
     struct backup_diff *diff;
     struct pipeline *pipeline;
-    struct backup_pace pace;
+    struct backup_throttle throttle;
 };
 
 static bool is_gone(const struct backup_row *row, uint64_t now) {
@@ -77,14 +77,14 @@ static bool write_row(void *ctx, const struct backup_row *from, const struct bac
     const struct pipeline_row put = {from->key, from->value, .type = from->type,
                                      .lifetime = {LIFETIME_UNTIL, from->expires_at}};
     diff->changed++;
-    backup_pace(&self->pace, from);
+    backup_throttle(&self->throttle, from);
     return pipeline_put(self->pipeline, removes ? &removal : &put);
 }
 
 static enum status write_pass(struct backup_diff *self, struct err *err) {
     const struct pipeline_options options = {
         .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->rate != 0};
-    struct pass pass = {self, .pace = {.rate = self->rate}};
+    struct pass pass = {self, .throttle = {.rate = self->rate}};
     struct pipeline_failure failure;
     enum status st = bulk_create(self->cli, self->to, options, &pass.pipeline, err);
     if (st != STATUS_OK) { return st; }

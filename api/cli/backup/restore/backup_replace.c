@@ -33,7 +33,7 @@ struct side {
 
 struct run {
     struct cli *cli;
-    const struct backup_restore *order;
+    const struct backup_restore *spec;
     struct backup_staging restore;
     uint64_t number;
     struct side target;
@@ -148,7 +148,7 @@ static enum status list_keys(struct run *self) {
 static enum status fence_target(struct run *self) {
     cli_note(self->cli,
              "fencing %s; if interrupted, run: lightcone backup restore --into %s --resume",
-             self->order->into, self->order->into);
+             self->spec->into, self->spec->into);
     const enum status st = send_action(self, &self->target, ACTION(FENCE));
     if (st != STATUS_OK) { return st; }
     const uint64_t frozen = self->target.fence.frozen;
@@ -187,7 +187,7 @@ static enum status write_staged_rows(struct run *self) {
 
 static enum status decide(struct run *self) {
     enum status st = STATUS_OK;
-    if (!self->order->abort) {
+    if (!self->spec->abort) {
         st = write_staged_rows(self);
         return st == STATUS_OK ? send_action(self, &self->target, ACTION(DECIDE)) : st;
     }
@@ -203,14 +203,14 @@ static void warn_of_ttl(const struct run *self) {
     cli_warn(self->cli,
              "warning: the keyspace's TTL changes from %s to %s, and undoing the restore does not "
              "change it back; to revert it, run: lightcone keyspace alter %s --ttl %s",
-             old, lifetime_format_ttl(self->restore.plan.ttl_ms, texts[1]), self->order->into, old);
+             old, lifetime_format_ttl(self->restore.plan.ttl_ms, texts[1]), self->spec->into, old);
 }
 
 static enum status apply_settings(struct run *self) {
     const struct backup_plan *plan = &self->restore.plan;
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     Lightcone__V1__Policy policy = LIGHTCONE__V1__POLICY__INIT;
-    request.keyspace = (char *)self->order->into;
+    request.keyspace = (char *)self->spec->into;
     policy.voters = plan->replicas;
     if (plan->replicas != 0) { request.policy = &policy; }
     if (plan->pinned != plan->target && (plan->retention_ms != self->settings.retention_ms ||
@@ -231,11 +231,11 @@ static enum status apply_settings(struct run *self) {
 
 static enum status adjust_outbox(struct run *self) {
     const bool keeps = plans(self, BACKUP_PLAN_KEEP_EFFECTS);
-    struct backup_effects undone = {.keyspace = self->order->into,
+    struct backup_effects undone = {.keyspace = self->spec->into,
                                     .after = self->restore.plan.timestamp,
                                     .until = keeps ? 0 : self->target.fence.frozen,
                                     .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BURY};
-    struct backup_effects redone = {.keyspace = self->order->into,
+    struct backup_effects redone = {.keyspace = self->spec->into,
                                     .until = self->restore.plan.timestamp,
                                     .amendment = LIGHTCONE__V1__AMENDMENT__AMENDMENT_BACK};
     enum status st = backup_effects_amend(&self->target.session, &undone, &self->err);
@@ -268,7 +268,7 @@ static enum status overwrite(struct run *self) {
     const Lightcone__V1__KeyspaceFenceResponse *fence = &self->target.fence;
     const bool begun = fence->restore == shard_restore_id(self->restore.id);
     enum status st = backup_describe(&self->target.session, &self->settings, &self->err);
-    if (st == STATUS_OK && !begun && !self->order->abort && !self->order->ignore_policy &&
+    if (st == STATUS_OK && !begun && !self->spec->abort && !self->spec->ignore_policy &&
         !plans(self, BACKUP_PLAN_IGNORE_POLICY)) {
         st = backup_staging_check_policy(&self->staging.session, self->settings.definition,
                                          &self->err);
@@ -299,7 +299,7 @@ static enum status close_staging(struct run *self) {
                  "warning: the previous rows are older than the retention: no copy is kept");
         return send_action(self, &self->staging, ACTION(ABORT));
     }
-    if (st == STATUS_OK) { st = write_previous_rows(self, &self->staging, self->order->rate); }
+    if (st == STATUS_OK) { st = write_previous_rows(self, &self->staging, self->spec->rate); }
     if (st == STATUS_OK) { st = backup_effects_amend(&self->staging.session, &staged, &self->err); }
     return st == STATUS_OK ? send_action(self, &self->staging, ACTION(FINISH)) : st;
 }
@@ -320,7 +320,7 @@ static enum status clean_up(struct run *self) {
     if (is_copy) { st = retain_floor(&self->staging.session, &self->err); }
     if (st != STATUS_OK) { return st; }
     return backup_staging_delete(&self->staging.session, &self->restore,
-                                 is_copy ? self->order->into : "", &self->err);
+                                 is_copy ? self->spec->into : "", &self->err);
 }
 
 // --- The run
@@ -342,32 +342,32 @@ static enum cli_exit conclude(struct run *self) {
     self->report.aborted = !is_finished(self);
     if (is_superseded(self)) {
         surprise = "a later restore has superseded this one; its staging keyspace is now deleted";
-    } else if (self->report.aborted != self->order->abort) {
-        surprise = self->order->abort ? "it was too late to abort: the restore is now complete"
-                                      : "the restore had been aborted; the abort is now complete";
+    } else if (self->report.aborted != self->spec->abort) {
+        surprise = self->spec->abort ? "it was too late to abort: the restore is now complete"
+                                     : "the restore had been aborted; the abort is now complete";
     }
     if (surprise != NULL) {
         return cli_fail_text(self->cli, STATUS_FAILED_PRECONDITION, surprise, NULL);
     }
-    backup_report_print(self->cli, self->order, &self->restore.plan, &self->report);
+    backup_report_print(self->cli, self->spec, &self->restore.plan, &self->report);
     return CLI_OK;
 }
 
-enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *spec,
                              const struct session *target, const struct backup_staging *staging) {
     struct run self = {cli,
-                       order,
+                       spec,
                        *staging,
                        .target.session = *target,
                        .staging.session = *target,
                        .snapshot.pin = hash64_u64(staging->id) | 1,
-                       .report = {.in_place = true, .other_homes = order->other_homes}};
+                       .report = {.in_place = true, .other_homes = spec->other_homes}};
     self.staging.session.keyspace = staging->id;
     self.restore.sealed = true;  // by the first step
     const enum cli_exit exit =
         run_phases(&self) == STATUS_OK
             ? conclude(&self)
-            : backup_replace_fail(cli, order, target, &self.restore, &self.err);
+            : backup_replace_fail(cli, spec, target, &self.restore, &self.err);
     lc_watch_close(self.watch);
     backup_keys_set_all(&self.keys);
     backup_locks_reset(&self.report.locks);

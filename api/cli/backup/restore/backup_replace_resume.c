@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides what an order does about an earlier restore of its keyspace.
+// Decides what a spec does about an earlier restore of its keyspace.
 #include "api/cli/backup/homes/backup_homes.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/restore/backup_restore.h"
@@ -33,13 +33,13 @@ static enum state state_of(const struct session *target, const char *into,
     return ours && finishes ? FINISHED : ENDED;
 }
 
-enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *spec,
                                   const struct session *target,
                                   const struct backup_staging *staging, const struct err *err) {
     const enum state state =
         backup_is_unavailable(err->status) || err->status == STATUS_UNKNOWN_OUTCOME
             ? RESUMABLE
-            : state_of(target, order->into, staging);
+            : state_of(target, spec->into, staging);
     if (state == FINISHED || state == ENDED) {
         const char *message =
             state == FINISHED
@@ -47,78 +47,78 @@ enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *
                 : "another process has ended this restore, or deleted its staging keyspace";
         return cli_fail_text(cli, err->status, message, NULL);
     }
-    if (state == RESUMABLE && !staging->sealed) { return backup_report_failure(cli, order, err); }
+    if (state == RESUMABLE && !staging->sealed) { return backup_report_failure(cli, spec, err); }
     struct buf hint;
     buf_init(&hint, TEXT_BUF_MAX);
     if (state == RESUMABLE) {
-        text_addf(&hint, "lightcone backup restore --into %s --resume; ", order->into);
+        text_addf(&hint, "lightcone backup restore --into %s --resume; ", spec->into);
     }
-    text_addf(&hint, "lightcone backup restore --into %s --abort", order->into);
+    text_addf(&hint, "lightcone backup restore --into %s --abort", spec->into);
     const enum cli_exit exit = cli_fail_err(cli, err, text_string(&hint));
     buf_deinit(&hint);
     return exit;
 }
 
 // Plans to discard a staging keyspace that is not sealed, and to release the pin of --from live.
-static void abandon(const struct backup_restore *order, const struct session *target,
+static void abandon(const struct backup_restore *spec, const struct session *target,
                     struct backup_staging *staging) {
-    const struct backup_live_pin pin = backup_staging_find_pin(target, order->into, staging);
+    const struct backup_live_pin pin = backup_staging_find_pin(target, spec->into, staging);
     staging->plan = (struct backup_plan){pin.id, target->keyspace, pin.keyspace,
                                          .flags = BACKUP_PLAN_ABANDONED};
 }
 
-static enum status check(const struct backup_restore *order, uint64_t timestamp,
+static enum status check(const struct backup_restore *spec, uint64_t timestamp,
                          const struct backup_plan *plan, struct err *err) {
     char text[TEXT_SIZE];
-    if (!order->resume || (timestamp != 0 && timestamp != plan->timestamp)) {
+    if (!spec->resume || (timestamp != 0 && timestamp != plan->timestamp)) {
         return err_set(err, STATUS_ALREADY_EXISTS, "the restore of %.63s to %s is unfinished",
-                       order->into, text_format_timestamp(plan->timestamp, text));
+                       spec->into, text_format_timestamp(plan->timestamp, text));
     }
-    if (order->of != NULL && backup_staging_source(order->of) != plan->source) {
+    if (spec->of != NULL && backup_staging_source(spec->of) != plan->source) {
         return err_set(err, STATUS_ALREADY_EXISTS,
-                       "a restore of %.63s from another source is unfinished", order->into);
+                       "a restore of %.63s from another source is unfinished", spec->into);
     }
-    if ((order->include_locks && (plan->flags & BACKUP_PLAN_INCLUDE_LOCKS) == 0) ||
-        (order->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
-        (order->replicas != 0 && order->replicas != plan->replicas)) {
+    if ((spec->include_locks && (plan->flags & BACKUP_PLAN_INCLUDE_LOCKS) == 0) ||
+        (spec->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
+        (spec->replicas != 0 && spec->replicas != plan->replicas)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "--include-locks, --effects and --replicas cannot change during a restore");
     }
     return STATUS_OK;
 }
 
-static enum cli_exit take_over(struct cli *cli, const struct backup_restore *order,
+static enum cli_exit take_over(struct cli *cli, const struct backup_restore *spec,
                                uint64_t timestamp, const struct session *target,
                                struct backup_staging *staging) {
     struct err err = {0};
     if (staging->id == 0 || shard_is_home(staging->id)) {
-        return backup_home_abort(cli, order, target, staging);
+        return backup_home_abort(cli, spec, target, staging);
     }
-    if (!staging->sealed) { abandon(order, target, staging); }
-    if (!order->abort && check(order, timestamp, &staging->plan, &err) != STATUS_OK) {
-        return backup_replace_fail(cli, order, target, staging, &err);
+    if (!staging->sealed) { abandon(spec, target, staging); }
+    if (!spec->abort && check(spec, timestamp, &staging->plan, &err) != STATUS_OK) {
+        return backup_replace_fail(cli, spec, target, staging, &err);
     }
-    return backup_replace(cli, order, target, staging);
+    return backup_replace(cli, spec, target, staging);
 }
 
-bool backup_replace_take_over(struct cli *cli, const struct backup_restore *order,
+bool backup_replace_take_over(struct cli *cli, const struct backup_restore *spec,
                               uint64_t timestamp, enum cli_exit *out_exit) {
     struct backup_staging staging = {0};
     struct session target;
     struct err err = {0};
-    if (!order->abort && (!order->replace || order->swap)) { return false; }
+    if (!spec->abort && (!spec->replace || spec->swap)) { return false; }
     *out_exit = session_open(cli, &(struct session_options){.raw = true}, &target);
     if (*out_exit != CLI_OK) { return true; }
-    target.notice = &(struct session_notice){cli, order->into, .advice = BACKUP_RESTORE_LOST_SHARD};
-    enum status st = backup_keyspace_id(&target, order->into, &target.keyspace, &err);
-    if (st == STATUS_OK) { st = backup_staging_find(&target, order->into, &staging, &err); }
+    target.notice = &(struct session_notice){cli, spec->into, .advice = BACKUP_RESTORE_LOST_SHARD};
+    enum status st = backup_keyspace_id(&target, spec->into, &target.keyspace, &err);
+    if (st == STATUS_OK) { st = backup_staging_find(&target, spec->into, &staging, &err); }
     target.notice = NULL;
-    const bool handled = st != STATUS_OK || staging.sealed || order->abort;
+    const bool handled = st != STATUS_OK || staging.sealed || spec->abort;
     if (st != STATUS_OK) {
         *out_exit =
             cli_fail_err(cli, &err, backup_is_unavailable(st) ? BACKUP_RESTORE_LOST_SHARD : NULL);
     } else if (handled) {
-        *out_exit = take_over(cli, order, timestamp, &target, &staging);
+        *out_exit = take_over(cli, spec, timestamp, &target, &staging);
     }
     session_close(&target);
     return handled;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rows go into a keyspace with a name of its own, which no client uses and which follows from
-// the order. So a restore that broke off is found again, and keeps nothing else: it compares what
+// the spec. So a restore that broke off is found again, and keeps nothing else: it compares what
 // is there with the source, and writes from the first row that differs.
 //
 // Only the cluster's timestamps tell that a row has ended; this machine's clock may be wrong.
@@ -30,9 +30,9 @@ struct backup_mode {
     bool records;
 };
 
-static const char *conflict_of(const struct backup_restore *order, uint32_t target, bool to_homes) {
-    const bool records = shard_has_records(order->of->keyspace_id);
-    if (to_homes && (records || order->strict || shard_is_strict(target))) {
+static const char *conflict_of(const struct backup_restore *spec, uint32_t target, bool to_homes) {
+    const bool records = shard_has_records(spec->of->keyspace_id);
+    if (to_homes && (records || spec->strict || shard_is_strict(target))) {
         return "a strict or etcd keyspace cannot be active-active; restore under a new "
                "name, without --homes";
     }
@@ -40,8 +40,8 @@ static const char *conflict_of(const struct backup_restore *order, uint32_t targ
         return "the target is an etcd keyspace, but the source is not; restore under a "
                "new name, then copy the rows with `kv export` and `kv import`";
     }
-    if (target != 0 && !order->swap &&
-        (records != shard_has_records(target) || (order->strict && !shard_is_strict(target)))) {
+    if (target != 0 && !spec->swap &&
+        (records != shard_has_records(target) || (spec->strict && !shard_is_strict(target)))) {
         return "a keyspace cannot become a strict or etcd keyspace in place; add --swap, "
                "or restore under a new name";
     }
@@ -50,19 +50,19 @@ static const char *conflict_of(const struct backup_restore *order, uint32_t targ
 
 // The session's keyspace is the one to replace, or 0. `to_homes` means that the result is to be
 // active-active. Fails with FAILED_PRECONDITION if no mode fits.
-static enum status choose_mode(const struct backup_restore *order, const struct session *target,
+static enum status choose_mode(const struct backup_restore *spec, const struct session *target,
                                bool to_homes, struct backup_mode *out, struct err *err) {
-    const char *conflict = conflict_of(order, target->keyspace, to_homes);
+    const char *conflict = conflict_of(spec, target->keyspace, to_homes);
     if (conflict != NULL) { return err_set(err, STATUS_FAILED_PRECONDITION, "%s", conflict); }
-    const bool follows_source = !to_homes && (target->keyspace == 0 || order->swap);
-    const bool strict = order->strict || shard_is_strict(target->keyspace) ||
-                        (follows_source && shard_is_strict(order->of->keyspace_id));
+    const bool follows_source = !to_homes && (target->keyspace == 0 || spec->swap);
+    const bool strict = spec->strict || shard_is_strict(target->keyspace) ||
+                        (follows_source && shard_is_strict(spec->of->keyspace_id));
     if (strict && target->cluster_version < CLUSTER_VERSION_STRICT) {
         return err_set(
             err, STATUS_FAILED_PRECONDITION,
             "a strict keyspace requires cluster version 12: run `lightcone cluster upgrade`");
     }
-    *out = (struct backup_mode){strict, shard_has_records(order->of->keyspace_id)};
+    *out = (struct backup_mode){strict, shard_has_records(spec->of->keyspace_id)};
     return STATUS_OK;
 }
 
@@ -70,7 +70,7 @@ enum { OUTSTANDING = 8192, RETRY_MS = 120000 };
 
 struct restoring {
     struct cli *cli;
-    const struct backup_restore *order;
+    const struct backup_restore *spec;
     struct session session;           // of the keyspace that is filled
     struct session target;            // the same client; keyspace 0 = none has the name
     struct backup_manifest replaced;  // describes the target
@@ -91,23 +91,23 @@ struct restoring {
 // --- The keyspace
 
 static const json_t *placement(const struct restoring *self) {
-    if (self->order->ignore_policy) { return NULL; }
-    return self->target.keyspace != 0 ? self->replaced.definition : self->order->of->definition;
+    if (self->spec->ignore_policy) { return NULL; }
+    return self->target.keyspace != 0 ? self->replaced.definition : self->spec->of->definition;
 }
 
 static enum status create(struct restoring *self) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
     request.name = self->name;
-    request.replicas = self->order->replicas;
+    request.replicas = self->spec->replicas;
     request.strict = self->mode.strict;
     request.etcd = self->mode.records;
     Lightcone__V1__KeyspaceOptions options;
     if (self->target.keyspace == 0) {
         request.options =
-            backup_definition_provenance(&self->session, self->order->of->definition, &options);
+            backup_definition_provenance(&self->session, self->spec->of->definition, &options);
     }
-    request.splits = mem_alloc_array(self->order->of->cut_count + 1, sizeof(*request.splits));
-    request.n_splits = backup_staging_cuts(self->order->of, 1, request.splits);
+    request.splits = mem_alloc_array(self->spec->of->cut_count + 1, sizeof(*request.splits));
+    request.n_splits = backup_staging_split_keys(self->spec->of, 1, request.splits);
     const enum status st =
         backup_definition_create(self->cli, &self->session, placement(self), request, &self->err);
     mem_free(request.splits);
@@ -115,7 +115,7 @@ static enum status create(struct restoring *self) {
 }
 
 static enum status check_name(struct restoring *self) {
-    const char *into = self->order->into;
+    const char *into = self->spec->into;
     if (strchr(into, '@') != NULL) {
         return err_set(
             &self->err, STATUS_INVALID_ARGUMENT,
@@ -132,7 +132,7 @@ static enum status check_name(struct restoring *self) {
                        "this requires cluster version 8: run `lightcone cluster upgrade`");
     }
     if (self->session.cluster_version < CLUSTER_VERSION_EXPIRY &&
-        backup_manifest_has_ends(self->order->of)) {
+        backup_manifest_has_ends(self->spec->of)) {
         return err_set(
             &self->err, STATUS_FAILED_PRECONDITION,
             "the backup contains expiring keys, which require cluster version 10: run `lightcone "
@@ -174,27 +174,27 @@ static enum status check_residency(const struct backup_manifest *source,
 
 // If the source itself stays in place, its outbox and outcomes are newer than the saved ones.
 static bool imports_records(const struct restoring *self) {
-    return self->order->records != NULL && (self->foreign || !self->in_place);
+    return self->spec->records != NULL && (self->foreign || !self->in_place);
 }
 
 // This comes before the target changes, because the process may not see the end of the restore.
 static void warn_of_outbox(const struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    if (order->swap) {
+    const struct backup_restore *spec = self->spec;
+    if (spec->swap) {
         cli_warn(
             self->cli,
             "warning: a swap does not carry over the pending messages, outcomes and locks of %s; "
             "to recover them, run within a day: lightcone keyspace restore %s --name NAME",
-            order->into, order->into);
+            spec->into, spec->into);
     } else if (!self->in_place) {
         cli_warn(
             self->cli,
             "warning: below cluster version 11, --replace swaps keyspaces: outcomes, messages and "
             "locks are not carried over, and commits in flight may be lost");
     }
-    if (imports_records(self) && order->shelf != NULL &&
+    if (imports_records(self) && spec->inventory != NULL &&
         self->session.cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS &&
-        json_array_size(json_object_get(order->of->definition, "topics")) > 0) {
+        json_array_size(json_object_get(spec->of->definition, "topics")) > 0) {
         cli_warn(self->cli,
                  "warning: the backup's pending messages are restored under their original IDs, "
                  "even if they have been delivered since; --rows-only omits them and the outcomes");
@@ -202,24 +202,24 @@ static void warn_of_outbox(const struct restoring *self) {
 }
 
 static enum status find_target(struct restoring *self) {
-    const struct backup_restore *order = self->order;
+    const struct backup_restore *spec = self->spec;
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     self->target = self->session;
     enum status st =
-        backup_keyspace_id(&self->session, order->into, &self->target.keyspace, &self->err);
+        backup_keyspace_id(&self->session, spec->into, &self->target.keyspace, &self->err);
     if (st != STATUS_OK || self->target.keyspace == 0) { return st; }
-    if (!order->replace) {
+    if (!spec->replace) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
-                       "keyspace %s exists: choose another name, or use --replace", order->into);
+                       "keyspace %s exists: choose another name, or use --replace", spec->into);
     }
     st = backup_describe(&self->target, &self->replaced, &self->err);
-    if (st == STATUS_OK) { st = backup_origin_ask(&self->target, cluster_id, &self->err); }
+    if (st == STATUS_OK) { st = backup_origin_fetch(&self->target, cluster_id, &self->err); }
     if (st != STATUS_OK) { return st; }
-    self->in_place = !order->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
+    self->in_place = !spec->swap && self->session.cluster_version >= CLUSTER_VERSION_FENCE;
     self->foreign =
-        order->of->keyspace_id != self->target.keyspace || backup_is_foreign(order->of, cluster_id);
-    if (self->foreign && !order->ignore_policy) {
-        st = check_residency(order->of, &self->replaced, &self->err);
+        spec->of->keyspace_id != self->target.keyspace || backup_is_foreign(spec->of, cluster_id);
+    if (self->foreign && !spec->ignore_policy) {
+        st = check_residency(spec->of, &self->replaced, &self->err);
         if (st != STATUS_OK) { return st; }
     }
     warn_of_outbox(self);
@@ -227,14 +227,14 @@ static enum status find_target(struct restoring *self) {
 }
 
 static enum status choose_kind(struct restoring *self, struct backup_homes *out_regions) {
-    const struct backup_restore *order = self->order;
+    const struct backup_restore *spec = self->spec;
     struct session target = self->session;
-    enum status st = backup_home_regions(self->cli, &self->session, order, out_regions, &self->err);
-    if (st == STATUS_OK && order->replace) {
-        st = backup_keyspace_id(&self->session, order->into, &target.keyspace, &self->err);
+    enum status st = backup_home_regions(self->cli, &self->session, spec, out_regions, &self->err);
+    if (st == STATUS_OK && spec->replace) {
+        st = backup_keyspace_id(&self->session, spec->into, &target.keyspace, &self->err);
     }
     if (st != STATUS_OK) { return st; }
-    return choose_mode(order, &target, out_regions->count > 0, &self->mode, &self->err);
+    return choose_mode(spec, &target, out_regions->count > 0, &self->mode, &self->err);
 }
 
 // A resumed restore stays strict if its first run had --strict.
@@ -248,13 +248,13 @@ static bool has_mode(const struct restoring *self) {
 }
 
 static enum status open_keyspace(struct restoring *self) {
-    backup_staging_name(self->order, self->name);
+    backup_staging_name(self->spec, self->name);
     enum status st = create(self);
     const bool existed = st == STATUS_ALREADY_EXISTS;
     if (st != STATUS_OK && !existed) { return st; }
     st = lc_keyspace(self->session.client, self->name, &self->session.keyspace, &self->err);
     if (st != STATUS_OK) { return st; }
-    if (existed && !self->order->resume) {
+    if (existed && !self->spec->resume) {
         return err_set(&self->err, STATUS_ALREADY_EXISTS,
                        "this restore was already started: use --resume, or delete keyspace %s",
                        self->name);
@@ -293,7 +293,7 @@ static enum status step(struct restoring *self) {
     self->ending += self->row.expires_at != 0;
     enum status st = STATUS_OK;
     do {
-        st = self->order->rows->next(self->order->rows, &self->row, &self->err);
+        st = self->spec->rows->next(self->spec->rows, &self->row, &self->err);
     } while (st == STATUS_OK &&
              (self->row.gone ||
               (!self->in_place &&
@@ -358,25 +358,26 @@ static enum status pass_what_is_there(struct restoring *self) {
 }
 
 // Returns false when the pipeline has failed.
-static bool put(struct restoring *self, struct pipeline *pipeline, struct backup_pace *pace) {
+static bool put(struct restoring *self, struct pipeline *pipeline,
+                struct backup_throttle *throttle) {
     const struct backup_row *row = &self->row;
     // The keyspace gets its ttl with its name, or else before it is sealed.
     const struct lifetime end = {row->expires_at != 0 || self->in_place ? LIFETIME_UNTIL
                                                                         : LIFETIME_DEFAULT,
                                  row->expires_at};
     if (has_ended(self)) { return true; }
-    backup_pace(pace, row);
+    backup_throttle(throttle, row);
     return pipeline_put(
         pipeline, &(struct pipeline_row){row->key, row->value, .type = row->type, .lifetime = end});
 }
 
 static enum status write_rest(struct restoring *self, struct pipeline *pipeline) {
-    struct backup_pace pace = {.rate = self->order->rate};
+    struct backup_throttle throttle = {.rate = self->spec->rate};
     struct progress progress;
     enum status st = STATUS_OK;
     progress_init(&progress, self->cli, "rows");
-    while (st == STATUS_OK && self->row.key.size > 0 && put(self, pipeline, &pace)) {
-        const uint64_t all = self->order->of->state.rows;
+    while (st == STATUS_OK && self->row.key.size > 0 && put(self, pipeline, &throttle)) {
+        const uint64_t all = self->spec->of->state.rows;
         progress_show(&progress, self->written.rows,
                       all > 0 ? (uint32_t)(self->written.rows * 1000 / all) : 0);
         st = step(self);
@@ -396,7 +397,7 @@ static enum status read_back(struct restoring *self) {
     enum status st = STATUS_OK;
     bool equal = false;
     if (self->ending > 0) {
-        self->order->rows->rewind(self->order->rows);
+        self->spec->rows->rewind(self->spec->rows);
         digest_init(&self->written);
         backup_locks_reset(&self->report.locks);
         self->ending = self->ended = 0;
@@ -424,42 +425,41 @@ static enum status merge_homes(struct restoring *self) {
 
 // A keyspace that is replaced keeps its own grants and topic settings.
 static enum status add_contents(struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    backup_stale_warn(self->cli, order->of->definition, order->of->keyspace);
+    const struct backup_restore *spec = self->spec;
+    backup_stale_warn(self->cli, spec->of->definition, spec->of->keyspace);
     enum status st =
-        backup_definition_add_topics(&self->session, order->of->definition, true, &self->err);
+        backup_definition_add_topics(&self->session, spec->of->definition, true, &self->err);
     if (st == STATUS_OK) {
         st = backup_definition_add_topics(&self->session, self->replaced.definition, true,
                                           &self->err);
     }
-    if (st == STATUS_OK && order->all_homes) {
+    if (st == STATUS_OK && spec->all_homes) {
         st = merge_homes(self);
     } else if (st == STATUS_OK && imports_records(self)) {
-        st =
-            backup_records_import(self->cli, &self->session, order->of, order->records, &self->err);
+        st = backup_records_import(self->cli, &self->session, spec->of, spec->records, &self->err);
     }
     if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
-    return backup_definition_add_grants(&self->session, order->of->definition, &self->err);
+    return backup_definition_add_grants(&self->session, spec->of->definition, &self->err);
 }
 
 // Tells whether the keyspace has its name, though the answer that says so was lost.
 static bool has_name(struct restoring *self) {
     uint32_t id = 0;
     struct err err;
-    return backup_keyspace_id(&self->session, self->order->into, &id, &err) == STATUS_OK &&
+    return backup_keyspace_id(&self->session, self->spec->into, &id, &err) == STATUS_OK &&
            id == self->session.keyspace;
 }
 
 // In place, the keyspace ends as the copy of the replaced rows, so it gets their settings.
 static enum status give_settings_and_name(struct restoring *self) {
     ARENA_SCOPE;
-    const struct backup_manifest *settings = self->in_place ? &self->replaced : self->order->of;
+    const struct backup_manifest *settings = self->in_place ? &self->replaced : self->spec->of;
     char by[OPERATION_BY_SIZE];
     Lightcone__V1__KeyspaceAlterRequest request = LIGHTCONE__V1__KEYSPACE_ALTER_REQUEST__INIT;
     operation_name_operator(by);
     request.keyspace = self->name;
     if (!self->in_place) {
-        request.name = (char *)self->order->into;
+        request.name = (char *)self->spec->into;
         request.replace = self->target.keyspace != 0;
     }
     request.by = by;
@@ -480,52 +480,52 @@ static enum status give_settings_and_name(struct restoring *self) {
 }
 
 static struct backup_plan plan_of(const struct restoring *self) {
-    const struct backup_restore *order = self->order;
-    const struct backup_manifest *of = order->of;
-    return (struct backup_plan){
-        .timestamp = of->timestamp,
-        .target = self->target.keyspace,
-        .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
-        .flags = (uint8_t)(order->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
-                           order->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
-                           self->foreign * BACKUP_PLAN_FOREIGN +
-                           order->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
-                           order->all * BACKUP_PLAN_ALL + order->latest * BACKUP_PLAN_LATEST),
-        .replicas = (uint8_t)order->replicas,
-        .retention_ms = of->retention_ms,
-        .ttl_ms = of->ttl_ms,
-        .rows = self->written.rows,
-        .rows_expired = self->ended,
-        .bytes = self->written.bytes,
-        .source = backup_staging_source(of)};
+    const struct backup_restore *spec = self->spec;
+    const struct backup_manifest *of = spec->of;
+    return (struct backup_plan){.timestamp = of->timestamp,
+                                .target = self->target.keyspace,
+                                .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
+                                .flags = (uint8_t)(spec->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
+                                                   spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                                                   self->foreign * BACKUP_PLAN_FOREIGN +
+                                                   spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
+                                                   spec->all * BACKUP_PLAN_ALL +
+                                                   spec->latest * BACKUP_PLAN_LATEST),
+                                .replicas = (uint8_t)spec->replicas,
+                                .retention_ms = of->retention_ms,
+                                .ttl_ms = of->ttl_ms,
+                                .rows = self->written.rows,
+                                .rows_expired = self->ended,
+                                .bytes = self->written.bytes,
+                                .source = backup_staging_source(of)};
 }
 
 static enum cli_exit restore(struct restoring *self) {
     const struct pipeline_options options = {
-        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->order->rate != 0};
+        .outstanding_max = OUTSTANDING, .retry_ms = RETRY_MS, .yields = self->spec->rate != 0};
     struct pipeline *pipeline = NULL;
     struct backup_homes regions = {0};
     enum status st = check_name(self);
     if (st == STATUS_OK) { st = choose_kind(self, &regions); }
-    if (st == STATUS_OK && (regions.count > 0 || self->order->all_homes)) {
-        st = backup_home_peers_open(self->cli, &self->session, self->order, &self->peers,
-                                    &self->err);
-        self->order = &self->peers->order;
+    if (st == STATUS_OK && (regions.count > 0 || self->spec->all_homes)) {
+        st =
+            backup_home_peers_open(self->cli, &self->session, self->spec, &self->peers, &self->err);
+        self->spec = &self->peers->spec;
     }
     if (st == STATUS_OK && regions.count > 0) {
         return backup_home_restore(self->cli, self->peers, &self->session, &regions);
     }
     if (st == STATUS_OK) { st = find_target(self); }
-    if (st == STATUS_OK && self->order->resume) {
-        st = backup_resume_check(self->cli, &self->target, self->order, &self->err);
+    if (st == STATUS_OK && self->spec->resume) {
+        st = backup_resume_check(self->cli, &self->target, self->spec, &self->err);
     }
     if (st == STATUS_OK) { st = open_keyspace(self); }
     if (self->session.keyspace == 0) { return cli_fail_err(self->cli, &self->err, NULL); }
-    if (st == STATUS_OK && self->order->replace && !self->in_place) {
+    if (st == STATUS_OK && self->spec->replace && !self->in_place) {
         st = backup_resume_record(&self->session, plan_of(self), &self->err);
     }
     // A new keyspace loses no row on a guess.
-    self->report.locks.include_unmarked = self->order->include_locks || self->target.keyspace == 0;
+    self->report.locks.include_unmarked = self->spec->include_locks || self->target.keyspace == 0;
     if (st == STATUS_OK) { st = pass_what_is_there(self); }
     if (st == STATUS_OK) {
         st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);
@@ -537,22 +537,22 @@ static enum cli_exit restore(struct restoring *self) {
     struct backup_staging staging = {self->session.keyspace, .plan = plan_of(self)};
     memcpy(staging.name, self->name, sizeof(staging.name));
     if (st != STATUS_OK) {
-        return backup_replace_fail(self->cli, self->order, &self->target, &staging, &self->err);
+        return backup_replace_fail(self->cli, self->spec, &self->target, &staging, &self->err);
     }
     if (self->in_place) {
-        struct backup_restore order = *self->order;
-        order.other_homes = self->report.other_homes;
-        return backup_replace(self->cli, &order, &self->target, &staging);
+        struct backup_restore spec = *self->spec;
+        spec.other_homes = self->report.other_homes;
+        return backup_replace(self->cli, &spec, &self->target, &staging);
     }
-    backup_report_print(self->cli, self->order, &staging.plan, &self->report);
+    backup_report_print(self->cli, self->spec, &staging.plan, &self->report);
     return CLI_OK;
 }
 
-enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order) {
+enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec) {
     struct restoring self = {
-        .cli = cli, .order = order, .report.locks.timestamp = order->of->timestamp};
+        .cli = cli, .spec = spec, .report.locks.timestamp = spec->of->timestamp};
     enum cli_exit exit = CLI_OK;
-    if (backup_replace_take_over(cli, order, order->of->timestamp, &exit)) { return exit; }
+    if (backup_replace_take_over(cli, spec, spec->of->timestamp, &exit)) { return exit; }
     exit = session_open(cli, &(struct session_options){.raw = true}, &self.session);
     if (exit != CLI_OK) { return exit; }
     buf_init(&self.record, TEXT_BUF_MAX);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // backup_restore.h - fills a staging keyspace with the rows of a backup or of a past moment.
 // Invariants: it gets its name, or overwrites the target, only after its rows have been verified.
-// Ownership:  the order is borrowed.
+// Ownership:  the spec is borrowed.
 // See:        docs/how-to/restore.md; tests/cluster/backup/backup_test.py
 #pragma once
 
@@ -10,20 +10,20 @@
 #include "api/cli/backup/staging/backup_staging.h"
 
 // Reports the result or the failure.
-enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *order);
+enum cli_exit backup_restore(struct cli *cli, const struct backup_restore *spec);
 // Restores the rows that `source` had at a timestamp. With `adopt`, an unfinished restore from that
 // source supplies the timestamp instead; there must be one if `at` is 0.
-enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *spec,
                                   const char *source, uint64_t at, bool adopt);
 
 // Restores one keyspace under its own name, and reports the result or the failure.
 typedef enum cli_exit (*backup_cluster_restore_fn)(struct cli *cli,
-                                                   const struct backup_shelf *shelf,
+                                                   const struct backup_inventory *inventory,
                                                    const struct backup_manifest *backup,
                                                    uint64_t at);
 // `backup restore --all`, from the newest cluster backup up to `at` (0 = any). Reports likewise.
-enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf *shelf, uint64_t at,
-                                     backup_cluster_restore_fn restore);
+enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_inventory *inventory,
+                                     uint64_t at, backup_cluster_restore_fn restore);
 
 // --- One run of an in-place restore, once the staging keyspace is filled.
 // Invariants: a run may die at any point; all that the next one needs is in the cluster. Nothing
@@ -33,29 +33,29 @@ enum cli_exit backup_cluster_restore(struct cli *cli, const struct backup_shelf 
 
 // Seals the staging keyspace with its plan unless it has one, and finishes or aborts the restore.
 // Reports the result or the failure.
-enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_replace(struct cli *cli, const struct backup_restore *spec,
                              const struct session *target, const struct backup_staging *staging);
 
-// Resumes or aborts an unfinished restore that no longer needs its source, or refuses the order
+// Resumes or aborts an unfinished restore that no longer needs its source, or refuses the spec
 // because of one. A timestamp of 0 accepts any. Returns false, and reports nothing, if the caller
-// is to go on with the source.
-bool backup_replace_take_over(struct cli *cli, const struct backup_restore *order,
+// is to continue with the source.
+bool backup_replace_take_over(struct cli *cli, const struct backup_restore *spec,
                               uint64_t timestamp, enum cli_exit *out_exit);
 
 // Reports a failure, with the commands that can still resume or abort the restore.
-enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *spec,
                                   const struct session *target,
                                   const struct backup_staging *staging, const struct err *err);
 
 // --- Chooses what `backup restore --until` restores, by the names of that time.
 // Invariants: a keyspace that was deleted by then is never restored without a warning, and one that
 //             existed is never left out without one. None is chosen by an ambiguous name.
-// Ownership:  arguments are borrowed. The shelf's manifests get the names of that time, in memory.
+// Ownership:  arguments are borrowed. The inventory's manifests get the names of that time, in memory.
 // See:        tests/cluster/backup/backup_catalog_test.py
 
 struct backup_until {
     struct cli *cli;
-    const struct backup_shelf *shelf;
+    const struct backup_inventory *inventory;
     const char *origin;  // the cluster id that a backup must have; empty = any
     uint64_t at;         // may be BACKUP_LATEST
 };
@@ -92,5 +92,6 @@ uint64_t backup_until_time(const struct backup_until *self, const struct backup_
 void backup_until_advise(const struct backup_until *self, const struct backup_manifest *backup);
 // Appends what has become of each keyspace since its last backup: objects with "keyspace", and a
 // "change" of "renamed" (to "name"), "deleted" or, for one without a backup, "created".
-NODISCARD enum status backup_until_changes(struct cli *cli, const struct backup_shelf *shelf,
+NODISCARD enum status backup_until_changes(struct cli *cli,
+                                           const struct backup_inventory *inventory,
                                            json_t *changes, struct err *err);

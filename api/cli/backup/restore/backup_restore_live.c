@@ -77,54 +77,54 @@ static enum status pin_past(const struct session *source, struct backup_manifest
                    text_format_timestamp(moment->pinned_at, texts[1]));
 }
 
-static bool may_be_resumed(const struct session *session, const struct backup_restore *order) {
+static bool may_be_resumed(const struct session *session, const struct backup_restore *spec) {
     char names[2][BACKUP_NAME_SIZE];
     uint32_t id = 0;
-    backup_staging_name(order, names[0]);
-    backup_staging_home_name(order, BACKUP_NAME_SIZE, names[1]);
+    backup_staging_name(spec, names[0]);
+    backup_staging_home_name(spec, BACKUP_NAME_SIZE, names[1]);
     return lc_keyspace(session->client, names[0], &id, &(struct err){0}) != STATUS_NOT_FOUND ||
            lc_keyspace(session->client, names[1], &id, &(struct err){0}) != STATUS_NOT_FOUND;
 }
 
 static enum cli_exit restore(struct cli *cli, const struct session *source,
-                             struct backup_restore order, uint64_t at) {
+                             struct backup_restore spec, uint64_t at) {
     struct backup_manifest moment = {.timestamp = at, .pin = at};
     struct err err = {0};
     struct err refusal = {0};
-    order.of = &moment;
+    spec.of = &moment;
     enum status st = backup_describe(source, &moment, &err);
     if (st == STATUS_OK) { st = pin_past(source, &moment, &err); }
     // A finished swap has put a keyspace without history in the place of the source.
-    if (st == STATUS_SNAPSHOT_TOO_OLD && order.resume && !may_be_resumed(source, &order) &&
-        backup_resume_check_new(source, &order, &refusal) == STATUS_NOT_FOUND) {
+    if (st == STATUS_SNAPSHOT_TOO_OLD && spec.resume && !may_be_resumed(source, &spec) &&
+        backup_resume_check_new(source, &spec, &refusal) == STATUS_NOT_FOUND) {
         err = refusal;
         st = err.status;
     }
     // The keyspace exists now. If it has rows, "now" may come from a clock that is behind.
     const char *time = args_text(&cli->args, "at");
-    if (st == STATUS_OK && !order.allow_empty && time != NULL && strcmp(time, "now") == 0) {
-        st = is_empty(source, NULL, &order.allow_empty, &err);
+    if (st == STATUS_OK && !spec.allow_empty && time != NULL && strcmp(time, "now") == 0) {
+        st = is_empty(source, NULL, &spec.allow_empty, &err);
     }
-    if (st == STATUS_OK && !order.allow_empty) { st = check_existed(source, &moment, &err); }
+    if (st == STATUS_OK && !spec.allow_empty) { st = check_existed(source, &moment, &err); }
     if (st == STATUS_OK) { st = backup_home_read_progress(source, &moment, &err); }
-    order.rows = backup_live_open(source, &moment, SLICE_EMPTY);
-    // Messages stay with the source, whose consumers go on delivering them.
+    spec.rows = backup_live_open(source, &moment, SLICE_EMPTY);
+    // Messages stay with the source, whose consumers keep delivering them.
     struct backup_manifest outbox = {.timestamp = moment.timestamp};
     struct backup_source *records = backup_records_of(source, &outbox);
     struct backup_source *outcomes = backup_records_outcomes(records);
     if (!args_flag(&cli->args, "rows-only") &&
         source->cluster_version >= CLUSTER_VERSION_BACKUP_RECORDS) {
-        order.records = outcomes;
+        spec.records = outcomes;
     }
     const enum cli_exit exit =
         st == STATUS_OK
-            ? backup_restore(cli, &order)
+            ? backup_restore(cli, &spec)
             : cli_fail_err(cli, &err, st == STATUS_SNAPSHOT_TOO_OLD ? "restore a backup" : NULL);
-    home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(order.rows));
-    order.rows->close(order.rows);
+    home_warn_of_omitted(cli, moment.keyspace, backup_live_rows_with_others(spec.rows));
+    spec.rows->close(spec.rows);
     outcomes->close(outcomes);
     records->close(records);
-    if (exit == CLI_OK || !may_be_resumed(source, &order)) {
+    if (exit == CLI_OK || !may_be_resumed(source, &spec)) {
         (void)!retain_release(source, moment.pin, &err);  // otherwise it expires
     }
     backup_manifest_deinit(&moment);
@@ -134,7 +134,7 @@ static enum cli_exit restore(struct cli *cli, const struct session *source,
 // The first run may have read another home than the nearest. The session then moves to that one.
 static enum status find_unfinished(struct session *source, struct backup_unfinished *out,
                                    struct err *err) {
-    if (!out->order.all_homes) { return backup_staging_find_live(source, out, err); }
+    if (!out->spec.all_homes) { return backup_staging_find_live(source, out, err); }
     const char *name = out->source;
     struct backup_homes homes;
     enum status st = backup_home_list(source, name, &homes, err);
@@ -148,24 +148,24 @@ static enum status find_unfinished(struct session *source, struct backup_unfinis
     return st;
 }
 
-enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_restore_live(struct cli *cli, const struct backup_restore *spec,
                                   const char *source, uint64_t at, bool adopt) {
-    struct backup_unfinished found = {source, *order, .timestamp = at};
+    struct backup_unfinished found = {source, *spec, .timestamp = at};
     struct session session;
     struct err err = {0};
     enum cli_exit exit =
         session_open(cli, &(struct session_options){.keyspace = source, .raw = true}, &session);
     if (exit != CLI_OK) { return exit; }
-    found.order.all_homes = session.home != NULL && strchr(source, '@') == NULL;
+    found.spec.all_homes = session.home != NULL && strchr(source, '@') == NULL;
     enum status st = adopt ? find_unfinished(&session, &found, &err) : STATUS_OK;
     if (st == STATUS_OK && found.timestamp == 0) {
         st = err_set(&err, STATUS_NOT_FOUND,
                      "found no unfinished restore of %.63s; if one was still "
                      "reading its source, repeat its command with --resume",
-                     order->into);
+                     spec->into);
     }
-    found.order.allow_empty |= found.staging != 0;  // the first run has checked
-    exit = st == STATUS_OK ? restore(cli, &session, found.order, found.timestamp)
+    found.spec.allow_empty |= found.staging != 0;  // the first run has checked
+    exit = st == STATUS_OK ? restore(cli, &session, found.spec, found.timestamp)
                            : cli_fail_err(cli, &err, NULL);
     session_close(&session);
     return exit;

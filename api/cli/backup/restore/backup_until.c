@@ -24,7 +24,7 @@ struct view {
 
 static enum status look(const struct backup_until *self, uint64_t at, struct view *view,
                         struct err *err) {
-    const struct backup_history history = {self->shelf->store, view->cluster_id,
+    const struct backup_history history = {self->inventory->store, view->cluster_id,
                                            BACKUP_HISTORY_NAMES};
     struct backup_snapshots snapshots;
     const enum status st = backup_history_read(&history, at, &snapshots, err);
@@ -34,8 +34,8 @@ static enum status look(const struct backup_until *self, uint64_t at, struct vie
     }
     backup_names_deinit(&view->names);
     backup_names_at(
-        &(struct backup_name_sources){self->shelf, view->cluster_id, &snapshots, view->cluster}, at,
-        &view->names);
+        &(struct backup_name_sources){self->inventory, view->cluster_id, &snapshots, view->cluster},
+        at, &view->names);
     view->snapshot = backup_json_number(snapshots.before, "timestamp");
     view->is_stale =
         backup_history_is_stale(snapshots.after != NULL ? snapshots.after : snapshots.before, at);
@@ -58,8 +58,9 @@ static const struct backup_name *find_live(const struct backup_names *names, uin
 }
 
 // A home keeps its region.
-static void relabel(const struct backup_shelf *shelf, const struct view *view) {
-    for (struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+static void relabel(const struct backup_inventory *inventory, const struct view *view) {
+    for (struct backup_manifest *it = inventory->items; it < inventory->items + inventory->count;
+         it++) {
         const struct backup_name *now = find_live(&view->names, it->keyspace_id);
         char name[BACKUP_NAME_SIZE];
         if (now == NULL || strcmp(it->cluster_id, view->cluster_id) != 0) { continue; }
@@ -71,7 +72,7 @@ static void relabel(const struct backup_shelf *shelf, const struct view *view) {
 
 static const struct backup_manifest *base_of(const struct backup_until *self,
                                              const struct view *view, uint32_t id) {
-    return backup_shelf_newest(self->shelf, view->cluster_id, id, self->at);
+    return backup_inventory_newest(self->inventory, view->cluster_id, id, self->at);
 }
 
 static const char *since_text(const struct backup_name *name, char out[2 * TEXT_SIZE]) {
@@ -237,9 +238,9 @@ static enum status refuse_reused(const struct backup_manifest *backup, const cha
                    backup->keyspace, later);
 }
 
-static bool is_only_saved(const struct backup_shelf *shelf, uint32_t id) {
-    for (size_t i = 0; i < shelf->count; i++) {
-        if (!are_siblings(shelf->items[i].keyspace_id, id)) { return false; }
+static bool is_only_saved(const struct backup_inventory *inventory, uint32_t id) {
+    for (size_t i = 0; i < inventory->count; i++) {
+        if (!are_siblings(inventory->items[i].keyspace_id, id)) { return false; }
     }
     return true;
 }
@@ -253,8 +254,9 @@ static enum status choose_in(const struct backup_until *self, const struct view 
     uint32_t id = *backup != NULL ? (*backup)->keyspace_id : 0;
     const bool is_named = args_has(&self->cli->args, "keyspace");
     const bool in_doubt =
-        holder == NULL ? is_named
-                       : holder->ambiguous && (is_named || !is_only_saved(self->shelf, holder->id));
+        holder == NULL
+            ? is_named
+            : holder->ambiguous && (is_named || !is_only_saved(self->inventory, holder->id));
     if (!is_fixed && in_doubt && list_ambiguous(self, view)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
                        "cannot tell which keyspace was named %.63s at that time, because `backup "
@@ -285,8 +287,8 @@ static enum status choose_in(const struct backup_until *self, const struct view 
 // Returns the cluster id of the newest backup that may be chosen, or NULL.
 static const char *default_cluster(const struct backup_until *self) {
     if (self->origin[0] != '\0') { return self->origin; }
-    for (size_t i = self->shelf->count; i > 0; i--) {
-        const char *id = self->shelf->items[i - 1].cluster_id;
+    for (size_t i = self->inventory->count; i > 0; i--) {
+        const char *id = self->inventory->items[i - 1].cluster_id;
         if (id[0] != '\0') { return id; }
     }
     return NULL;
@@ -304,9 +306,10 @@ static bool has_saved_holder(const struct backup_until *self, const char *cluste
 
 size_t backup_until_clusters(const struct backup_until *self, const char *name,
                              char out[BACKUP_CLUSTER_ID_SIZE]) {
-    const struct backup_shelf *shelf = self->shelf;
+    const struct backup_inventory *inventory = self->inventory;
     json_t *clusters = json_object();  // id -> whether a manifest has the name
-    for (const struct backup_manifest *it = shelf->items; it < shelf->items + shelf->count; it++) {
+    for (const struct backup_manifest *it = inventory->items;
+         it < inventory->items + inventory->count; it++) {
         const bool named = has_name(it->keyspace, name);
         if (it->cluster_id[0] != '\0' &&
             (named || json_object_get(clusters, it->cluster_id) == NULL)) {
@@ -341,7 +344,7 @@ enum status backup_until_choose(const struct backup_until *self,
     (void)snprintf(name, sizeof(name), "%s", given != NULL ? given : (*backup)->keyspace);
     enum status st = look(self, self->at, &view, &why);
     if (st == STATUS_OK) { st = choose_in(self, &view, name, backup, &why); }
-    if (st == STATUS_OK) { relabel(self->shelf, &view); }
+    if (st == STATUS_OK) { relabel(self->inventory, &view); }
     backup_names_deinit(&view.names);
     if (st != STATUS_OK) { return err_set(err, st, "%s", why.message); }
     return *backup != NULL ? STATUS_OK : err->status;
@@ -353,7 +356,7 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
                                 struct err *err) {
     static const char *const fields[] = {"settings", "grants", "tokens"};
     const struct backup_history history = {
-        self->shelf->store,
+        self->inventory->store,
         *cluster != NULL ? backup_json_text(*cluster, "cluster_id") : default_cluster(self),
         BACKUP_HISTORY_ACCESS};
     if (history.cluster_id == NULL) { return STATUS_OK; }
@@ -384,14 +387,15 @@ enum status backup_until_access(const struct backup_until *self, json_t **cluste
     return st;
 }
 
-static enum status check_files(const struct backup_shelf *shelf,
+static enum status check_files(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup, struct err *err) {
     enum status st = STATUS_OK;
-    if (backup_chain_length(shelf, backup) == 0) {
+    if (backup_chain_length(inventory, backup) == 0) {
         return err_set(err, STATUS_NOT_FOUND, "a parent of backup %s is missing or unreadable",
                        backup->id);
     }
-    for (; backup != NULL && st == STATUS_OK; backup = backup_shelf_find(shelf, backup->parent)) {
+    for (; backup != NULL && st == STATUS_OK;
+         backup = backup_inventory_find(inventory, backup->parent)) {
         st = backup_folder_check(backup, err);
     }
     return st;
@@ -411,8 +415,9 @@ static void note_missing(const struct backup_until *self, const struct view *vie
     cli_warn(self->cli,
              "warning: keyspace %.*s is not restored: it has no finished backup at or before that "
              "time%s%s",
-             size, keyspace->name, self->shelf->unreadable > 0 ? ", or an unreadable one: " : "",
-             self->shelf->unreadable > 0 ? self->shelf->why.message : "");
+             size, keyspace->name,
+             self->inventory->unreadable > 0 ? ", or an unreadable one: " : "",
+             self->inventory->unreadable > 0 ? self->inventory->why.message : "");
     (void)json_array_append_new(missing, json_sprintf("%.*s", size, keyspace->name));
 }
 
@@ -457,10 +462,10 @@ enum status backup_until_plan(const struct backup_until *self, const json_t *clu
         } else {
             warn_if_uncertain(self, it);
             out->members[count++] = base;
-            st = check_files(self->shelf, base, err);
+            st = check_files(self->inventory, base, err);
         }
     }
-    relabel(self->shelf, &view);
+    relabel(self->inventory, &view);
     if (st != STATUS_OK || count > 0 || has_ambiguous) { return st; }
     return err_set(err, STATUS_NOT_FOUND,
                    "no keyspace has a finished backup at or before that time");
@@ -515,13 +520,13 @@ static void add_changes(const struct backup_until *self, const struct view *view
     }
 }
 
-enum status backup_until_changes(struct cli *cli, const struct backup_shelf *shelf, json_t *changes,
-                                 struct err *err) {
-    const struct backup_until self = {cli, shelf, "", BACKUP_LATEST};
+enum status backup_until_changes(struct cli *cli, const struct backup_inventory *inventory,
+                                 json_t *changes, struct err *err) {
+    const struct backup_until self = {cli, inventory, "", BACKUP_LATEST};
     const size_t size = strlen(BACKUP_HISTORY_PREFIX);
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < json_array_size(shelf->others) && st == STATUS_OK; i++) {
-        const char *folder = json_string_value(json_array_get(shelf->others, i));
+    for (size_t i = 0; i < json_array_size(inventory->others) && st == STATUS_OK; i++) {
+        const char *folder = json_string_value(json_array_get(inventory->others, i));
         if (strncmp(folder, BACKUP_HISTORY_PREFIX, size) != 0) { continue; }
         struct view view = {.cluster_id = folder + size};
         st = look(&self, BACKUP_LATEST, &view, err);

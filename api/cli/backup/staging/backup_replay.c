@@ -248,7 +248,7 @@ static enum status take_saved_records(struct replaying *self, struct backup_sour
     return st;
 }
 
-enum status backup_replay_open(const struct backup_shelf *shelf,
+enum status backup_replay_open(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup, uint64_t until,
                                struct backup_replay *out, struct err *err) {
     struct replaying self = {
@@ -264,9 +264,9 @@ enum status backup_replay_open(const struct backup_shelf *shelf,
     out->state.definition = json_copy(backup->definition);
     enum status st = backup_log_open(&log, backup, err);
     if (st == STATUS_OK) { st = choose_time(&log, backup, until, &out->state.timestamp, err); }
-    if (st == STATUS_OK) { st = backup_source_open(shelf, backup, &saved, err); }
+    if (st == STATUS_OK) { st = backup_source_open(inventory, backup, &saved, err); }
     if (st == STATUS_OK) {
-        st = take_saved_records(&self, backup_records_open(shelf, backup), err);
+        st = take_saved_records(&self, backup_records_open(inventory, backup), err);
     }
     struct backup_log_reader reader;
     backup_log_reader_init(&reader, &log, self.after, out->state.timestamp);
@@ -293,12 +293,12 @@ void backup_replay_close(struct backup_replay *self) {
 }
 
 // `backup follow` ends a gap with a new backup. Any other gap is a lost file.
-enum status backup_replay_verify(const struct backup_shelf *shelf,
+enum status backup_replay_verify(const struct backup_inventory *inventory,
                                  const struct backup_manifest *backup, struct err *err) {
     char time[TEXT_SIZE];
     struct backup_log log = {0};
     uint64_t after = backup->timestamp;
-    const uint64_t next = backup_next_timestamp(shelf, backup);
+    const uint64_t next = backup_next_timestamp(inventory, backup);
     enum status st = backup_log_open(&log, backup, err);
     struct backup_log_reader reader;
     backup_log_reader_init(&reader, &log, after, next);

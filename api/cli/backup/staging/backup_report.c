@@ -30,7 +30,7 @@ static void add_option(struct buf *line, const struct args *args,
 }
 
 // Repeats the command line with an absolute time, so that it chooses the same source.
-enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore *spec,
                                     const struct err *err) {
     const struct args *args = &cli->args;
     const bool is_undo = args->operand_count == 0;
@@ -45,7 +45,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
     if (!is_undo) {
         add_shell_word(&hint, args_operand(args, 0));
         text_addf(&hint, " --%s %s", time,
-                  stays ? until : text_format_timestamp(order->of->timestamp, text));
+                  stays ? until : text_format_timestamp(spec->of->timestamp, text));
     }
     for (uint32_t i = 0; i < cli->command->options.count; i++) {
         const struct args_option *option = &cli->command->options.options[i];
@@ -53,7 +53,7 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
         add_option(&hint, args, option);
     }
     text_addf(&hint, "%s; lightcone backup restore --into %s --abort",
-              order->resume ? "" : " --resume", order->into);
+              spec->resume ? "" : " --resume", spec->into);
     const enum cli_exit exit = cli_fail_err(cli, err, text_string(&hint));
     buf_deinit(&hint);
     return exit;
@@ -176,32 +176,32 @@ static void print_in_place(struct cli *cli, const struct backup_report *report) 
     print_dead_letters(cli, report);
 }
 
-static void print_text(struct cli *cli, const struct backup_restore *order,
+static void print_text(struct cli *cli, const struct backup_restore *spec,
                        const struct backup_plan *plan, const struct backup_report *report) {
     char text[TEXT_SIZE];
     (void)fprintf(cli->out, "keyspace %s: %" PRIu64 " row%s, restored from %s as of %s\n",
-                  order->into, plan->rows, plural(plan->rows),
-                  order->of != NULL ? order->of->keyspace : "the source",
+                  spec->into, plan->rows, plural(plan->rows),
+                  spec->of != NULL ? spec->of->keyspace : "the source",
                   text_format_timestamp(plan->timestamp, text));
     if (plan->rows_expired > 0) {
         (void)fprintf(cli->out, "rows that have since expired: %" PRIu64 "\n", plan->rows_expired);
     }
     if (report->in_place) { print_in_place(cli, report); }
-    if (report->homes != NULL) { print_homes(cli, order->into, report); }
-    if (order->of != NULL) { print_losses(cli->out, order->of->keyspace, report->other_homes); }
+    if (report->homes != NULL) { print_homes(cli, spec->into, report); }
+    if (spec->of != NULL) { print_losses(cli->out, spec->of->keyspace, report->other_homes); }
     backup_locks_print(&report->locks, cli->out);
 }
 
-static json_t *to_json(const struct backup_restore *order, const struct backup_plan *plan,
+static json_t *to_json(const struct backup_restore *spec, const struct backup_plan *plan,
                        const struct backup_report *report) {
     json_t *object = json_object();
-    cli_json_string(object, "keyspace", order->into);
+    cli_json_string(object, "keyspace", spec->into);
     if (report->aborted) {
         cli_json_bool(object, "aborted", true);
         return object;
     }
     cli_json_string(object, "backup",
-                    order->of != NULL && order->of->id[0] != '\0' ? order->of->id : NULL);
+                    spec->of != NULL && spec->of->id[0] != '\0' ? spec->of->id : NULL);
     cli_json_timestamp(object, "timestamp", plan->timestamp);
     cli_json_u64(object, "rows", plan->rows);
     cli_json_u64(object, "rows_ended", plan->rows_expired);
@@ -210,9 +210,9 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     backup_locks_json(&report->locks, object);
     if (report->other_homes != NULL) {
         (void)json_object_set(object, "other_homes", report->other_homes);
-        cli_json_u64(object, "concurrent_value_count", order->concurrent->count);
+        cli_json_u64(object, "concurrent_value_count", spec->concurrent->count);
         (void)json_array_extend(cli_json_array(object, "concurrent_values"),
-                                order->concurrent->items);
+                                spec->concurrent->items);
     }
     if (report->homes != NULL) {
         json_t *regions = cli_json_array(object, "homes");
@@ -234,14 +234,14 @@ static json_t *to_json(const struct backup_restore *order, const struct backup_p
     return object;
 }
 
-void backup_report_print(struct cli *cli, const struct backup_restore *order,
+void backup_report_print(struct cli *cli, const struct backup_restore *spec,
                          const struct backup_plan *plan, const struct backup_report *report) {
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli, to_json(order, plan, report));
+        cli_print_json(cli, to_json(spec, plan, report));
     } else if (report->aborted) {
-        (void)fprintf(cli->out, "keyspace %s: restore aborted\n", order->into);
+        (void)fprintf(cli->out, "keyspace %s: restore aborted\n", spec->into);
     } else {
-        print_text(cli, order, plan, report);
+        print_text(cli, spec, plan, report);
     }
     if (report->in_place && !report->aborted && report->has_topics) {
         cli_warn(cli, "warning: messages delivered since the restored time are not delivered "

@@ -62,26 +62,26 @@ static enum status find_finished(const struct session *target, bool swap, struct
 
 // --- One keyspace
 
-static bool has_begun(const json_t *unfinished, struct backup_restore order, uint64_t at) {
-    struct backup_manifest source = *order.of;
+static bool has_begun(const json_t *unfinished, struct backup_restore spec, uint64_t at) {
+    struct backup_manifest source = *spec.of;
     char name[BACKUP_NAME_SIZE];
     source.timestamp = at;
-    order.of = &source;
-    backup_staging_name(&order, name);
+    spec.of = &source;
+    backup_staging_name(&spec, name);
     if (json_object_get(unfinished, name) != NULL) { return true; }
-    backup_staging_home_name(&order, BACKUP_NAME_SIZE, name);
+    backup_staging_home_name(&spec, BACKUP_NAME_SIZE, name);
     return json_object_get(unfinished, name) != NULL;
 }
 
 // The source and the time cannot tell a finished restore from a new one: the newest backup, a
 // relative time and the name of a live source all mean something else after the swap.
 enum status backup_resume_check_new(const struct session *session,
-                                    const struct backup_restore *order, struct err *err) {
+                                    const struct backup_restore *spec, struct err *err) {
     struct backup_homes homes = {0};
     struct finished last = {0};
     char text[TEXT_SIZE];
-    enum status st = order->replace && !order->all
-                         ? backup_home_list(session, order->into, &homes, err)
+    enum status st = spec->replace && !spec->all
+                         ? backup_home_list(session, spec->into, &homes, err)
                          : STATUS_OK;
     if (st != STATUS_OK || !shard_is_home(homes.items[0].id)) { return st; }
     for (size_t i = 0; i < homes.count && last.restore == 0; i++) {
@@ -92,57 +92,57 @@ enum status backup_resume_check_new(const struct session *session,
     if (last.restore == 0) {
         return err_set(err, STATUS_NOT_FOUND,
                        "found no such unfinished restore of %.63s: omit --resume to start one",
-                       order->into);
+                       spec->into);
     }
     return err_set(err, STATUS_NOT_FOUND,
                    "the last restore of %.63s to %s has finished: omit --resume to restore "
                    "again, which undoes later writes",
-                   order->into, text_format_timestamp(last.plan.timestamp, text));
+                   spec->into, text_format_timestamp(last.plan.timestamp, text));
 }
 
 enum status backup_resume_check(struct cli *cli, const struct session *target,
-                                const struct backup_restore *order, struct err *err) {
-    json_t *unfinished = backup_staging_list(target, order->into, err);
+                                const struct backup_restore *spec, struct err *err) {
+    json_t *unfinished = backup_staging_list(target, spec->into, err);
     if (unfinished == NULL) { return err->status; }
-    const bool starts = !has_begun(unfinished, *order, order->of->timestamp);
+    const bool starts = !has_begun(unfinished, *spec, spec->of->timestamp);
     const char *other = starts ? json_object_iter_key(json_object_iter(unfinished)) : NULL;
     enum status st = STATUS_OK;
-    if (other != NULL && (order->relative || (shard_is_home(target->keyspace) && !order->all))) {
+    if (other != NULL && (spec->relative || (shard_is_home(target->keyspace) && !spec->all))) {
         st = err_set(
             err, STATUS_ALREADY_EXISTS,
             "the unfinished restore has a different time, source or options: use the original "
             "ones, or %s %.63s to start again",
             shard_is_home(target->keyspace) ? "use --abort to discard" : "delete keyspace", other);
     } else if (starts) {
-        st = backup_resume_check_new(target, order, err);
+        st = backup_resume_check_new(target, spec, err);
     }
     if (st == STATUS_OK && other != NULL) {
         cli_warn(cli, "warning: starting a new restore; keyspace %s remains from a different one",
                  other);
-    } else if (st == STATUS_OK && starts && target->keyspace != 0 && !order->all) {
+    } else if (st == STATUS_OK && starts && target->keyspace != 0 && !spec->all) {
         cli_warn(cli,
                  "warning: no restore of %s is unfinished, so a new one starts; it also undoes "
                  "the writes since the last one",
-                 order->into);
+                 spec->into);
     }
     json_decref(unfinished);
     return st;
 }
 
-enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_shelf *shelf,
-                                      struct backup_restore order, bool has_log, uint64_t *at) {
+enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_inventory *inventory,
+                                      struct backup_restore spec, bool has_log, uint64_t *at) {
     struct backup_log log = {0};
     struct session session;
     struct err err = {0};
     const enum cli_exit exit = session_open(cli, &(struct session_options){0}, &session);
     if (exit != CLI_OK) { return exit; }
-    json_t *unfinished = backup_staging_list(&session, order.into, &err);
+    json_t *unfinished = backup_staging_list(&session, spec.into, &err);
     session_close(&session);
     if (unfinished == NULL) { return cli_fail_err(cli, &err, NULL); }
-    const enum status st = has_log ? backup_log_open(&log, order.of, &err) : STATUS_OK;
-    for (size_t i = 0; i < (has_log ? log.count : shelf->count); i++) {
-        const uint64_t time = has_log ? log.segments[i].to : shelf->items[i].timestamp;
-        if ((!has_log || time >= order.of->timestamp) && has_begun(unfinished, order, time)) {
+    const enum status st = has_log ? backup_log_open(&log, spec.of, &err) : STATUS_OK;
+    for (size_t i = 0; i < (has_log ? log.count : inventory->count); i++) {
+        const uint64_t time = has_log ? log.segments[i].to : inventory->items[i].timestamp;
+        if ((!has_log || time >= spec.of->timestamp) && has_begun(unfinished, spec, time)) {
             *at = time;
         }
     }

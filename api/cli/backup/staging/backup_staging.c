@@ -23,14 +23,14 @@ static uint32_t hash_of(const char *into, const char *source, uint64_t timestamp
 }
 
 // The name is all that an unsealed keyspace stores, so the options of a replace are added to it.
-void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]) {
-    uint32_t number = hash_of(order->into, order->of->keyspace, order->of->timestamp);
-    if (order->replace) {
-        number += (uint32_t)(order->swap * SWAP + order->include_locks * INCLUDE_LOCKS +
-                             order->keep_effects * KEEP_EFFECTS) +
-                  order->replicas * REPLICAS;
+void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME_SIZE]) {
+    uint32_t number = hash_of(spec->into, spec->of->keyspace, spec->of->timestamp);
+    if (spec->replace) {
+        number += (uint32_t)(spec->swap * SWAP + spec->include_locks * INCLUDE_LOCKS +
+                             spec->keep_effects * KEEP_EFFECTS) +
+                  spec->replicas * REPLICAS;
     }
-    (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, order->into, number);
+    (void)snprintf(out, BACKUP_NAME_SIZE, PREFIX "%08" PRIx32, spec->into, number);
 }
 
 static size_t short_prefix(const char *target, char out[BACKUP_NAME_SIZE]) {
@@ -38,18 +38,18 @@ static size_t short_prefix(const char *target, char out[BACKUP_NAME_SIZE]) {
                             hash_of(target, "", 0));
 }
 
-void backup_staging_home_name(const struct backup_restore *order, size_t region_size,
+void backup_staging_home_name(const struct backup_restore *spec, size_t region_size,
                               char out[BACKUP_NAME_SIZE]) {
     char full[BACKUP_NAME_SIZE];
-    backup_staging_name(order, full);
+    backup_staging_name(spec, full);
     memcpy(out, full, sizeof(full));
-    if (strlen(order->into) >= NAME_KEPT || strlen(full) + 1 + region_size >= BACKUP_NAME_SIZE) {
-        memcpy(out + short_prefix(order->into, out), strrchr(full, '-') + 1, HASH_DIGITS + 1);
+    if (strlen(spec->into) >= NAME_KEPT || strlen(full) + 1 + region_size >= BACKUP_NAME_SIZE) {
+        memcpy(out + short_prefix(spec->into, out), strrchr(full, '-') + 1, HASH_DIGITS + 1);
     }
 }
 
-size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
-                           ProtobufCBinaryData *out) {
+size_t backup_staging_split_keys(const struct backup_manifest *of, size_t copies,
+                                 ProtobufCBinaryData *out) {
     size_t size = 0;
     size_t count = 0;
     for (size_t i = 0; i < of->cut_count; i++) {
@@ -178,16 +178,16 @@ static void match_pins(const Lightcone__V1__ShardRetainResponse *shard, uint32_t
     const char *dash = strrchr(backup_home_base(staging_name, name), '-');
     if (dash == NULL) { return; }  // it was deleted, and then restored under another name
     const uint32_t number = (uint32_t)strtoul(dash + 1, NULL, 16);
-    struct backup_restore *order = &out->order;
+    struct backup_restore *spec = &out->spec;
     for (size_t i = 0; i < shard->n_pins; i++) {
-        const uint32_t options = number - hash_of(order->into, out->source, shard->pins[i]->id);
+        const uint32_t options = number - hash_of(spec->into, out->source, shard->pins[i]->id);
         if (options >= OPTIONS_END) { continue; }
         out->staging = staging;
         out->timestamp = shard->pins[i]->id;
-        order->swap |= (options & SWAP) != 0;
-        order->include_locks |= (options & INCLUDE_LOCKS) != 0;
-        order->keep_effects |= (options & KEEP_EFFECTS) != 0;
-        if (order->replicas == 0) { order->replicas = options / REPLICAS; }
+        spec->swap |= (options & SWAP) != 0;
+        spec->include_locks |= (options & INCLUDE_LOCKS) != 0;
+        spec->keep_effects |= (options & KEEP_EFFECTS) != 0;
+        if (spec->replicas == 0) { spec->replicas = options / REPLICAS; }
     }
 }
 
@@ -202,7 +202,7 @@ enum status backup_staging_find_live(const struct session *source, struct backup
     Lightcone__V1__KeyspaceListResponse *list = list_by_age(source, CALL_NEEDS_FRESH, err);
     for (size_t i = list != NULL ? list->n_keyspaces : 0; i > 0 && out->staging == 0; i--) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i - 1];
-        if (is_named_for(it->name, out->order.into)) { match_pins(shard, it->id, it->name, out); }
+        if (is_named_for(it->name, out->spec.into)) { match_pins(shard, it->id, it->name, out); }
     }
     return err->status;
 }
@@ -211,7 +211,7 @@ static uint64_t find_pin_in(const struct session *session, const Lightcone__V1__
                             const char *target, const struct backup_staging *staging) {
     ARENA_SCOPE;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
-    struct backup_unfinished found = {source->name, .order.into = target};
+    struct backup_unfinished found = {source->name, .spec.into = target};
     request.keyspace_id = source->id;
     const Lightcone__V1__ShardRetainResponse *shard =
         CALL(session, ShardRetain, &request, NULL, .timeout_ms = PIN_WAIT_MS);

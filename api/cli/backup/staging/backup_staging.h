@@ -26,11 +26,11 @@ void backup_key_list_add(struct backup_key_list *self, struct slice key, const s
 void backup_key_list_reset(struct backup_key_list *self);
 
 struct backup_restore {
-    const struct backup_manifest *of;  // names the source; has its cuts, retention and ttl
+    const struct backup_manifest *of;  // names the source; has its split keys, retention and ttl
     struct backup_source *rows;
-    struct backup_source *records;       // NULL = none
-    const struct backup_shelf *shelf;    // NULL for a live source
-    const struct backup_manifest *base;  // in the shelf: `of` before a log was replayed
+    struct backup_source *records;             // NULL = none
+    const struct backup_inventory *inventory;  // NULL for a live source
+    const struct backup_manifest *base;        // in the inventory: `of` before a log was replayed
     bool all_homes;       // the source is an active-active keyspace, and not just this home of it
     json_t *other_homes;  // for the report of an in-place restore, as in backup_report
     const struct backup_key_list *concurrent;  // for the report: what the merge of homes left out
@@ -54,7 +54,7 @@ struct backup_restore {
 // --- The state of a keyspace at any time, from a backup and the log after it.
 // Invariants: every segment that is needed has been read and checked before `open` returns. A time
 //             in a gap, during an in-place restore or beyond the end of the log is an error.
-// Ownership:  borrows the shelf. The caller closes a replay, whatever the status.
+// Ownership:  borrows the inventory. The caller closes a replay, whatever the status.
 // See:        docs/how-to/backup.md "Point-in-time recovery";
 //             tests/cluster/backup/backup_follow_test.py
 
@@ -69,12 +69,12 @@ struct backup_replay {
 // Checks only that the log reaches `until`, which is not below the backup's timestamp.
 NODISCARD enum status backup_replay_check(const struct backup_manifest *backup, uint64_t until,
                                           struct err *err);
-NODISCARD enum status backup_replay_open(const struct backup_shelf *shelf,
+NODISCARD enum status backup_replay_open(const struct backup_inventory *inventory,
                                          const struct backup_manifest *backup, uint64_t until,
                                          struct backup_replay *out, struct err *err);
 void backup_replay_close(struct backup_replay *self);
 // Reads the log from this backup to the next one. CORRUPT: a segment is damaged or missing.
-NODISCARD enum status backup_replay_verify(const struct backup_shelf *shelf,
+NODISCARD enum status backup_replay_verify(const struct backup_inventory *inventory,
                                            const struct backup_manifest *backup, struct err *err);
 
 // --- What an in-place restore needs besides its staged rows. It is stored in the fences, so that a
@@ -126,7 +126,7 @@ NODISCARD enum status backup_plan_decode(struct slice note, struct backup_plan *
                                          struct err *err);
 
 // --- The keyspace that a restore fills: its name, its policy, and how a later run finds it.
-// Invariants: the name follows from the order. A fence with a plan for another keyspace seals it.
+// Invariants: the name follows from the spec. A fence with a plan for another keyspace seals it.
 
 struct backup_staging {
     uint32_t id;                  // see shard_restore_id; 0 = none
@@ -135,13 +135,13 @@ struct backup_staging {
     struct backup_plan plan;  // if sealed
 };
 
-void backup_staging_name(const struct backup_restore *order, char out[BACKUP_NAME_SIZE]);
+void backup_staging_name(const struct backup_restore *spec, char out[BACKUP_NAME_SIZE]);
 // Shortens that name if it leaves no room for "@" and a region of this length.
-void backup_staging_home_name(const struct backup_restore *order, size_t region_size,
+void backup_staging_home_name(const struct backup_restore *spec, size_t region_size,
                               char out[BACKUP_NAME_SIZE]);
 // Stores the source's split keys, or every n-th if `copies` new keyspaces cannot have them all.
-size_t backup_staging_cuts(const struct backup_manifest *of, size_t copies,
-                           ProtobufCBinaryData *out);
+size_t backup_staging_split_keys(const struct backup_manifest *of, size_t copies,
+                                 ProtobufCBinaryData *out);
 // Returns a hash of the source's cluster and keyspace.
 uint32_t backup_staging_source(const struct backup_manifest *of);
 // Returns the serial numbers of a target's staging keyspaces by name, or NULL and the error.
@@ -153,11 +153,11 @@ NODISCARD enum status backup_staging_find(const struct session *target, const ch
 
 struct backup_unfinished {
     const char *source;
-    struct backup_restore order;  // gains the options of the first run
-    uint32_t staging;             // 0 = none was found
+    struct backup_restore spec;  // gains the options of the first run
+    uint32_t staging;            // 0 = none was found
     uint64_t timestamp;
 };
-// Finds the latest unfinished --from live with this source and order, by its pin.
+// Finds the latest unfinished --from live with this source and spec, by its pin.
 NODISCARD enum status backup_staging_find_live(const struct session *source,
                                                struct backup_unfinished *out, struct err *err);
 
@@ -186,19 +186,19 @@ NODISCARD enum status backup_staging_delete(const struct session *session,
 NODISCARD enum status backup_resume_record(const struct session *staging, struct backup_plan plan,
                                            struct err *err);
 
-// Checks an order with --resume that has nothing to continue. NOT_FOUND: it would replace an
+// Checks a spec with --resume that has nothing to continue. NOT_FOUND: it would replace an
 // active-active keyspace. An ordinary one is restored again, as in release 0.3.
 NODISCARD enum status backup_resume_check_new(const struct session *session,
-                                              const struct backup_restore *order, struct err *err);
-// Checks any order with --resume. ALREADY_EXISTS: it has begun at another time.
+                                              const struct backup_restore *spec, struct err *err);
+// Checks any spec with --resume. ALREADY_EXISTS: it has begun at another time.
 // The session's keyspace is the target, or 0.
 NODISCARD enum status backup_resume_check(struct cli *cli, const struct session *target,
-                                          const struct backup_restore *order, struct err *err);
+                                          const struct backup_restore *spec, struct err *err);
 
 // Sets *at to the time of an unfinished restore from this backup's keyspace, if that is the time of
 // a backup or, with a log, the end of a segment after this backup.
-enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_shelf *shelf,
-                                      struct backup_restore order, bool has_log, uint64_t *at);
+enum cli_exit backup_resume_find_time(struct cli *cli, const struct backup_inventory *inventory,
+                                      struct backup_restore spec, bool has_log, uint64_t *at);
 
 struct backup_resume_all {
     struct cli *cli;
@@ -212,7 +212,7 @@ NODISCARD enum status backup_resume_count(const struct session *session,
                                           const struct backup_resume_all *all, size_t *out,
                                           struct err *err);
 
-// --- Recognises the locks that a restore must not bring back, and reports them.
+// --- Recognizes the locks that a restore must not bring back, and reports them.
 // Invariants: a marked lock is always skipped.
 // Ownership:  the struct owns its list of keys.
 
@@ -262,7 +262,7 @@ NODISCARD enum status backup_effects_copy(struct cli *cli, const struct session 
 // Invariants: with --format json, exactly one value is printed.
 
 // Reports a failure while the staging keyspace is filled, with the commands that resume and abort.
-enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore *order,
+enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore *spec,
                                     const struct err *err);
 
 // The counts are those of this run.
@@ -283,5 +283,5 @@ struct backup_report {
     bool swapped;
 };
 
-void backup_report_print(struct cli *cli, const struct backup_restore *order,
+void backup_report_print(struct cli *cli, const struct backup_restore *spec,
                          const struct backup_plan *plan, const struct backup_report *report);

@@ -205,7 +205,7 @@ static void deliver(struct relay_link *link) {
 
 // --- Reading
 
-// Waits for the dialler's hello, unless the target speaks first or either side ends.
+// Waits for the dialer's hello, unless the target speaks first or either side ends.
 static void learn_delay(struct relay_link *link, const struct way *way, struct slice bytes) {
     enum relay_dialler dialler = RELAY_DIALLER_STRANGER;
     uint32_t from = 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// relay_link.h - the connections through a relay, each with the bytes that are under way.
+// relay_link.h - the connections through a relay, each with the bytes in flight.
 // Invariants: a direction holds a bounded amount; its end is delivered behind its last byte.
 // Ownership:  a link frees itself once both of its sockets are closed.
 // Thread:     the loop's.
@@ -28,7 +28,7 @@ void relay_links_accept(struct relay_links *self, uv_stream_t *listener,
                         const struct relay_wire *wire);
 // Sends what is due, and asks to be woken for the rest.
 void relay_links_deliver(struct relay_links *self);
-// Drops all links with what is under way; the loop must run once more.
+// Drops all links with their bytes in flight; the loop must run once more.
 void relay_links_close(struct relay_links *self);
 
 struct sockaddr_in relay_link_loopback(uint16_t port);

@@ -37,15 +37,16 @@ static json_t *parse(const char *text) {
 // `expected` has "ID=NAME" for each keyspace that is not deleted, with "?" if that is uncertain,
 // and "!" if it is ambiguous.
 static void check(struct evidence *evidence, uint64_t at, const char *expected) {
-    struct backup_shelf shelf = {.items = evidence->backups};
+    struct backup_inventory inventory = {.items = evidence->backups};
     struct backup_snapshots snapshots = {parse(evidence->before), .after = parse(evidence->after)};
     json_t *cluster = parse(evidence->cluster);
     struct backup_names names;
     struct buf text;
-    while (evidence->backups[shelf.count].keyspace_id != 0) {
-        shelf.count++;
+    while (evidence->backups[inventory.count].keyspace_id != 0) {
+        inventory.count++;
     }
-    backup_names_at(&(struct backup_name_sources){&shelf, "c1", &snapshots, cluster}, at, &names);
+    backup_names_at(&(struct backup_name_sources){&inventory, "c1", &snapshots, cluster}, at,
+                    &names);
     buf_init(&text, TEXT_BUF_MAX);
     for (const struct backup_name *it = names.items; it < names.items + names.count; it++) {
         if (it->deleted) { continue; }
