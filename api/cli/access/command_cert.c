@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The commands around api/cli/access/cert. Each lists the certificates that it made, and says what is next.
+// The `cert` commands. Each lists the certificates that it made, and says what is next.
 #include "api/cli/access/cert/cert.h"
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"

@@ -41,7 +41,8 @@ struct backup_create {
     void (*on_row)(void *ctx);  // may be NULL
     void *ctx;
 };
-// The caller deinitializes *out, whatever the status. out->id is empty if there is nothing to resume.
+// The caller deinitializes *out, whatever the status. out->id is empty if there is nothing to
+// resume.
 NODISCARD enum status backup_create(struct cli *cli, const struct backup_create *spec,
                                     struct backup_manifest *out, struct err *err);
 // Returns the id that a manifest records in place of a pin that the caller keeps.

@@ -156,7 +156,8 @@ NODISCARD enum status backup_folder_remove(const struct backup_manifest *backup,
 
 // --- All backups of a store, finished or not, the oldest first.
 // Invariants: a backup that exists throughout a read is listed, or counted as unreadable.
-// Ownership:  an inventory owns its store and its manifests. The caller deinitializes it, whatever the status.
+// Ownership:  an inventory owns its store and its manifests. The caller deinitializes it, whatever
+//             the status.
 
 struct backup_inventory {
     struct backup_store *store;

@@ -239,7 +239,8 @@ NODISCARD enum status backup_home_update_version(struct session *session, struct
 // Adds the progress at its timestamp to the description of such a home.
 NODISCARD enum status backup_home_read_progress(const struct session *session,
                                                 struct backup_manifest *of, struct err *err);
-// Returns false if the home cannot be merged. Otherwise the caller deinitializes *out, which was zero.
+// Returns false if the home cannot be merged. Otherwise the caller deinitializes *out, which was
+// zero.
 bool backup_home_progress(const struct backup_manifest *of, struct crdt_progress *out);
 
 // Decodes the entries of a row. The caller deinitializes *out, also after CORRUPT.

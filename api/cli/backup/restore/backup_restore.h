@@ -50,7 +50,8 @@ enum cli_exit backup_replace_fail(struct cli *cli, const struct backup_restore *
 // --- Chooses what `backup restore --until` restores, by the names of that time.
 // Invariants: a keyspace that was deleted by then is never restored without a warning, and one that
 //             existed is never left out without one. None is chosen by an ambiguous name.
-// Ownership:  arguments are borrowed. The inventory's manifests get the names of that time, in memory.
+// Ownership:  arguments are borrowed. The inventory's manifests get the names of that time, in
+//             memory.
 // See:        tests/cluster/backup/backup_catalog_test.py
 
 struct backup_until {
