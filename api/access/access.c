@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The way of a call through the gate: find its caller, unpack a request that may change something,
-// compare with the level. Keys are the handlers' to check (access_view.c).
+// The gate identifies the caller, unpacks a request that may change something, and checks the
+// method's access level. Handlers check the keys (access_view.c).
 #include "api/access/access_internal.h"
 #include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -76,7 +76,7 @@ static enum proto_access weigh(struct access_pass *pass, struct slice request) {
 }
 
 // Returns NULL when the call passes. A stranger's request is unpacked only when that is so.
-static const struct access_fault *judge(struct access_pass *pass, struct slice request) {
+static const struct access_fault *authorize(struct access_pass *pass, struct slice request) {
     struct access_view view;
     access_view_open(&view, pass->call);
     const struct access_fault *fault = view.fault;
@@ -145,7 +145,7 @@ static bool admit(void *ctx, struct rpc_call *call, const void *rule, struct sli
     } else {
         pass->access = self;
         if (pass->method->holds_keys) { pass->held = access_held_create(); }
-        fault = judge(pass, request);
+        fault = authorize(pass, request);
     }
     if (fault != NULL) { refuse(pass, fault); }
     return fault == NULL;
@@ -209,11 +209,11 @@ enum status access_check_login(struct access *self, struct rpc_call *call, const
         pass->caller.proof = ACCESS_NONE;
         pass->fault = &ACCESS__WRONG_TOKEN;
     }
-    const struct access_fault *fault = judge(pass, SLICE_EMPTY);
+    const struct access_fault *fault = authorize(pass, SLICE_EMPTY);
     return fault != NULL ? access__explain(pass, fault, err) : STATUS_OK;
 }
 
-// --- The catalogue ---
+// --- The catalog ---
 
 static struct access_table *compile(const struct catalog *catalog) {
     const uint32_t keyspace_count = catalog_keyspace_count(catalog);
@@ -241,7 +241,7 @@ static struct access_table *compile(const struct catalog *catalog) {
     return table;
 }
 
-// Most changes of the catalogue are of shards, and leave the table as it is.
+// Most changes of the catalog are of shards, and leave the table as it is.
 void access_set_catalog(struct access *self, const struct catalog *catalog) {
     const uint32_t keyspace_count = catalog_keyspace_count(catalog);
     uint64_t version = catalog_auth_version(catalog);

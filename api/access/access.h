@@ -13,7 +13,7 @@
 
 // --- The gate: identifies each caller, and enforces the method's access level ---
 // Invariants: with TLS, what is not granted is refused, unless auth=log; without it each caller is
-//             an admin; until the first catalogue only root and nodes pass.
+//             an admin; until the first catalog only root and nodes pass.
 // Ownership:  the server borrows the gate until it is destroyed.
 // Thread:     as marked; create and destroy: the owner.
 
@@ -38,16 +38,16 @@ const struct rpc_gate *access_second_gate(struct access *self,
 // a wrong token, and passes with auth=log.
 NODISCARD enum status access_check_login(struct access *self, struct rpc_call *call,
                                          const char *user, struct slice token, struct err *err);
-// Loop, once the catalogue is confirmed as current, and after each change: calls go by it.
+// Loop, once the catalog is confirmed as current, and after each change: calls use it.
 void access_set_catalog(struct access *self, const struct catalog *catalog);
-// Loop, in each turn: writes the sums of the audit, and warns of auth=log.
+// Loop, in each turn: writes the audit summaries, and warns of auth=log.
 void access_turn(struct access *self, uint64_t now_ns);
 // Any thread.
 void access_reopen_audit(struct access *self);
 
 // --- The authenticated user of a call ---
 // Invariants: the caller of a call does not change; a name comes from a verified certificate or
-//             from a token of the catalogue, never from a request.
+//             from a token of the catalog, never from a request.
 // Ownership:  a caller lives as long as its call.
 // Thread:     any that holds a reference of the call.
 
@@ -66,7 +66,7 @@ struct access_caller {
 };
 
 const struct access_caller *access_caller_of(struct rpc_call *call);
-// Tells whether the caller is root by its certificate.
+// Returns whether the caller is root by its certificate.
 bool access_caller_is_root(const struct access_caller *self);
 // Returns the name to record with a change: the caller's, or `claimed` where the node has no TLS.
 const char *access_by(struct rpc_call *call, const char *claimed);
@@ -106,18 +106,18 @@ struct access_view {
 
 void access_view_open(struct access_view *self, struct rpc_call *call);
 void access_view_close(struct access_view *self);
-// Tells that nothing has to be checked: the node has no TLS, or the caller is root.
+// Returns true if nothing has to be checked: the node has no TLS, or the caller is root.
 static inline bool access_view_is_free(const struct access_view *self) {
     return self->pass == NULL;
 }
 
-// Needs: UNAUTHENTICATED or PERMISSION_DENIED, with a sentence for the caller.
+// The checks below fail with UNAUTHENTICATED or PERMISSION_DENIED, and a message for the caller.
 
 // Needs `writer` on any part of the keyspace.
 NODISCARD enum status access_need_writer(const struct access_view *self, uint32_t keyspace,
                                          struct err *err);
-// Needs any grant on the keyspace. 0 stands for a name that no keyspace has, and is refused in the
-// same words. NOT_FOUND for an unknown id; the caller checks whether the catalog is fresh.
+// Needs any grant on the keyspace. 0 stands for a name that no keyspace has, and is refused with
+// the same error. NOT_FOUND for an unknown id; the caller checks whether the catalog is fresh.
 NODISCARD enum status access_need_keyspace(const struct access_view *self, uint32_t keyspace,
                                            struct err *err);
 NODISCARD enum status access_need(const struct access_view *self, const struct access_span *span,
@@ -128,13 +128,14 @@ NODISCARD enum status access_need_again(struct rpc_call *call, struct err *err);
 // and leaves it to the handler to end the stream when its keyspace is deleted.
 void access_follow_name(struct rpc_call *call);
 
-// Filters of answers.
+// The functions below filter responses.
 
 bool access_view_is_operator(const struct access_view *self);
-// Tells whether the caller sees the whole cluster: an operator does, and with auth=log any caller.
+// Returns whether the caller sees the whole cluster: an operator does, and with auth=log any
+// caller.
 bool access_view_oversees(const struct access_view *self);
 bool access_view_shows(const struct access_view *self, uint32_t keyspace);
-// Tells whether the caller has this grant. Unlike access_need, it records and logs nothing.
+// Returns whether the caller has this grant. Unlike access_need, it records and logs nothing.
 bool access_view_covers(const struct access_view *self, const struct access_span *span,
                         enum access_use use);
 // As access_rights_clip.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// At the first gate, a certificate counts before a token. A wrong id and a wrong secret are told
-// in the same words, and only the right secret learns that its token has expired.
+// At the first gate, a certificate overrides a token. A wrong id and a wrong secret get the same
+// error, and only the right secret learns that its token has expired.
 #include "api/access/access.h"
 #include "api/access/access_internal.h"
 #include "api/rpc/admission.h"

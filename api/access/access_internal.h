@@ -17,7 +17,7 @@
 
 enum { ACCESS_WRONG_TOKENS_MAX = 100 };  // a second
 
-// One way to be refused.
+// A reason for refusal.
 struct access_fault {
     enum status status;
     const char *reason;  // in the audit
@@ -32,7 +32,7 @@ struct access {
     struct audit *audit;
     struct tls_revoked *revoked;  // NULL without TLS
     pthread_mutex_t mu;
-    struct access_table *table;  // guarded by mu; NULL = the catalogue is not current yet
+    struct access_table *table;  // guarded by mu; NULL = the catalog is not current yet
     uint64_t wrong_since_ns;     // guarded by mu
     uint32_t wrong_tokens;       // guarded by mu
     // The loop's.
@@ -79,7 +79,7 @@ extern const struct access_fault ACCESS__TOO_EARLY;
 // access_view.c: returns NULL when the caller has the level.
 const struct access_fault *access__level_fault(const struct access_view *view,
                                                enum proto_access level);
-// Returns NULL when a stream may go on.
+// Returns NULL when a stream may continue.
 const struct access_fault *access__stream_fault(struct rpc_call *call);
 // Audits and counts a refusal. Returns false when it passes, by auth=log. span may be NULL.
 bool access__refuses(const struct access_view *view, const struct access_fault *fault,

@@ -50,15 +50,15 @@ const char *access_table_keyspace(const struct access_table *self, uint32_t id);
 bool access_rights_is_admin(const struct access_rights *self);
 // An admin is an operator, too.
 bool access_rights_is_operator(const struct access_rights *self);
-// Tells whether any key at all may be read.
+// Returns whether any key at all may be read.
 bool access_rights_has_data(const struct access_rights *self);
-// Tells whether a key of the keyspace may be read; with CATALOG_ALL_KEYSPACES, of each keyspace.
+// Returns whether a key of the keyspace may be read; with CATALOG_ALL_KEYSPACES, of each keyspace.
 bool access_rights_reach(const struct access_rights *self, uint32_t keyspace);
 // Whether any key of the keyspace may be written.
 bool access_rights_write_some(const struct access_rights *self, uint32_t keyspace);
 bool access_rights_cover(const struct access_rights *self, const struct access_span *span,
                          enum access_use use);
-// Narrows a range to begin with its first readable key, and to end behind its last one. Returns
+// Narrows a range to begin with its first readable key, and to end after its last one. Returns
 // false when it has none. The new bounds may lie in the table.
 bool access_rights_clip(const struct access_rights *self, struct access_span *range);
 

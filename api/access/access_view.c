@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nothing is cached between two views: each takes the newest table and looks its user up, so a
-// change of the catalogue counts from the next message on.
+// change of the catalog counts from the next message on.
 #include "api/access/access_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
@@ -76,8 +76,8 @@ const struct access_fault *access__level_fault(const struct access_view *view,
     return NULL;
 }
 
-// A stream is judged as a whole again and again. Its end is noted once, and a refusal that passes
-// once for each sum of the audit.
+// A stream is rechecked periodically. Its termination is audited once, and an unenforced refusal
+// once per audit summary.
 static bool is_news(struct access_pass *pass, bool passes, uint64_t now_ns) {
     if (!passes) { return !atomic_exchange(&pass->is_refused, true); }
     const uint64_t before_ns = atomic_load(&pass->passed_ns);

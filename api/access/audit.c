@@ -3,7 +3,7 @@
 // leaves by one write(2), before the answer of its call, and is not synced.
 //
 // Refusals of one user, method, keyspace and reason are one kind. A kind is remembered while its
-// refusals go on. Kinds beyond AUDIT_KINDS_MAX share one sum, so a flood writes few lines.
+// refusals continue. Kinds beyond AUDIT_KINDS_MAX share one summary, so a flood writes few lines.
 #include "api/access/audit.h"
 
 #include "dataplane/base/assert.h"
@@ -32,7 +32,7 @@ struct kind {
     uint64_t token;
     char remote[WORD_SIZE];
     char key[AUDIT_HASH_SIZE];
-    uint64_t count;  // of refusals that no line has told yet
+    uint64_t count;  // of refusals that are not logged yet
     uint64_t since_ns;
 };
 

@@ -30,14 +30,14 @@ struct audit_refusal {
     const char *keyspace;  // NULL = none
     struct slice key;      // only its hash is written; empty = none
     const char *reason;    // a literal
-    bool passed;           // auth=log let the call go on
+    bool passed;           // auth=log let the call proceed
 };
 
 // Opens the file for appending; with NULL or "", lines go into the log.
 NODISCARD enum status audit_create(const char *path, struct audit **out, struct err *err);
 // Writes the sums that are owed. NULL is allowed.
 void audit_destroy(struct audit *self);
-// Opens the file anew after a rotation. On failure it warns, and goes on with the old one.
+// Reopens the file after a rotation. On failure it warns, and keeps the old one.
 void audit_reopen(struct audit *self);
 
 void audit_change(struct audit *self, const struct audit_call *call, const char *target,

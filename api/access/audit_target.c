@@ -28,8 +28,8 @@ static void put(struct text *self, const char *more) {
     self->size += size;
 }
 
-// Tells whether the text has "lc_<digits>_" and a long run of hexadecimal digits: a token that was
-// pasted in place of a name.
+// Returns whether the text has "lc_<digits>_" and a long run of hexadecimal digits: a token that
+// was pasted in place of a name.
 static bool holds_token(struct slice text) {
     for (size_t at = 0; at < text.size; at++) {
         if (!slice_has_prefix(slice_make(text.data + at, text.size - at), SLICE_LITERAL("lc_"))) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// admin_access.c - the way of a change of grants and tokens, and WhoAmI.
+// admin_access.c - changes grants and tokens, checks grants, and serves WhoAmI.
 
 #include "api/admin/admin_access.h"
 

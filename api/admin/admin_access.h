@@ -10,7 +10,7 @@
 #include "controlplane/catalog/catalog_access.h"
 
 // --- Changing grants and tokens ---
-// Invariants: a change that the catalogue has made is answered OK, from its receipt alone.
+// Invariants: a change that the catalog has made is answered OK, from its receipt alone.
 
 struct admin_access {
     struct catalog_access_change command;
@@ -20,7 +20,7 @@ struct admin_access {
 
 // Makes the state of a change, which call->progress holds from then on.
 struct admin_access *admin__access_begin(struct admin_call *call, enum catalog_access_step step);
-// Checks and proposes the change, and calls reply when all nodes that can be heard hold it. `st`
+// Checks and proposes the change, and calls reply when all reachable nodes hold it. `st`
 // other than OK fails the call with *err instead.
 void admin__access_change(struct admin_call *call, enum status st, struct err *err,
                           void (*reply)(struct admin_call *call));
@@ -28,7 +28,7 @@ void admin__access_change(struct admin_call *call, enum status st, struct err *e
 void admin__access_await(struct admin_call *call);
 // Returns the nodes that are not known to hold the change.
 uint32_t *admin__access_behind(struct admin_call *call, size_t *out_count);
-// Copies a user's name from the request. INVALID_ARGUMENT: it is no name.
+// Copies a user's name from the request. INVALID_ARGUMENT: it is not a valid name.
 NODISCARD enum status admin__access_user(const char *text, char out[CATALOG_USER_SIZE],
                                          struct err *err);
 
@@ -37,7 +37,7 @@ Lightcone__V1__Grant **admin__grants(struct admin_call *call, const char *user, 
 Lightcone__V1__Token *admin__token(struct admin_call *call, const struct catalog_token *token);
 
 // --- Checking grants, in methods that do not require the operator role ---
-// Invariants: a keyspace is judged by the id that the handler goes on with, in the same turn.
+// Invariants: a keyspace is checked by the id that the handler then uses, in the same turn.
 
 // As admin__keyspace_of, for an operator or a caller with a grant on the keyspace.
 const struct catalog_keyspace *admin__keyspace_granted(struct admin_call *call, const char *name,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_heat.c - the names behind the gauges: which shards and keys are busy here, and what is
-// wrong with each shard. A node answers for itself; the command adds the answers up.
+// wrong with each shard. A node answers for itself; the CLI aggregates the responses.
 #include "api/admin/admin_internal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_operations.h"

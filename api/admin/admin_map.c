@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// MapGet: what a client needs to route by itself. Borders of shards are keys, so a caller that is
-// no operator gets only the shards with keys that it may read, cut down to those keys.
+// MapGet: what a client needs to route requests. Shard boundaries are keys, so a caller that is not
+// an operator gets only the shards with keys that it may read, cut down to those keys.
 #include "api/admin/admin_access.h"
 
 #include <string.h>
@@ -29,8 +29,8 @@ static Lightcone__V1__Shard *shard_shown(struct admin_call *call, const struct a
 static void fill(struct admin_call *call, const struct access_view *view, uint64_t since,
                  Lightcone__V1__MapGetResponse *out) {
     const struct catalog *catalog = node_core_catalog(admin__core(call));
-    // Leader hints are no part of the catalogue's version: shards are told whole, whatever the
-    // version asked from.
+    // Leader hints do not change the catalog's version, so all shards are returned, whatever
+    // version the request has.
     out->shards = admin__alloc(call, catalog_shard_count(catalog) * sizeof(Lightcone__V1__Shard *));
     for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
         Lightcone__V1__Shard *shard = shard_shown(call, view, catalog_shard_at(catalog, i));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_recover.c - a shard without a majority is recovered.
 //
-// A confirmation plans again, and goes on only when the plan has the token that the operator saw.
-// Below cluster version 12 the planner is node_recover.c, and from then on node_plan.c.
+// A confirmation plans again, and proceeds only if the plan has the token that the operator saw.
+// Below cluster version 12 the planner is node_plan_legacy.c, and from then on node_plan.c.
 
 #include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_revoke.c - revokes certificates, and lists the revocations.
 //
-// Whoever holds the CA's key can always get back in. No cutoff lies in the future, and one for root
+// Whoever holds the CA's key can always get back in. No cutoff is in the future, and one for root
 // must come from a root certificate that it does not cover, so a newer certificate is valid.
 
 #include "api/access/access.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ShardSplit. The answer waits until this node's catalogue shows the right half, so that the next
+// ShardSplit. The answer waits until this node's catalog shows the right half, so that the next
 // command finds it.
 #include "api/admin/admin_internal.h"
 #include "controlplane/node/node_split.h"
@@ -42,7 +42,7 @@ static void on_done(struct node_split_call *split, enum status st,
     admin__wait_before(self->call, is_shown, reply);
 }
 
-// Returns false when the call has ended: the key is a border already, or lies in another shard.
+// Returns false when the call has ended: the key is already a boundary, or lies in another shard.
 static bool place_key(struct splitting *self, const struct shard_descriptor *shard) {
     const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(self->call)));
     const struct shard_descriptor *holder = shard_map_find(map, self->split.key);

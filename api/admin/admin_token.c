@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_token.c - tokens are made, revoked and listed.
 //
-// The secret is drawn here and leaves this node in the answer only. The catalogue gets its hash.
+// The secret is drawn here and leaves this node in the answer only. The catalog gets its hash.
 
 #include "api/admin/admin_access.h"
 
@@ -150,7 +150,7 @@ static void reply_revoked(struct admin_call *call) {
     admin__reply(call, &response.base);
 }
 
-// A token that this node has not heard of may exist: the catalogue's leader decides.
+// A token that this node has not heard of may exist: the catalog's leader decides.
 void admin__token_revoke(struct admin_call *call) {
     const Lightcone__V1__TokenRevokeRequest *request = (const void *)call->request;
     const struct catalog_token *held =

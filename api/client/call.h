@@ -104,7 +104,7 @@ struct lc_error {
     uint64_t limit;
     uint32_t retry_after_ms;
     uint32_t home;  // the first that the error lists; 0 = none
-    bool settled;   // CANCELLED: the id is aborted for good
+    bool settled;   // CANCELLED: the id is permanently aborted
 };
 bool lc__error_may_retry(const struct lc_error *error);
 // The result of an error that ends a request.

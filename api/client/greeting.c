@@ -68,7 +68,7 @@ bool lc__is_serving(grpc_byte_buffer *response) {
 
 // Each of these returns LC_VERDICT_PENDING if the next step is needed.
 
-static enum lc_verdict judge_response(struct lc_greeting *self, struct lc_cluster *cluster) {
+static enum lc_verdict evaluate_response(struct lc_greeting *self, struct lc_cluster *cluster) {
     struct proto_fields fields = {0};
     grpc_slice flat = lc__flat(self->in);
     const bool decoded = proto_fields_of(lc__slice(&flat), &fields);
@@ -84,7 +84,7 @@ static enum lc_verdict judge_response(struct lc_greeting *self, struct lc_cluste
     return LC_VERDICT_OURS;
 }
 
-static enum lc_verdict judge_error(struct lc_greeting *self) {
+static enum lc_verdict evaluate_error(struct lc_greeting *self) {
     struct lc_error error;
     lc__error_of_call(&self->ending, &error);
     if (slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_WRONG_CLUSTER))) {
@@ -100,13 +100,13 @@ static enum lc_verdict judge_error(struct lc_greeting *self) {
     return LC_VERDICT_OURS;
 }
 
-static enum lc_verdict judge(struct lc_greeting *self, struct lc_cluster *cluster) {
+static enum lc_verdict evaluate(struct lc_greeting *self, struct lc_cluster *cluster) {
     if (self->step == HEALTH) {
         self->serving = lc__is_serving(self->in);
         return LC_VERDICT_OURS;
     }
     const bool answered = self->ending.code == GRPC_STATUS_OK && self->in != NULL;
-    return answered ? judge_response(self, cluster) : judge_error(self);
+    return answered ? evaluate_response(self, cluster) : evaluate_error(self);
 }
 
 bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
@@ -121,7 +121,7 @@ bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
         start(self, HELLO, channel, cluster);
     }
     if (!has_ended(self, 0)) { return false; }
-    const enum lc_verdict verdict = judge(self, cluster);
+    const enum lc_verdict verdict = evaluate(self, cluster);
     release(self);
     if (verdict == LC_VERDICT_PENDING) {
         start(self, self->step == HELLO ? MAP : HEALTH, channel, cluster);

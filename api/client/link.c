@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A channel keeps the certificates that it was made with, and connects again by itself. So each
-// look at a channel that is not connected compares the files, and each look at one that has failed
+// A channel keeps the certificates that it was made with, and reconnects automatically. So each
+// poll of a channel that is not connected compares the files, and each poll of one that has failed
 // may start a probe. The probe has a thread of its own, since neither the client's thread nor its
 // mutex may wait for a node.
 #include "api/client/link.h"
@@ -315,7 +315,7 @@ static void lc_take_files(struct lc_link *self) {
 // A channel that has lost its connection stays idle until a call or a look wakes it. Every call
 // passes here, so the next connection is greeted too.
 // Returns the state of the channel, which is a new one if the files have changed. Mutex held.
-static grpc_connectivity_state lc_look(struct lc_link *self, bool connect) {
+static grpc_connectivity_state lc_poll_channel(struct lc_link *self, bool connect) {
     // A node leaves the connection of a revoked certificate open.
     if (connect && self->refusals != self->credentials->refusals) { lc_take_files(self); }
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(self->channel, 0);
@@ -368,7 +368,7 @@ void lc__link_move(struct lc_link *self, const char *address) {
 
 grpc_connectivity_state lc__link_state(struct lc_link *self, bool connect) {
     (void)pthread_mutex_lock(&self->mu);
-    const grpc_connectivity_state state = lc_look(self, connect);
+    const grpc_connectivity_state state = lc_poll_channel(self, connect);
     (void)pthread_mutex_unlock(&self->mu);
     return state;
 }
@@ -379,7 +379,7 @@ enum lc_health lc__link_health(const struct lc_link *self) {
 
 void lc__link_checked(struct lc_link *self, bool serving) {
     (void)pthread_mutex_lock(&self->mu);
-    if (lc_look(self, false) == GRPC_CHANNEL_READY) { lc_note_health(self, serving); }
+    if (lc_poll_channel(self, false) == GRPC_CHANNEL_READY) { lc_note_health(self, serving); }
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -421,7 +421,7 @@ void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_
 
 static enum lc_reach lc_reach(struct lc_link *self, grpc_connectivity_state *out_state) {
     (void)pthread_mutex_lock(&self->mu);
-    *out_state = lc_look(self, true);
+    *out_state = lc_poll_channel(self, true);
     const bool finding_out = self->probing && !self->silent;
     (void)pthread_mutex_unlock(&self->mu);
     if (*out_state == GRPC_CHANNEL_READY) { return LC_READY; }
@@ -464,7 +464,7 @@ static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns
     const bool late = !foreign && lc__now_ns() >= deadline_ns;
     (void)grpc_call_cancel_with_status(
         call, late ? GRPC_STATUS_DEADLINE_EXCEEDED : GRPC_STATUS_UNAVAILABLE, why.message, NULL);
-    (void)lc_look(self, true);
+    (void)lc_poll_channel(self, true);
 }
 
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
@@ -483,7 +483,7 @@ grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_comple
                           uint64_t deadline_ns) {
     (void)pthread_mutex_lock(&self->mu);
     const bool guarded = route != LC_ROUTE_HEALTH && route != LC_ROUTE_MAP;
-    if (!guarded) { (void)lc_look(self, true); }
+    if (!guarded) { (void)lc_poll_channel(self, true); }
     grpc_call *call = grpc_channel_create_registered_call(
         self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
     if (guarded) { lc_guard(self, call, deadline_ns); }
@@ -498,7 +498,8 @@ bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err 
     for (uint32_t i = 0; i < count; i++) {
         struct lc_link *link = links[i];
         (void)pthread_mutex_lock(&link->mu);
-        if (lc_look(link, false) != GRPC_CHANNEL_READY && link->refusal.status != STATUS_OK &&
+        if (lc_poll_channel(link, false) != GRPC_CHANNEL_READY &&
+            link->refusal.status != STATUS_OK &&
             lc__now_ns() < link->probed_ns + LC_FINDING_LIFE_NS && refused++ == 0) {
             (void)err_set(err, STATUS_UNAVAILABLE, "%.80s: %s", link->address,
                           link->refusal.message);

@@ -50,7 +50,7 @@ struct lc_stamp {
 
 struct lc_credentials {
     char dir[PATH_MAX];  // empty = plain text
-    bool prefer;         // plain text where a node speaks no TLS
+    bool prefer;         // use plaintext if a node has no TLS
     char token[LC_TOKEN_SIZE];
     struct lc_cluster *cluster;
     pthread_mutex_t mu;
@@ -113,7 +113,7 @@ struct lc_probe {
 
 // Returns the addresses of "host:port" or "[host]:port", or NULL. Free them with freeaddrinfo.
 struct addrinfo *lc__resolve(const char *address);
-// Sets `why` with UNTRUSTED and REFUSED, to a sentence that goes behind the address.
+// Sets `why` with UNTRUSTED and REFUSED, to a message that follows the address.
 enum lc_finding lc__probe(const struct lc_probe *probe, struct err *why);
 
 // --- The greeting: a non-blocking check that a connection leads to the client's cluster ---

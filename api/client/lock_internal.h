@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lock_internal.h - what taking, keeping and observing a lock share.
+// lock_internal.h - what acquiring, renewing and observing a lock share.
 // Invariants: times are those of lc__lock_now_ns. The timer of a held lock is set to its deadline.
 // Ownership:  a lock owns its key, its descriptors and its keeper; an observer its key and stream.
 // Thread:     `mu` guards the timer, `lost` and `cause`; `sent_ns` is the keeper's once that runs.
@@ -59,7 +59,7 @@ NODISCARD enum status lc__lock_keeper_start(struct lc_lock *self, struct err *er
 void lc__lock_keeper_stop(struct lc_lock *self);
 
 // --- lock_observe.c ---
-// Returns whether the error may end by itself.
+// Returns whether the error may be transient.
 bool lc__lock_is_passing(enum status st);
 // Reads the holder, and sets when to read again.
 NODISCARD enum status lc__observer_read(struct lc_observer *self, uint32_t timeout_ms,

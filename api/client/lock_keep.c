@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps a lock that was taken. The deadline is a timer of the kernel, so the loss is told on time
-// while a keep hangs, and to other processes that have the descriptor while this one is frozen.
+// Renews an acquired lock. The deadline is a kernel timer, so a loss is reported on time while a
+// renewal hangs, and to other processes that have the descriptor while this one is frozen.
 #include "api/client/lock_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"

@@ -128,10 +128,10 @@ static void reload(struct certificate_dir *self, bool asked) {
 }
 
 void certificates_look(struct certificates *self, bool asked) {
-    if (self->node.keeper == NULL || (!asked && loop_monotonic_ns() < self->look_due_ns)) {
+    if (self->node.keeper == NULL || (!asked && loop_monotonic_ns() < self->check_due_ns)) {
         return;
     }
-    self->look_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
+    self->check_due_ns = loop_monotonic_ns() + (uint64_t)(LOOK_S * SECOND_NS);
     reload(&self->node, asked);
     reload(&self->etcd, asked);
     if (self->plain_peers) {

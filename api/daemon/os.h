@@ -37,7 +37,7 @@ void crash_init(void);
 void crash_set_log(const struct retained_log *log);
 
 // --- Notifying the service manager, as in sd_notify(3) ---
-// Invariants: nothing is sent without $NOTIFY_SOCKET; a failure is logged and the node goes on.
+// Invariants: nothing is sent without $NOTIFY_SOCKET; a failure is logged and the node continues.
 // Thread:     any; waits a few seconds at most for a manager that does not read.
 
 // Sends one state, such as "READY=1". Returns whether a manager got it.

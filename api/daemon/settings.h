@@ -19,16 +19,16 @@ struct certificate_dir {
     struct tls_keeper *keeper;  // NULL = not set; the functions then do nothing
     uint64_t warning_due_ns;
     uint64_t reported_number;       // of the set
-    enum tls_urgency node_urgency;  // at the latest look
+    enum tls_urgency node_urgency;  // at the latest check
     enum tls_urgency ca_urgency;
-    struct err refusal;  // of the latest look
+    struct err refusal;  // of the latest check
 };
 
 struct certificates {
     struct certificate_dir node;
     struct certificate_dir etcd;
     bool plain_peers;
-    uint64_t look_due_ns;
+    uint64_t check_due_ns;
     uint64_t handshakes_failed;  // when last logged
 };
 
@@ -38,7 +38,7 @@ void certificates_close(struct certificates *self);
 // Switches to another directory if its files are valid. Does not turn TLS on or off.
 // Returns whether the directory is now in use.
 bool certificates_set_dir(struct certificate_dir *self, const char *dir);
-// Looks at the files once a minute, and at once when the operator has asked.
+// Checks the files once a minute, and at once when the operator has asked.
 void certificates_look(struct certificates *self, bool asked);
 
 // --- Reporting and reloading settings ---

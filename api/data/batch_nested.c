@@ -20,7 +20,7 @@ enum {
     // A stream's nested calls yield after this much. Buffering tiny writes takes 0.1 ms per KiB.
     TURN_SIZE = 128 << 10,
     REQUEST_OVERHEAD = 32,
-    SCAN_OVERHEAD = 8 << 10,  // for its walk on the loop
+    SCAN_OVERHEAD = 8 << 10,  // for its scan on the loop
 };
 
 struct data_nested {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a put ends: as PutExpiring says, or by the default of its keyspace.
+// When a put expires: as PutExpiring says, or by the default of its keyspace.
 #include "api/data/data_internal.h"
 #include "api/proto/lightcone.fields.h"
 

@@ -127,7 +127,7 @@ static void add_member(struct join_cluster *cluster, const struct catalog_node *
     memcpy(member->peer_address, node->peer_address, sizeof(member->peer_address));
 }
 
-// Returns the newest version that all nodes speak which have asked to join.
+// Returns the newest version supported by all nodes that have asked to join.
 static uint32_t common_version(const struct node *self) {
     uint32_t version = node_spoken_version(self);
     for (uint32_t i = 0; i < self->joiner_count; i++) {

@@ -44,7 +44,7 @@ struct node_finding {
     const char *severity;
     const char *text;
     const char *command;  // arguments of the CLI that show more
-    uint64_t until_s;     // when it ends by itself; 0 = unknown
+    uint64_t until_s;     // when it clears automatically; 0 = unknown
 };
 
 struct node_verdict {

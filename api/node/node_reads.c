@@ -6,10 +6,10 @@
 enum { DEFAULT_THREADS = 4, DEFAULT_WAITING_MAX = 4096 };
 // A lookup costs about as much as the rest of a get, so one loop cannot keep more threads busy.
 enum { CACHE_THREADS = 2 };
-// Each shard has one walk at a time, so this many can take long before another one has to wait.
+// Each shard has one scan at a time, so this many can take long before another one has to wait.
 enum { URGENT_THREADS = 4 };
 
-// A long walk passes the cache by, so its blocks say nothing about the size that the cache needs.
+// A long scan bypasses the cache, so its blocks say nothing about the size that the cache needs.
 static void run(void *ctx, struct job *job) {
     struct node *self = ctx;
     rocksdb_engine_count_blocks(job->rank != JOB_LONG && job->rank != JOB_URGENT);

@@ -2,14 +2,14 @@
 // node_roster.c - the lines that say which nodes joined and where they listen
 // (docs/reference/logs.md).
 //
-// A node tells of itself when it gets its id and at each start, and of the others when the
-// catalogue changes. What the catalogue holds when it is first current after a start is no news.
+// A node logs itself when it gets its id and at each start, and the others when the
+// catalog changes. What the catalog holds when it is first current after a start is not logged.
 
 #include "api/node/node_internal.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/obs/log.h"
 
-static void tell(const char *event, const struct catalog_node *node, const char *reason) {
+static void log_node(const char *event, const struct catalog_node *node, const char *reason) {
     LOG_INFO(event, LOG_U64("node", node->id.v), LOG_STR("reason", reason),
              LOG_STR("peer", node->peer_address), LOG_STR("rpc", node->rpc_address));
 }
@@ -21,11 +21,11 @@ void node__tell_joined(const struct node *self) {
     for (uint32_t i = 0; i < self->cluster.member_count; i++) {
         founder = founder || node_id_equal(self->cluster.members[i].id, node.id);
     }
-    tell("node.joined", &node, founder ? "founded" : "admitted");
+    log_node("node.joined", &node, founder ? "founded" : "admitted");
 }
 
 void node__tell_started(const struct node *self) {
-    tell("node.address", &self->self, "start");
+    log_node("node.address", &self->self, "start");
 }
 
 static uint64_t addresses_of(const struct catalog_node *node) {
@@ -52,9 +52,9 @@ void node__roster_turn(struct node *self) {
         if (!before->begun || node_id_equal(node->id, self->self.id)) { continue; }
         const struct node_roster_item *known = find(before, node->id);
         if (known == NULL) {
-            tell("node.joined", node, "registered");
+            log_node("node.joined", node, "registered");
         } else if (known->addresses != now.items[now.count].addresses) {
-            tell("node.address", node, "moved");
+            log_node("node.address", node, "moved");
         }
     }
     self->roster = now;

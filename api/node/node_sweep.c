@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the sweeps of txn/apply on a thread of their own, one stretch at a time. After each stretch
+// Runs the sweeps of txn/apply on a thread of their own, one key range at a time. After each range
 // the thread rests as long as it has worked, unless sweeps are behind. It also keeps to its rate.
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Other nodes are checked by their heartbeats and shards by the catalogue, so every node reaches
+// Other nodes are checked by their heartbeats and shards by the catalog, so every node reaches
 // nearly the same verdict. What only one node can know, such as its certificate, is in its own
 // verdict alone: the CLI and the alert take the worst of all nodes. A finding has the same text
 // wherever it is made, which lets the CLI drop duplicates.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A request is judged as protobuf-c unpacks it, which is how its handler sees it: a second parser
-// could read the same bytes as a plan that the handler reads as an order.
+// A request is classified as protobuf-c unpacks it, which is how its handler sees it: a second
+// parser could read the same bytes as a plan that the handler reads as an order.
 #include "api/proto/methods.h"
 
 #include "api/proto/lightcone.pb-c.h"

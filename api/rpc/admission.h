@@ -15,7 +15,7 @@ enum { RPC_REMOTE_SIZE = 64 };
 
 enum rpc_proof {
     RPC_PLAIN,      // the server has no TLS
-    RPC_ANONYMOUS,  // TLS, and the client showed no certificate
+    RPC_ANONYMOUS,  // TLS, and the client presented no certificate
     RPC_FOREIGN,    // its certificate has no name of this cluster, or several names
     RPC_NAMED,      // *out_name is a node or a user of this cluster
 };
@@ -68,7 +68,7 @@ struct rpc_gate {
     // On a poller, about once a second for each stream that may be recalled, beside its handler.
     // False has the stream drained with this status and message, which must be a literal.
     bool (*keeps)(void *ctx, struct rpc_call *call, struct rpc_error *out);
-    // Tells of the status of a unary call before it leaves, on any thread.
+    // Reports the status of a unary call before it leaves, on any thread.
     void (*ended)(void *ctx, struct rpc_call *call, enum status st);
     // The last reference is gone. Also for a call that `admit` has never seen.
     void (*released)(void *ctx, struct rpc_call *call);

@@ -34,8 +34,8 @@ static struct slice only_value(const grpc_auth_context *context, const char *nam
     return slice_make(first->value, first->value_length);
 }
 
-static enum rpc_proof judge(const grpc_auth_context *context, const struct rpc_listener *listener,
-                            struct tls_name *out_name) {
+static enum rpc_proof authenticate(const grpc_auth_context *context,
+                                   const struct rpc_listener *listener, struct tls_name *out_name) {
     struct rpc_subject subject = {.uri = only_value(context, GRPC_PEER_URI_PROPERTY_NAME)};
     if (subject.uri.size == 0 && only_value(context, GRPC_X509_PEM_CERT_PROPERTY_NAME).size == 0) {
         return RPC_ANONYMOUS;
@@ -56,7 +56,7 @@ enum rpc_proof rpc_call_peer(const struct rpc_call *call, struct tls_name *out_n
     }
     grpc_auth_context *context = grpc_call_auth_context(call->call);
     if (context == NULL) { return RPC_ANONYMOUS; }
-    const enum rpc_proof proof = judge(context, listener, out_name);
+    const enum rpc_proof proof = authenticate(context, listener, out_name);
     grpc_auth_context_release(context);
     if (proof != RPC_NAMED) { *out_name = (struct tls_name){0}; }
     return proof;

@@ -21,5 +21,5 @@ void stream_rows_close(struct stream_rows *self);
 bool stream_rows_next(struct stream_rows *self, struct command_row *out);
 // Returns the snapshot once all rows have been taken; zero until then.
 struct hlc_ts stream_rows_completed_at(const struct stream_rows *self);
-// Returns whether the snapshot has left the retention period, so that the scan cannot go on.
+// Returns whether the snapshot has left the retention period, so that the scan cannot continue.
 bool stream_rows_is_too_old(const struct stream_rows *self);
