@@ -8,7 +8,6 @@ package(default_visibility = ["//visibility:public"])
     name = name,
     linkopts = linkopts,
 ) for name, linkopts in {
-    "bsd": ["-lbsd"],
     "cmocka": ["-lcmocka"],
     "curl": ["-lcurl"],
     "edit": ["-ledit"],
