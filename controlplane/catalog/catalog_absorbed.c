@@ -5,7 +5,6 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 
 #include <string.h>
 

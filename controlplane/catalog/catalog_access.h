@@ -3,7 +3,6 @@
 // Invariants: there are none below cluster version 9; ids are never given twice; no two grants are
 //             alike; a grant names a keyspace that is not erased; no secret is held.
 // Ownership:  as in catalog.h: pointers are valid until the next change.
-// Thread:     as in catalog.h.
 // See:        controlplane/catalog/README.md; tests/unit/controlplane/catalog/catalog_access_test.c
 #pragma once
 

@@ -1,9 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_adopt_internal.h - what the commands of catalog_recover.h share with the other files.
-// Invariants: see catalog_recover.h.
-// Ownership:  see catalog_recover.h.
-// Thread:     as in catalog.h.
-// See:        controlplane/catalog/README.md
+// catalog_adopt_internal.h - what RECOVER_RANGES and REPLACE share with the other files.
 #pragma once
 
 #include "controlplane/catalog/catalog_recover.h"

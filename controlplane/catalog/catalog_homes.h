@@ -4,8 +4,6 @@
 //             command that changes those for one changes them for all. At least one home is open. A
 //             home's stock rights belong to at most one current home. No ordinary keyspace has the
 //             base name. All needs CLUSTER_VERSION_HOMES.
-// Ownership:  as in catalog.h.
-// Thread:     as in catalog.h.
 // See:        docs/internals/protocols/active-active.md;
 //             tests/unit/controlplane/catalog/catalog_homes_test.c
 #pragma once

@@ -3,7 +3,6 @@
 // Invariants: the right shard carries the merge state; an id is in the shard list or the absorbed
 //             list, never both; all commands need CLUSTER_VERSION_SHARD_MERGES and are idempotent.
 // Ownership:  returned descriptors are valid until the catalog changes; keys are views.
-// Thread:     as in catalog.h.
 // See:        controlplane/catalog/README.md; tests/unit/controlplane/catalog/catalog_merge_test.c
 #pragma once
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_options.h - encodes, checks and changes the options of a keyspace.
 // Invariants: a keyspace or command without options is encoded as in earlier releases.
-// Ownership:  values.
-// Thread:     as in catalog.h.
 // See:        tests/unit/controlplane/catalog/catalog_options_test.c
 #pragma once
 

@@ -2,8 +2,6 @@
 // catalog_orders.h - the commands of operations: states of nodes, targets of many shards, policies.
 // Invariants: all need cluster version 6; an item names what it was decided on, so a late one
 //             changes nothing; the result of each command is the catalogue's version afterwards.
-// Ownership:  values.
-// Thread:     as in catalog.h.
 // See:        controlplane/operations/README.md; tests/unit/controlplane/operations
 #pragma once
 

@@ -4,7 +4,6 @@
 // Invariants: the ranges of a keyspace have no hole and no overlap after any command; splits of one
 //             shard are taken in their order.
 // Ownership:  values; keys are views.
-// Thread:     as in catalog.h.
 // See:        docs/internals/protocols/splits.md;
 //             tests/unit/controlplane/catalog/catalog_range_test.c
 #pragma once

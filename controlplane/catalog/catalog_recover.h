@@ -3,8 +3,6 @@
 // lets one replica of a shard continue alone.
 // Invariants: it needs cluster version 7; the fence and the order are one change; the members
 //             change only by the survivor's report, as they do for any shard.
-// Ownership:  values.
-// Thread:     as in catalog.h.
 // See:        docs/internals/protocols/recovery.md "Shard quorum loss";
 //             tests/unit/controlplane/catalog/catalog_recover_test.c
 #pragma once

@@ -4,8 +4,6 @@
 // Invariants: all needs cluster version 7; ids are never given twice, so an id that was given and
 //             is not held has been removed; a keyspace is erased with all its shards at once, and
 //             only while it is deleted.
-// Ownership:  values.
-// Thread:     as in catalog.h.
 // See:        docs/internals/protocols/recovery.md;
 //             tests/unit/controlplane/catalog/catalog_removal_test.c
 #pragma once

@@ -3,7 +3,6 @@
 // Invariants: a setting keeps its number for ever; a value lies within its bounds; a setting that
 //             was never given has the default; SET takes all of its items or none.
 // Ownership:  values; the table is constant.
-// Thread:     as in catalog.h.
 // See:        docs/reference/cluster-settings.md;
 //             tests/unit/controlplane/catalog
 #pragma once

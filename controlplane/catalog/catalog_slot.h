@@ -2,8 +2,6 @@
 // catalog_slot.h - the number that makes a node's timestamps unique in record keyspaces.
 // Invariants: no two listed nodes share a slot, and a node keeps its slot while it is listed. A
 //             slot is reused only after its node was removed, when peers ignore that node.
-// Ownership:  values.
-// Thread:     as in catalog.h.
 // See:        controlplane/catalog/README.md; tests/unit/controlplane/catalog/catalog_mode_test.c
 #pragma once
 

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // operations_heartbeat.h - what a node tells all others each second (PEER_BEAT).
 // Invariants: nothing of it is replicated; a beat may be lost, late or repeated.
-// Ownership:  values.
 // Thread:     pure.
-// See:        controlplane/operations/README.md
 #pragma once
 
 #include "controlplane/catalog/catalog.h"

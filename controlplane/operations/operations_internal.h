@@ -2,9 +2,6 @@
 // operations_internal.h - what is remembered, the survey that a round begins with, and plans.
 // Invariants: a survey's nodes stand in the catalogue's order, and a set of nodes is a mask of
 //             these positions; a survey is valid until the catalogue changes.
-// Ownership:  as in operations.h.
-// Thread:     as in operations.h.
-// See:        controlplane/operations/README.md
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
@@ -122,12 +119,6 @@ struct operations {
     struct operations_deleted *deleted;  // in the order of ids
     uint32_t cursor;                     // where the window of the next round begins
 };
-
-// --- operations_links.c ---
-// Sets `ends` to a broken link that the leaving node bypasses and no remaining node can, or to 0.
-void operations__find_bypass(const struct operations *self,
-                             const struct operations_replicas *replicas,
-                             const struct catalog_node *node, struct node_id ends[2]);
 
 // --- operations.c ---
 // Both return a blank record for what no look has seen yet.

@@ -3,8 +3,6 @@
 // heartbeats carry them to every node.
 // Invariants: a rate counts only requests that need the leader, so it moves with the leadership;
 //             a load is in microseconds of shard loop time per second.
-// Ownership:  as in operations.h.
-// Thread:     as in operations.h.
 // See:        docs/internals/protocols/cluster.md;
 //             tests/unit/controlplane/operations/operations_load_test.c
 #pragma once

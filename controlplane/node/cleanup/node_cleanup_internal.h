@@ -25,6 +25,3 @@ struct node_cleanup {
 void node_topic_gc__init(struct node_core *self);
 void node_topic_gc__deinit(struct node_core *self);
 void node_topic_gc__turn(struct node_core *self);
-void node_topic_reopen__init(struct node_core *self);
-void node_topic_reopen__deinit(struct node_core *self);
-void node_topic_reopen__turn(struct node_core *self);

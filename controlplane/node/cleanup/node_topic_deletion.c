@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Once a shard's log has the fence, none of its leaders adds a message to the closed topic. A count
-// after that is final, because it waits for prepared emits. node_topic_reopen.c cleans up after a crash.
+// after that is final, because it waits for prepared emits. node_cleanup.c cleans up after a crash.
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"

@@ -10,7 +10,6 @@
 // in step 2 as a donor: the keys that it claims become new shards. So does every remnant.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"
-#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"

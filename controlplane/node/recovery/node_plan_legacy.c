@@ -6,7 +6,6 @@
 //                 u8 1 | varint call | what the node holds
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
-#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"
@@ -32,7 +31,6 @@ enum { LEADS = 1, CEDES = 2, ABSORBED = 4, ABSORB_LOGGED = 8, BLOCKED = 16 };
 
 struct node_forecast {
     uint64_t epoch;           // after the splits and merges that the catalog shows
-    bool splits;              // the log has an unapplied SPLIT
     bool cedes;               // the shard has ceded, or the log has an unapplied CEDE
     struct shard_id absorbs;  // by its last unapplied ABSORB; 0 = none
     struct node_blocked_absorb blocked;
@@ -60,7 +58,6 @@ static void add_command(const struct node_core *self, const struct log_entry *en
     struct shard_split split;
     struct shard_absorb absorb;
     if (shard_is_split(entry->payload) && shard_split_decode(entry->payload, &split) == STATUS_OK) {
-        out->splits = true;
         out->epoch += catalog_shard(host->catalog, split.right) != NULL ||
                       catalog_absorbed(host->catalog, split.right) != NULL;
     } else if (shard_absorb_decode(entry->payload, &absorb)) {

@@ -4,7 +4,6 @@
 //   PEER_RECOVER  u8 2 | varint plan | u32 keyspace, 0 = the cluster | the lost nodes
 //                 u8 3 | varint plan | u32 a lost node that is heard | u8 flags | varint term
 //                      | varint index | slice catalog, empty for a keyspace | inventory
-#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
 #include "dataplane/base/assert.h"

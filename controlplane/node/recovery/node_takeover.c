@@ -10,7 +10,6 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/recovery/node_recovery_internal.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_recover.h"

@@ -1,16 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
-// Every node sums the sizes in heartbeats by itself, so no alarm has to be raised or cleared.
-#include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_limits.h"
+
+#include "controlplane/node/node_core_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/memory_shares.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/tables.h"
 #include "dataplane/base/units.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/apply/apply_sweep.h"
+#include "txn/gateway/gateway_share.h"
 
 #include <stdio.h>
 #include <string.h>
+
+// --- Memory
+
+enum {
+    LOG_SIZE = 1 << 30,
+    LOG_SIZE_MIN = 4 << 20,
+    WRITE_COPIES = 2,  // of an unsynced entry: in its batch, and in sectors
+    WINDOWS_PER_SYNC = 4,
+    SNAPSHOT_WINDOWS = 3,  // one for sending, and two for receiving
+    OUTBOX_KEY_LISTS = 3,
+    OUTBOX_FAILURE_SIZE = 24,
+};
+
+void node_memory_configure(struct node_core_config *config, uint64_t limit_mb) {
+    const uint64_t unsynced_peak = memory_share(MEMORY_LOG_WRITES, limit_mb) / WRITE_COPIES;
+    const uint64_t unsynced_size = unsynced_peak / 3 * 2;
+    config->memory_mb = limit_mb;
+    config->budgets = (struct replica_budgets){
+        .cache_size = memory_share(MEMORY_LOG_CACHE, limit_mb),
+        // One node may lead all shards of the largest transaction, which prepare together.
+        .proposals_size =
+            max_u64(memory_share(MEMORY_PROPOSALS, limit_mb), COMMAND_PAYLOAD_SIZE_MAX),
+        .unacked_size = unsynced_size / WINDOWS_PER_SYNC,
+        .unsynced_size = unsynced_size,
+        .snapshot_size = memory_share(MEMORY_SNAPSHOTS, limit_mb) / SNAPSHOT_WINDOWS,
+        .log_size = LOG_SIZE,
+        .log_size_min = LOG_SIZE_MIN,
+    };
+    config->changes.size_max = memory_share(MEMORY_CHANGES, limit_mb) / 2;
+    config->homes.size_max = memory_share(MEMORY_HOMES, limit_mb) / 2;
+    const uint64_t outbox_half = memory_share(MEMORY_OUTBOX, limit_mb) / 2;
+    config->dispatch.size_max = outbox_half / OUTBOX_KEY_LISTS;
+    while (config->dispatch.parked_max > outbox_half / OUTBOX_FAILURE_SIZE) {
+        config->dispatch.parked_max /= 2;
+    }
+}
+
+static void set_used(enum memory_owner owner, uint64_t size) {
+    metrics_set(METRIC_memory_used_bytes, memory_owner_name(owner), (int64_t)size);
+}
+
+void node_memory_publish(struct node_core *core) {
+    const struct replica_usage usage = replica_table_usage(core->table);
+    const struct homes_stats homes = homes_stats(node_core_homes(core));
+    set_used(MEMORY_LOG_CACHE, usage.cache_size - min_u64(usage.cache_size, usage.proposals_size));
+    set_used(MEMORY_PROPOSALS, usage.proposals_size);
+    set_used(MEMORY_LOG_WRITES, WRITE_COPIES * usage.unsynced_size);
+    set_used(MEMORY_SNAPSHOTS, usage.snapshot_size);
+    set_used(MEMORY_CHANGES, changes_memory_size(core->changes));
+    set_used(MEMORY_OUTBOX, dispatch_memory_size(core->dispatch));
+    set_used(MEMORY_HOMES, homes.sending_size + homes.receiving_size);
+}
+
+// --- Storage quotas
+// Every node sums the sizes in heartbeats by itself, so no alarm has to be raised or cleared.
 
 #define FLUSH_INTERVAL_NS UINT64_C(5000000000)
 
@@ -159,4 +217,46 @@ const char *node_core__quota_refusal(void *ctx, const struct replica *replica, s
     return self->quotas != NULL
                ? refusal(self, bytes_slice(replica_descriptor(replica)->start), size)
                : NULL;
+}
+
+// --- Fair sharing and rate limits
+// A quiet keyspace may never use the gateways of a greedy one, which learn of it from heartbeats.
+
+// The usual estimate of distance rises with load, and would widen the windows that cause the load.
+static uint64_t shortest_round_trip_ns(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
+    if (peer == NULL || peer->sample_count == 0) { return 0; }
+    uint64_t shortest_us = UINT64_MAX;
+    for (uint32_t i = 0; i < peer->sample_count; i++) {
+        shortest_us = min_u64(shortest_us, peer->samples[i].round_trip_us);
+    }
+    return shortest_us * 1000;
+}
+
+void node_core_share_fairly(struct node_core *self, uint64_t window_size) {
+    const struct gateway_share_config config = {window_size, shortest_round_trip_ns, self};
+    gateway_share_configure(self->gateway, &config);
+}
+
+void node_core__share_note(struct node_core *self, const struct operations *operations) {
+    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
+        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
+        if (shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
+        const struct operations_usage usage = operations_usage_of(operations, shard);
+        if (usage.known && usage.rate > 0) {
+            ASSERT(shard->start != NULL);
+            gateway_share_note(self->gateway, shard_keyspace_of(bytes_slice(shard->start)));
+        }
+    }
+}
+
+void node_core__set_rates(struct node_core *self) {
+    for (uint32_t i = 0; i < catalog_keyspace_count(self->catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(self->catalog, i);
+        if (keyspace->options.max_ops != 0 || keyspace->options.max_bandwidth != 0) {
+            gateway_rate_set(self->gateway, keyspace->id, keyspace->name, &keyspace->options);
+        }
+    }
+    gateway_rate_sweep(self->gateway);
 }
