@@ -93,7 +93,7 @@ static bool is_current(struct admin_call *call) {
     struct catalog *catalog = node_core_catalog(admin__core(call));
     return is_reported(catalog, (struct shard_id){request->shard}) &&
            is_reported(catalog, (struct shard_id){request->right}) &&
-           node_core_has_beats(admin__core(call));
+           node_core_has_heartbeats(admin__core(call));
 }
 
 void admin__shard_merge(struct admin_call *call) {

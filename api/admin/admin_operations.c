@@ -298,7 +298,7 @@ static void change_nodes(struct admin_call *call) {
 // A drain names the node's boot, and counts the others: heartbeats arrive within a second of a
 // start.
 static bool has_beats(struct admin_call *call) {
-    return node_core_has_beats(admin__core(call));
+    return node_core_has_heartbeats(admin__core(call));
 }
 
 void admin__node_change(struct admin_call *call) {

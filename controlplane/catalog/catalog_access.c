@@ -12,7 +12,7 @@
 // Precedes the revocations, in the place of the version, which is never 0.
 enum { REVOCATIONS_MARKER = 0 };
 
-// --- Look-ups ---
+// --- Lookups ---
 
 uint64_t catalog_auth_version(const struct catalog *self) {
     return self->access.version > self->settings.version ? self->access.version

@@ -54,10 +54,10 @@ struct catalog_token {
     struct hlc_ts at;
 };
 
-// Returns the catalogue's version at the last change of grants, tokens or settings. It steps back
+// Returns the catalog's version at the last change of grants, tokens or settings. It steps back
 // when a snapshot replaces a newer copy: compare it for equality.
 uint64_t catalog_auth_version(const struct catalog *self);
-// Tells whether the setting `auth` is `log`: what would be refused is noted, and passes.
+// Returns whether the setting `auth` is `log`: what would be refused is noted, and passes.
 bool catalog_auth_only_logs(const struct catalog *self);
 
 // Both kinds come in the order of ids; position counts from 0.
@@ -109,7 +109,7 @@ void catalog_revocations_decode(struct codec_reader *r, struct catalog_revocatio
 
 // --- Changes
 // The command that changes grants and tokens, and its receipt.
-// Invariants: it needs cluster version 9; a command takes effect once, however late it is repeated:
+// Invariants: it needs cluster version 9; a command takes effect once, however late it is retried:
 //             its receipt is kept, and a command older than the receipts is refused.
 
 enum { CATALOG_RECEIPTS_MAX = 256 };
@@ -129,7 +129,7 @@ enum catalog_access_step {
 // CHANGE_ACCESS. Its result is the version of its receipt, with the receipt as the detail.
 struct catalog_access_change {
     enum catalog_access_step step;
-    uint64_t nonce;  // random; the same in each repeat
+    uint64_t nonce;  // random; the same in each retry
     uint64_t seen;   // the proposer's catalog_version() before the first attempt
     struct catalog_grant grant;
     struct catalog_token token;
@@ -145,7 +145,7 @@ NODISCARD enum status catalog_access_change_check(const struct catalog *catalog,
 
 struct catalog_receipt {
     uint64_t nonce;
-    uint64_t version;  // of the catalogue after the command
+    uint64_t version;  // of the catalog after the command
     uint64_t id;       // of the grant or token; 0 when a user's are all removed
     uint32_t grants;   // how many were added or removed
     uint32_t tokens;

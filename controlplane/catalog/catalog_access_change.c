@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Design: the router repeats a command whose answer was lost, and a copy may arrive at any later
 // time. Comparing contents would let such a copy add a grant again that was removed in between. So
-// each command that succeeds leaves a receipt under its nonce, and a repeat only reads that.
+// each command that succeeds leaves a receipt under its nonce, and a retry only reads that.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -334,7 +334,7 @@ static enum status restore_token(struct catalog__access *access, const struct ca
         return err_set(err, STATUS_ALREADY_EXISTS, "token ids up to %" PRIu64 " have been used",
                        access->last_token);
     }
-    // No id lies above the catalogue's version.
+    // No id lies above the catalog's version.
     if (receipt->version < token->id) { receipt->version = token->id; }
     const enum status st = create_token(access, token, receipt, err);
     if (st == STATUS_OK) {

@@ -23,7 +23,7 @@ void catalog_report_merge_encode(struct codec_writer *w, struct shard_id left, u
 
 // --- Absorbed shards ---
 
-// Only this many split-off shards are remembered. Founding shards stay until their keyspace is
+// Only this many split-off shards are remembered. Initial shards stay until their keyspace is
 // erased, because catalog_first_range needs them.
 enum { CATALOG_ABSORBED_SPLITS_MAX = 1024 };
 // Returns the last descriptor of an absorbed shard, or NULL.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_orders.h - the commands of operations: states of nodes, targets of many shards, policies.
 // Invariants: all need cluster version 6; an item names what it was decided on, so a late one
-//             changes nothing; the result of each command is the catalogue's version afterwards.
+//             changes nothing; the result of each command is the catalog's version afterwards.
 // See:        controlplane/operations/README.md; tests/unit/controlplane/operations
 #pragma once
 
@@ -26,10 +26,10 @@ NODISCARD enum status catalog_set_state_check(const struct catalog *catalog,
                                               const struct catalog_set_state *self,
                                               struct err *err);
 const char *catalog_node_state_name(enum catalog_node_state state);
-// Tells whether the node is leaving or decommissioned.
+// Returns whether the node is leaving or decommissioned.
 bool catalog_node_departs(const struct catalog_node *node);
 
-// STEER_SHARDS: PLACE_SHARD or CANCEL_SHARD for many shards, the catalogue's own among them. An
+// STEER_SHARDS: PLACE_SHARD or CANCEL_SHARD for many shards, the catalog's own among them. An
 // item is skipped when its shard has changed since, or when the single command would be refused.
 enum { CATALOG_STEER_MAX = 256 };
 struct catalog_steer {

@@ -259,7 +259,7 @@ static enum status check_name(const struct catalog *catalog,
                        "it first, then rename the replacement and add the grants again",
                        self->name, shard_has_records(holder->id) ? "record" : "strict");
     }
-    // A restore has checked that no home goes on accepting writes, or was told to give it up.
+    // A restore has checked that no home keeps accepting writes, or was told to give it up.
     const bool restores = catalog->cluster_version >= CLUSTER_VERSION_HOME_RESTORE &&
                           shard_is_staging(catalog_keyspace_by_id(catalog, self->keyspace)->name);
     if (holder != NULL && !restores &&
@@ -346,12 +346,12 @@ static void free_name(struct catalog *self, const struct catalog_alter_keyspace 
     deleted.version = deleted.deletion.version = self->version;
     const enum status st = catalog__put_shared(self, &deleted);
     ASSERT(st == STATUS_OK);
-    // Applications go on with what takes the keyspace's place, after a restore above all.
+    // Applications continue with what takes the keyspace's place, after a restore above all.
     catalog__move_grants(self, shard_keyspace_serial(deleted.id),
                          shard_keyspace_serial(command->keyspace));
 }
 
-// The same policy again is a change too: it ends the rest of shards that were placed by hand.
+// The same policy again is a change too: it ends the cooldown of shards that were placed by hand.
 static void set_policy(struct catalog *self, const struct catalog_alter_keyspace *command) {
     const bool all = (command->sets & CATALOG_ALTER_ALL_HOMES) != 0;
     const struct shard_homes siblings = catalog_siblings(self, command->keyspace);

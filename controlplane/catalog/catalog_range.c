@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A shard's own log decides its splits; the catalogue gives out ids and indexes what happened.
+// A shard's own log decides its splits; the catalog gives out ids and indexes what happened.
 //
 //   TAKE_ID       u8 kind
 //   REPORT_SPLIT  u8 kind | [0 | origin] | varint epoch | the right half as in the entry SPLIT

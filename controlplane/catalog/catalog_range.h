@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_range.h - the commands by which the catalogue takes part in a split: before it, and
+// catalog_range.h - the commands by which the catalog takes part in a split: before it, and
 // after.
 // Invariants: the ranges of a keyspace have no hole and no overlap after any command; splits of one
 //             shard are taken in their order.
@@ -11,19 +11,19 @@
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/shard/shard_range.h"
 
-// Beyond this no id is given out: the rest is kept for splits that are under way.
+// Beyond this no id is given out: the rest is kept for splits that are in progress.
 enum { CATALOG_SPLIT_SHARDS_MAX = CATALOG_SHARDS_MAX / 10 * 9 };
 
 // The command TAKE_ID, from cluster version 6 on. Its result is an id for a right half.
 void catalog_take_id_encode(struct codec_writer *w);
-// The command REPORT_SPLIT: a right half exists, since that epoch. A repeat changes nothing.
+// The command REPORT_SPLIT: a right half exists, since that epoch. A retry changes nothing.
 void catalog_report_split_encode(struct codec_writer *w, const struct shard_split *split,
                                  uint64_t epoch, struct shard_origin origin);
 
 // Returns whether a delta was lost and a later one taken: some shards are then newer than others.
 bool catalog_has_gap(const struct catalog *self);
 // Returns the range that a shard had when its keyspace was created. The shard must not be split
-// off, and the catalogue must have no gap.
+// off, and the catalog must have no gap.
 struct shard_range catalog_first_range(const struct catalog *self,
                                        const struct shard_descriptor *shard,
                                        uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE]);

@@ -120,7 +120,7 @@ static void add_lost_parts(struct shard_map *map, const struct shard_descriptor 
     }
 }
 
-// Completes the command's map with the lost ranges and the catalogue's group.
+// Completes the command's map with the lost ranges and the catalog's group.
 static enum status complete(const struct catalog *self, const struct catalog__rebuild *command,
                             uint64_t *out_next_id, struct err *err) {
     uint64_t next_id = self->next_shard;

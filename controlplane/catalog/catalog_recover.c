@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The catalogue guards what it can know. Which replica is best, and whether the lost nodes are
+// The catalog guards what it can know. Which replica is best, and whether the lost nodes are
 // silent, the node that proposes has asked (controlplane/node/recovery/node_plan_legacy.c).
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
@@ -73,7 +73,7 @@ static enum status check(const struct catalog *self, const struct shard_descript
     if (shard == NULL || shard_id_equal(shard->id, SHARD_CATALOG)) {
         return err_set(err, STATUS_NOT_FOUND, "no such shard");
     }
-    // Targets may have changed: the driver reacts to the fence of an order for another shard.
+    // Targets may have changed: the controller reacts to the fence of an order for another shard.
     struct shard_recovery former;
     if (shard->epoch != command->epoch || shard->config_epoch != command->config_epoch ||
         (shard_recovery_of(shard, &former) && former.epoch >= command->recovery.epoch)) {

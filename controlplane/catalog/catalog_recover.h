@@ -10,21 +10,21 @@
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/shard/shard_recovery.h"
 
-// Nodes that an operator declares lost for good.
+// Nodes that an operator declares permanently lost.
 struct catalog_gone {
     uint32_t count;
     struct node_id nodes[CATALOG_NODES_MAX];
 };
 void catalog_gone_encode(struct codec_writer *w, const struct catalog_gone *self);
 void catalog_gone_decode(struct codec_reader *r, struct catalog_gone *out);
-// Tells whether the node is among them, or was given up before.
+// Returns whether the node is among them, or was given up before.
 bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *self,
                       struct node_id node);
-// NOT_FOUND (node), FAILED_PRECONDITION (the cluster's version; the catalogue needs them).
+// NOT_FOUND (node), FAILED_PRECONDITION (the cluster's version; the catalog needs them).
 NODISCARD enum status catalog_gone_check(const struct catalog *catalog,
                                          const struct catalog_gone *self, struct err *err);
 
-// RECOVER_SHARD. Its result is the catalogue's version afterwards.
+// RECOVER_SHARD. Its result is the catalog's version afterwards.
 struct catalog_recover {
     struct shard_id shard;
     uint64_t epoch;  // of the descriptor that it was decided on
@@ -53,7 +53,7 @@ enum {
 struct catalog_rebuild {
     uint64_t token;                  // of the plan; 0 = never rebuilt, and the rest is zero
     uint32_t first_new_node;         // lower ids are former peers, unless they are kept
-    struct shard_recovery recovery;  // of the catalogue's group; its epoch applies to all shards
+    struct shard_recovery recovery;  // of the catalog's group; its epoch applies to all shards
     struct catalog_gone kept;  // all survivors; empty in an order of release 0.3, which had one
 };
 

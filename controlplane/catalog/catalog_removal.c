@@ -86,7 +86,7 @@ struct shard_id catalog_erased_shard_at(const struct catalog *self, uint32_t pos
     return position < self->removals.count ? self->removals.shards[position] : (struct shard_id){0};
 }
 
-// A founder that has not registered yet has no record either.
+// An initial member that has not registered yet has no record either.
 bool catalog_node_is_removed(const struct catalog *self, struct node_id id) {
     if (self->removals.version == 0 || id.v == 0 || id.v >= self->next_node) { return false; }
     const struct shard_descriptor *group = catalog_shard(self, SHARD_CATALOG);

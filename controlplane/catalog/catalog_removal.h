@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// catalog_removal.h - what leaves the catalogue: deleted keyspaces, and the records of former
+// catalog_removal.h - what leaves the catalog: deleted keyspaces, and the records of former
 // nodes.
 // Invariants: all needs cluster version 7; ids are never given twice, so an id that was given and
 //             is not held has been removed; a keyspace is erased with all its shards at once, and
@@ -18,7 +18,7 @@ enum catalog_retire_step {
     CATALOG_RETIRE_STEP_COUNT
 };
 
-// RETIRE_KEYSPACE. Its result is the catalogue's version afterwards.
+// RETIRE_KEYSPACE. Its result is the catalog's version afterwards.
 struct catalog_retire {
     enum catalog_retire_step step;
     uint32_t keyspace;
@@ -40,7 +40,7 @@ const struct catalog_keyspace *catalog_keyspace_shown(const struct catalog *self
 // Returns whether the shard belongs to a deleted keyspace.
 bool catalog_shard_is_deleted(const struct catalog *self, const struct shard_descriptor *shard);
 bool catalog_keyspace_is_erased(const struct catalog *self, uint32_t id);
-// Tells whether a full key lies in an erased keyspace.
+// Returns whether a full key lies in an erased keyspace.
 bool catalog_key_is_erased(const struct catalog *self, struct slice key);
 // The erased ids between two neighboring keyspaces, as half-open ranges that may be empty.
 enum { CATALOG_GAP_RANGES = 4 };
@@ -59,9 +59,9 @@ uint64_t catalog_removal_version(const struct catalog *self);
 // Returns the shards that were erased last, the oldest first; id 0 behind the last.
 struct shard_id catalog_erased_shard_at(const struct catalog *self, uint32_t position);
 
-// Tells whether the node was decommissioned and has given its place to another.
+// Returns whether the node was decommissioned and has given its place to another.
 bool catalog_node_is_removed(const struct catalog *self, struct node_id id);
-// Tells whether the node is removed or fenced: what it sends counts for nothing.
+// Returns whether the node is removed or fenced: what it sends counts for nothing.
 bool catalog_node_is_gone(const struct catalog *self, struct node_id id);
 // Returns the id that the next node gets.
 uint32_t catalog_node_next(const struct catalog *self);

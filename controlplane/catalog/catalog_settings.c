@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Design: the settings are one small object with a version, stored and sent with the catalogue's
+// Design: the settings are one small object with a version, stored and sent with the catalog's
 // counters. Only values that differ from their default are encoded, so a new setting changes no
 // stored byte and no digest.
 #include "controlplane/catalog/catalog_internal.h"

@@ -55,7 +55,7 @@ enum { CATALOG_VALUE_TEXT_SIZE = 24 };
 const char *catalog_key_format(enum catalog_key key, uint64_t value,
                                char out[CATALOG_VALUE_TEXT_SIZE]);
 
-// The command SET, from cluster version 6 on. Its result is the catalogue's version afterwards.
+// The command SET, from cluster version 6 on. Its result is the catalog's version afterwards.
 struct catalog_set {
     uint32_t count;
     struct catalog_set_item {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The states of nodes. The catalogue guards only what cannot be taken back: a decommissioned node
-// holds nothing and never returns, and one node stays. When a state is due is the driver's matter.
+// The states of nodes. The catalog guards only what cannot be taken back: a decommissioned node
+// holds nothing and never returns, and one node stays. When a state is due is the controller's
+// matter.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
@@ -130,7 +131,7 @@ enum status catalog__apply_set_state(struct catalog *self, const struct catalog_
         if (item == NULL || (item->to == node->state && item->boot <= node->intent.boot)) {
             continue;
         }
-        // The name on a decommission stays, when the driver completes it.
+        // The name on a decommission stays, when the controller completes it.
         if (item->to != CATALOG_NODE_DECOMMISSIONED) {
             memcpy(node->intent.by, command->by, sizeof(command->by));
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The driver's orders, many in one command. Each item holds a PLACE_SHARD as that is encoded.
+// The controller's orders, many in one command. Each item holds a PLACE_SHARD as that is encoded.
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"

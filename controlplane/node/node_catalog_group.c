@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_catalog_group.c - the catalogue's own group as one node sees it: which nodes vote, and whether a
-// replica of it lives here.
+// node_catalog_group.c - the catalog's own group as one node sees it: which nodes vote, and whether
+// a replica of it lives here.
 //
-// The founders are the group only until the catalogue says otherwise. Whether this node is a member
-// stands in its raft log, since a stored copy of the catalog may be older.
+// The initial members are the group only until the catalog says otherwise. Whether this node is a
+// member stands in its raft log, since a stored copy of the catalog may be older.
 
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
@@ -14,7 +14,7 @@ bool node_core__may_regroup(const struct node_core *self) {
     return self->versions_kept.needed >= CLUSTER_VERSION_PLACEMENT;
 }
 
-// A member that has been away knows the newer members by its log before its catalogue does.
+// A member that has been away knows the newer members by its log before its catalog does.
 uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD_REPLICAS_MAX]) {
     const struct shard_descriptor *group = catalog_shard(self->catalog, SHARD_CATALOG);
     const struct replica *replica =
@@ -91,7 +91,7 @@ void node_core__group_peers(struct node_core *self) {
     }
 }
 
-// A member's catalogue comes from the log, and the log of a member that was removed ends before the
+// A member's catalog comes from the log, and the log of a member that was removed ends before the
 // entry that reports it. So the news can come only in a delta.
 void node_core__group_check(struct node_core *self, struct slice delta) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);

@@ -146,7 +146,7 @@ static void flush_if_close(struct node_core *self, struct node_quota *quota, uin
     self->wants_flush = true;
 }
 
-// Followers sweep too, because a new leader reports the size of its own replica.
+// Followers collect garbage too, because a new leader reports the size of its own replica.
 static void urge_sweeps(struct node_core *self, uint32_t keyspace) {
     for (const struct shard_descriptor *it = NULL; (it = next_shard(self, keyspace, it)) != NULL;) {
         apply_sweep_urge(self->apply, it->id);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A round comes each second, and sooner when the catalogue has changed or leaders have to go.
+// A round comes each second, and sooner when the catalog has changed or leaders have to go.
 #include "controlplane/node/node_operations.h"
 
 #include "controlplane/catalog/catalog_merge.h"
@@ -39,10 +39,10 @@ struct node_operations {
     struct buf payload;
     bool proposing;
     uint64_t round_ns;  // of the latest
-    uint64_t beat_due_ns;
+    uint64_t heartbeat_due_ns;
     struct operations_health told;
     uint32_t free_percent;
-    uint32_t size_cursor;  // position in the catalogue of the next shard whose size is told
+    uint32_t size_cursor;  // position in the catalog of the next shard whose size is reported
     uint64_t woken_ns;
     struct node_stall {
         uint64_t second;
@@ -92,9 +92,9 @@ void node_core_set_free_percent(struct node_core *self, uint32_t percent) {
     self->operations->free_percent = percent < PERCENT_MAX ? percent : PERCENT_MAX;
 }
 
-// --- The beat -----------------------------------------------------------------------------------
+// --- The heartbeat -------------------------------------------------------------------------------
 
-// One stall counts a second at most: a process that was stopped once is not sick.
+// One stall counts a second at most: a process that was stopped once is not unhealthy.
 void node_core__note_wake(struct node_core *core, uint64_t now_ns) {
     struct node_operations *self = core->operations;
     if (!is_running(core)) { return; }
@@ -107,8 +107,9 @@ void node_core__note_wake(struct node_core *core, uint64_t now_ns) {
 }
 
 // A heartbeat names one fault. A slow disk comes first, because safety margins depend on it and
-// peers measure the clock themselves. A stalled store, which withholds support, counts as one.
-static enum operations_sickness sickness_of(const struct node_operations *self, uint64_t now_ns) {
+// peers measure the clock themselves. A stalled store, which withholds liveness leases, counts as
+// one.
+static enum operations_sickness fault_of(const struct node_operations *self, uint64_t now_ns) {
     const struct node_core *core = self->core;
     if (core->disk != NODE_DISK_OK || core->support.withhold) { return OPERATIONS_SICK_DISK; }
     if (core->skew_state == HLC_SKEW_QUARANTINED || core->hlc.in_doubt) {
@@ -132,7 +133,7 @@ static struct operations_health own_health(const struct node_operations *self, u
     const bool full = replica_table_room(core->table) != REPLICA_ROOM_ENOUGH;
     struct operations_health health = {.boot = core->config.boot,
                                        .free_percent = full ? 0 : self->free_percent,
-                                       .sickness = sickness_of(self, now_ns),
+                                       .sickness = fault_of(self, now_ns),
                                        .replicas = replica_table_count(core->table)};
     health.replicas += node_last_copy_remnant_count(core);
     if (full && health.sickness != OPERATIONS_SICK_CLOCK) {
@@ -191,9 +192,9 @@ static uint64_t unreachable_ns(const struct node_core *core, struct node_id node
 }
 
 static void describe(const struct node_operations *self, uint64_t now_ns,
-                     struct operations_beat *out) {
+                     struct operations_heartbeat *out) {
     struct node_core *core = self->core;
-    *out = (struct operations_beat){.health = own_health(self, now_ns)};
+    *out = (struct operations_heartbeat){.health = own_health(self, now_ns)};
     replica_table_each(core->table, count_leader, &out->health);
     for (uint32_t i = 0; i < core->heard_count; i++) {
         const uint64_t ago_ms = unreachable_ns(core, core->heard[i].node) / MS;
@@ -210,7 +211,8 @@ static void describe(const struct node_operations *self, uint64_t now_ns,
     operations_add_refusals(self->operations, out);
 }
 
-static void add_size(struct node_core *core, struct shard_id shard, struct operations_beat *out) {
+static void add_size(struct node_core *core, struct shard_id shard,
+                     struct operations_heartbeat *out) {
     const struct replica *replica = replica_table_find(core->table, shard);
     if (replica == NULL || !replica_is_leader(replica)) { return; }
     uint64_t size = 0;
@@ -224,7 +226,7 @@ static void add_size(struct node_core *core, struct shard_id shard, struct opera
 }
 
 // Reports the busiest shards every time, and the others in turn.
-static void add_sizes(struct node_operations *self, struct operations_beat *out) {
+static void add_sizes(struct node_operations *self, struct operations_heartbeat *out) {
     struct node_core *core = self->core;
     struct shard_id prominent[OPERATIONS_PROMINENT_MAX];
     const uint32_t prominent_count = operations_prominent(self->operations, prominent);
@@ -240,9 +242,9 @@ static void add_sizes(struct node_operations *self, struct operations_beat *out)
     if (node_core__measures_load(core)) { operations_report_load(self->operations, out); }
 }
 
-static void send_beat(struct node_core *core, const struct operations_beat *beat) {
+static void send_heartbeat(struct node_core *core, const struct operations_heartbeat *beat) {
     struct codec_writer w = codec_rewrite(&core->scratch);
-    operations_beat_encode(&w, beat);
+    operations_heartbeat_encode(&w, beat);
     ASSERT(w.status == STATUS_OK);
     for (uint32_t i = 0; i < catalog_node_count(core->catalog); i++) {
         const struct node_id node = catalog_node_at(core->catalog, i)->id;
@@ -253,17 +255,17 @@ static void send_beat(struct node_core *core, const struct operations_beat *beat
     }
 }
 
-// Beats each second, and at once when the health is another.
+// Sends a heartbeat each second, and at once when the health changes.
 static void look(struct node_operations *self, uint64_t now_ns) {
-    struct operations_beat beat;
+    struct operations_heartbeat beat;
     describe(self, now_ns, &beat);
-    const bool due = now_ns >= self->beat_due_ns;
+    const bool due = now_ns >= self->heartbeat_due_ns;
     if (due) {
-        self->beat_due_ns = now_ns + SECOND - SOON_NS;
+        self->heartbeat_due_ns = now_ns + SECOND - SOON_NS;
         add_sizes(self, &beat);
     }
     if (due || memcmp(&beat.health, &self->told, sizeof(beat.health)) != 0) {
-        send_beat(self->core, &beat);
+        send_heartbeat(self->core, &beat);
     }
     self->told = beat.health;
     operations_hear(self->operations, self->core->config.self.id, &beat, now_ns);
@@ -284,7 +286,7 @@ uint64_t node_core_left_ms(const struct node_core *self, const struct catalog_ke
     return operations_left_ms(self->operations->operations, keyspace);
 }
 
-bool node_core_has_beats(const struct node_core *self) {
+bool node_core_has_heartbeats(const struct node_core *self) {
     for (uint32_t i = 0; i < catalog_node_count(self->catalog) && is_running(self); i++) {
         const struct node_id node = catalog_node_at(self->catalog, i)->id;
         if (node_health_hears(self, node) &&
@@ -298,7 +300,7 @@ bool node_core_has_beats(const struct node_core *self) {
 // No request refreshes the leader hint of an idle shard. Heartbeats have no terms, so a hint keeps
 // its term, and a local replica that knows a leader takes precedence.
 static void refresh_leader_hints(struct node_core *self, struct node_id from,
-                                 const struct operations_beat *beat) {
+                                 const struct operations_heartbeat *beat) {
     struct shard_map *map = catalog_shard_map(self->catalog);
     for (uint32_t i = 0; i < beat->size_count; i++) {
         const struct shard_descriptor *shard = shard_map_by_id(map, beat->sizes[i].shard);
@@ -312,8 +314,8 @@ static void refresh_leader_hints(struct node_core *self, struct node_id from,
 }
 
 enum status node_core__on_beat(struct node_core *self, struct node_id from, struct slice body) {
-    struct operations_beat beat;
-    const enum status st = operations_beat_decode(body, &beat);
+    struct operations_heartbeat beat;
+    const enum status st = operations_heartbeat_decode(body, &beat);
     if (st == STATUS_OK) {
         operations_hear(self->operations->operations, from, &beat, env_now(self->config.env));
         if (beat.has_load) { refresh_leader_hints(self, from, &beat); }
@@ -321,9 +323,9 @@ enum status node_core__on_beat(struct node_core *self, struct node_id from, stru
     return st;
 }
 
-// --- The driver ---------------------------------------------------------------------------------
+// --- The controller ------------------------------------------------------------------------------
 
-static void tell_orders(const struct node_core *core, const struct operations_orders *orders) {
+static void explain_orders(const struct node_core *core, const struct operations_orders *orders) {
     if (orders->states.count == 0 && orders->retire.keyspace != 0 &&
         orders->retire.step == CATALOG_RETIRE_ERASE) {
         LOG_INFO("keyspace.erased", LOG_U64("keyspace", orders->retire.keyspace),
@@ -348,11 +350,11 @@ static void tell_orders(const struct node_core *core, const struct operations_or
     }
 }
 
-// The next round sees in the catalogue what became of it.
+// The next round sees in the catalog what became of it.
 static void proposed(struct router_call *call, const struct router_result *result) {
     struct node_operations *self = (struct node_operations *)call;
     self->proposing = false;
-    if (result->status == STATUS_OK) { tell_orders(self->core, &self->orders); }
+    if (result->status == STATUS_OK) { explain_orders(self->core, &self->orders); }
 }
 
 struct cede_call {
@@ -385,10 +387,10 @@ static void request_cede(struct node_operations *self, struct operations_cede or
     router_start(self->core->router, &made->call);
 }
 
-static void drive(struct node_operations *self, uint64_t now_ns) {
+static void reconcile(struct node_operations *self, uint64_t now_ns) {
     const struct replica *replica = replica_table_find(self->core->table, SHARD_CATALOG);
     if (self->proposing || replica == NULL || !replica_is_ready(replica)) { return; }
-    operations_drive(self->operations, &self->orders);
+    operations_reconcile(self->operations, &self->orders);
     for (uint32_t i = 0; i < self->orders.cede_count; i++) {
         request_cede(self, self->orders.cedes[i], now_ns);
     }
@@ -429,12 +431,12 @@ void node_core__operations_on_time(void *ctx) {
     look(operations, now_ns);
     node_core__load_measure(self, now_ns);
     node_core__quotas_update(self);
-    operations_bear_sickness(operations->operations, self->disk == NODE_DISK_SLOW &&
-                                                         self->disk_kept_leaders &&
-                                                         self->skew_state != HLC_SKEW_QUARANTINED);
-    self->shy = operations_is_shy(operations->operations);
+    operations_tolerate_fault(operations->operations, self->disk == NODE_DISK_SLOW &&
+                                                          self->disk_kept_leaders &&
+                                                          self->skew_state != HLC_SKEW_QUARANTINED);
+    self->shy = operations_avoids_leading(operations->operations);
     node_core__schedule(self, NODE_TASK_OPERATIONS,
                         now_ns + (self->shy && operations->told.movable > 0 ? SOON_NS : SECOND));
-    drive(operations, now_ns);
+    reconcile(operations, now_ns);
     operations_lead(operations->operations, &operations->replicas);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// node_operations.h - a node's part in repair and balance: it beats, hands leaders over, and runs
-// the driver while it leads the catalogue.
+// node_operations.h - a node's part in repair and balance: it sends heartbeats, hands leaders over,
+// and runs the controller while it leads the catalog.
 // Invariants: nothing is sent or ordered below cluster version 6, or without config.operates; one
-//             proposal of the driver is under way at a time.
+//             proposal of the controller is in progress at a time.
 // Ownership:  the core owns the operations.
 // Thread:     confined to the shard loop.
 // See:        controlplane/operations/README.md; tests/cluster/admin/operations_test.py
@@ -15,9 +15,9 @@
 
 // Returns the operations with what this node knows at this moment; NULL while they do not run.
 const struct operations *node_core_operations(struct node_core *self);
-// Tells whether every node that is heard has told its health; true while the operations do not
-// run.
-bool node_core_has_beats(const struct node_core *self);
+// Returns whether every node that is heard has reported its health; true while the operations do
+// not run.
+bool node_core_has_heartbeats(const struct node_core *self);
 // Returns false if nodes send no health reports, as below cluster version 6.
 bool node_core_exchanges_health(const struct node_core *self);
 // Returns "quarantined" or "unconfirmed"; NULL if no fault of that node's clock is known.

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The replicas of this node: those that belong here are opened, those that were removed go.
 //
-// The catalogue says where a shard lives; the store says which keys it holds here.
+// The catalog says where a shard lives; the store says which keys it holds here.
 //
-// - A shard with a record of its range opens by that, also before the catalogue knows it.
+// - A shard with a record of its range opens by that, also before the catalog knows it.
 // - One without it that began with its keyspace is in epoch 1, with its first range, and its log
-//   brings the splits. It is hollow if another shard holds some of those keys here, or if the shard
-//   has split before this replica got an entry.
-// - One without it that was split off waits while a whole replica here holds its first key. Else it
-//   is hollow.
+//   brings the splits. It awaits a snapshot if another shard holds some of those keys here, or if
+//   the shard has split before this replica got an entry.
+// - One without it that was split off waits while a complete replica here holds its first key. Else
+//   it awaits a snapshot.
 // - One that was merged away opens if it has a log, since its neighbor may have yet to absorb it.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_range.h"
@@ -33,7 +33,7 @@ static bool keeps_replicas(const struct node_core *self, const struct shard_desc
 }
 
 // A committed configuration without this incarnation, not earlier than the one that was to bring
-// it: it has been removed, or its addition was rolled back, and it is gone for good, whatever
+// it: it has been removed, or its addition was rolled back, and it is permanently gone, whatever
 // became of the messages that would have told it.
 bool node_core__is_removed(const struct node_core *self, const struct shard_descriptor *at,
                            uint64_t incarnation) {
@@ -66,7 +66,7 @@ static bool may_be_forgotten(struct node_core *self, struct shard_id shard) {
 }
 
 // The incarnation that is to live here now; 0 = none. What the log holds may be newer than the
-// catalogue (it was opened because its leader spoke to it), or older (it was removed meanwhile).
+// catalog (it was opened because its leader contacted it), or older (it was removed meanwhile).
 static uint64_t incarnation_here(struct node_core *self, const struct shard_descriptor *at) {
     const struct shard_replica *mine = shard_descriptor_replica(at, self->config.self.id);
     struct log_bounds bounds = node_core__bounds(self, at->id);
@@ -100,7 +100,7 @@ void node_core__describe_shard(struct node_core *self, struct shard_id shard,
     apply_set_range(self->apply, shard, range.start, range.end);
 }
 
-// Returns whether the replica's keys cannot be told yet. It opens later, by its SPLIT or by need.
+// Returns whether the replica's keys are not known yet. It opens later, by its SPLIT or by need.
 static bool must_wait(struct node_core *self, const struct shard_descriptor *at) {
     if (at->epoch == 1 || apply_is_ranged(self->apply, at->id)) { return false; }
     // All replicas that may hold its keys have to be open first.
@@ -221,8 +221,8 @@ static void place_replica(struct node_core *self, const struct shard_descriptor 
     (void)remove_if_removed(self, at);
 }
 
-// Tells whether the log has entries and no membership. The shard is then no right half, and only
-// the catalogue knows its members: a replica that opens without them would never campaign.
+// Returns whether the log has entries and no membership. The shard is then no right half, and only
+// the catalog knows its members: a replica that opens without them would never campaign.
 static bool lacks_members(struct node_core *self, struct shard_id id) {
     const struct log_store *log = raftlog_store(self->config.log);
     struct log_membership found[LOG_MEMBERSHIPS_MAX];
@@ -234,7 +234,7 @@ static bool lacks_members(struct node_core *self, struct shard_id id) {
     return count == 0 && node_core__bounds(self, id).last_index > 0;
 }
 
-// Opens a right half that the catalogue does not show here yet. Its log names the members.
+// Opens a right half that the catalog does not show here yet. Its log names the members.
 static void open_unreported(struct node_core *self, struct shard_id id, uint64_t incarnation) {
     const struct shard_range range = apply_range(self->apply, id);
     struct shard_descriptor at = {id, bytes_copy(range.start), bytes_copy(range.end), range.epoch,
@@ -290,7 +290,7 @@ void node_core__place_again(struct node_core *self) {
 
 void node_core__place_replicas(struct node_core *self) {
     const uint32_t count = catalog_shard_count(self->catalog);
-    // Checks objects above the catalogue's version again: a lost delta leaves such objects.
+    // Checks objects above the catalog's version again: a lost delta leaves such objects.
     const uint64_t seen = self->waits_for_catalog ? 0 : self->opened_version;
     self->opened_version = catalog_version(self->catalog);
     self->waits_for_catalog = false;

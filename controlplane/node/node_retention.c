@@ -16,8 +16,8 @@
 #include <utlist.h>
 
 enum {
-    LOOK_NS = 1000000000,
-    LOOKS_MAX = 256,  // at shards, each time; and proposals under way
+    CHECK_NS = 1000000000,
+    CHECKS_MAX = 256,  // at shards, each time; and proposals in progress
     PAYLOAD_SIZE_MAX = 64,
     RENEWALS_PER_RETENTION = 4,
 };
@@ -35,7 +35,7 @@ uint64_t node_core__retention_us(void *ctx, struct slice key) {
     return keyspace != NULL ? keyspace->retention_ms * 1000 : 0;
 }
 
-// Whatever became of it, the next look sees whether another one is due.
+// Whatever became of it, the next check sees whether another one is due.
 static void on_done(struct replica_proposal *proposal,
                     const struct replica_proposal_result *result) {
     struct node_frontier *self = (struct node_frontier *)proposal;
@@ -50,7 +50,7 @@ static bool may_propose(const struct node_core *self, struct shard_id shard) {
         if (shard_id_equal(it->shard, shard)) { return false; }
         count++;
     }
-    return count < LOOKS_MAX;
+    return count < CHECKS_MAX;
 }
 
 static void propose(struct node_core *self, struct replica *replica, struct hlc_ts want) {
@@ -145,8 +145,8 @@ static bool needs_renewal(struct node_core *self, const struct replica *replica,
            !catalog_shard_is_deleted(self->catalog, shard);
 }
 
-static void look_at(struct node_core *self, struct replica *replica, uint64_t wall_us,
-                    struct recovered *recovered) {
+static void check_replica(struct node_core *self, struct replica *replica, uint64_t wall_us,
+                          struct recovered *recovered) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     struct hlc_ts want;
     if (!replica_is_ready(replica) || shard_descriptor_is_empty(shard)) { return; }
@@ -158,7 +158,7 @@ static void look_at(struct node_core *self, struct replica *replica, uint64_t wa
     }
     if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
         may_propose(self, shard->id) && !is_held(self, recovered, bytes_slice(shard->start))) {
-        // Neither writes nor expiries pull the frontier into the retention period.
+        // Neither writes nor expiries pull the GC threshold into the retention period.
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
         propose(self, replica, want);
@@ -186,12 +186,12 @@ uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica
     return 0;
 }
 
-// The catalogue that a start finds may show a retention that has been made longer since.
+// The catalog that a start finds may show a retention that has been made longer since.
 void node_core__retain_on_time(void *ctx) {
     struct node_core *self = ctx;
     const uint64_t now_ns = env_now(self->config.env);
     char why[NODE_SKEW_TEXT_SIZE];
-    node_core__schedule(self, NODE_TASK_RETAIN, now_ns + LOOK_NS);
+    node_core__schedule(self, NODE_TASK_RETAIN, now_ns + CHECK_NS);
     node_core__skew_turn(self, true);  // after a pause, the last check of the clock is stale
     const uint64_t wall_us = node_core_wall_us(self);
     const uint32_t gate = self->time.confirmed ? CLUSTER_VERSION_RETENTION : CLUSTER_VERSION_HOMES;
@@ -201,9 +201,10 @@ void node_core__retain_on_time(void *ctx) {
     }
     const uint32_t count = replica_table_count(self->table);
     struct recovered recovered = {0};
-    for (uint32_t i = 0; i < count && i < LOOKS_MAX; i++) {
+    for (uint32_t i = 0; i < count && i < CHECKS_MAX; i++) {
         self->retain.position = (self->retain.position + 1) % count;
-        look_at(self, replica_table_at(self->table, self->retain.position), wall_us, &recovered);
+        check_replica(self, replica_table_at(self->table, self->retain.position), wall_us,
+                      &recovered);
     }
     mem_free(recovered.keyspaces);
 }

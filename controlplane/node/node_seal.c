@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Matches the seals of the shards led here to the catalogue: a deleted keyspace is sealed, and
+// Matches the seals of the shards led here to the catalog: a deleted keyspace is sealed, and
 // one that has changed since its seal is unsealed. Orders carry the keyspace's version, so those of
-// a node with an old catalogue are harmless.
+// a node with an old catalog are harmless.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Splits as a node sees to them: it asks for them, by hand, by size or by load, and reports right
-// halves that the catalogue lacks.
+// halves that the catalog lacks.
 //
 // Any replica of a right half reports it: that it exists proves its SPLIT committed. A shard splits
-// only when the catalogue shows its epoch, so reports come in order, and nothing has to be stored.
+// only when the catalog shows its epoch, so reports come in order, and nothing has to be stored.
 #include "controlplane/node/node_split.h"
 
 #include "controlplane/catalog/catalog_merge.h"
@@ -30,21 +30,21 @@ enum {
     PAUSE_ROUND_TRIPS = 5,
     CALL_ROUND_TRIPS = 3,  // two for the id, one for the SPLIT
     BACKOFF_PAUSES = 4,    // a stuck transaction must not keep its shard paused most of the time
-    LOOK_MS = 1000,   // and up to as much again: two shards that wait for each other must not meet
-    LOOKS_MAX = 256,  // at shards that are not in use, each time
+    CHECK_MS = 1000,   // and up to as much again: two shards that wait for each other must not meet
+    CHECKS_MAX = 256,  // at shards that are not in use, each time
 };
 
 struct node_splits {
     struct node_core *core;
-    struct timer look_timer;
+    struct timer check_timer;
     struct node_split_call halving;
     struct shard_id shard;        // that is being halved
     struct job *search;           // for its middle; may be NULL
-    struct bytes *halved;         // the key; NULL = no call is under way
+    struct bytes *halved;         // the key; NULL = no call is in progress
     struct node_id right_leader;  // of a split by load; otherwise 0
     uint32_t round;
     uint64_t backoff_until_ns;
-    uint32_t position;  // in the table: the next look begins there
+    uint32_t position;  // in the table: the next check begins there
     struct timer report_timer;
     struct router_call report;
     struct buf payload;
@@ -173,9 +173,9 @@ static uint64_t now_ns(const struct node_splits *self) {
     return env_now(self->core->config.env);
 }
 
-static void look_later(struct node_splits *self) {
-    const uint64_t ms = LOOK_MS + env_random(self->core->config.env) % LOOK_MS;
-    timer_by(&self->core->timers, &self->look_timer, now_ns(self) + ms * MS);
+static void check_later(struct node_splits *self) {
+    const uint64_t ms = CHECK_MS + env_random(self->core->config.env) % CHECK_MS;
+    timer_by(&self->core->timers, &self->check_timer, now_ns(self) + ms * MS);
 }
 
 static void on_halved(struct node_split_call *call, enum status st,
@@ -189,7 +189,7 @@ static void on_halved(struct node_split_call *call, enum status st,
     bytes_unref(self->halved);
     self->halved = NULL;
     if (st == STATUS_OK) {
-        timer_by(&self->core->timers, &self->look_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
+        timer_by(&self->core->timers, &self->check_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
     } else {
         self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * node_core__pause_ns(self->core);
         char why[ERR_MESSAGE_SIZE];
@@ -232,12 +232,12 @@ static void on_middle(void *ctx, struct bytes *key) {
 }
 
 // Looks at the shards in use, and at a share of the others: a flush changes their size, too.
-static void on_look(void *ctx) {
+static void on_check(void *ctx) {
     struct node_splits *self = ctx;
     struct node_core *core = self->core;
     const uint32_t count = replica_table_count(core->table);
-    const uint32_t stride = count / LOOKS_MAX + 1;
-    look_later(self);
+    const uint32_t stride = count / CHECKS_MAX + 1;
+    check_later(self);
     self->round++;
     if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
@@ -272,7 +272,7 @@ static void on_look(void *ctx) {
 static void on_reported(struct router_call *call, const struct router_result *result) {
     struct node_splits *self =
         (struct node_splits *)(void *)((char *)call - offsetof(struct node_splits, report));
-    (void)result;  // the catalogue itself tells whether it worked
+    (void)result;  // the catalog itself tells whether it worked
     self->reporting = false;
 }
 
@@ -296,7 +296,7 @@ static void report(struct node_splits *self, const struct shard_descriptor *righ
     router_start(self->core->router, &self->report);
 }
 
-// Reports one at random: a report that the catalogue refuses must not hold up the others.
+// Reports one at random: a report that the catalog refuses must not hold up the others.
 static void on_report_due(void *ctx) {
     struct node_splits *self = ctx;
     struct node_core *core = self->core;
@@ -326,7 +326,7 @@ void node_core__on_split(void *ctx, const struct shard_descriptor *left,
     if (shard_map_put(map, left)) { (void)shard_map_put(map, right); }
     participant_on_split(self->participant, left->id);
     node_core__report_splits(self, node_id_equal(right->leader, self->config.self.id));
-    // The catalogue may have removed the right half while this node was away.
+    // The catalog may have removed the right half while this node was away.
     if (catalog_shard(self->catalog, right->id) != NULL) { node_core__place_again(self); }
     if (catalog_absorbed_count(self->catalog) > 0) { node_core__advance_merges_soon(self); }
 }
@@ -351,14 +351,14 @@ enum replica_split_outcome node_core__split_outcome(void *ctx, const struct shar
 
 void node_core__splits_begin(struct node_core *self) {
     if (env_has_version(self->config.env, CLUSTER_VERSION_SPLITS) &&
-        !heap_has(&self->splits->look_timer.node)) {
-        look_later(self->splits);
+        !heap_has(&self->splits->check_timer.node)) {
+        check_later(self->splits);
     }
 }
 
 void node_core__splits_create(struct node_core *self) {
     struct node_splits *splits = mem_alloc(sizeof(*splits));
-    *splits = (struct node_splits){self, .look_timer = {.fire = on_look, .ctx = splits},
+    *splits = (struct node_splits){self, .check_timer = {.fire = on_check, .ctx = splits},
                                    .report_timer = {.fire = on_report_due, .ctx = splits}};
     buf_init(&splits->payload, PAYLOAD_SIZE_MAX);
     self->splits = splits;
@@ -366,7 +366,7 @@ void node_core__splits_create(struct node_core *self) {
 
 void node_core__splits_destroy(struct node_core *self) {
     if (self->splits == NULL) { return; }
-    timer_stop(&self->timers, &self->splits->look_timer);
+    timer_stop(&self->timers, &self->splits->check_timer);
     timer_stop(&self->timers, &self->splits->report_timer);
     if (self->splits->search != NULL) { job_abandon(self->splits->search); }
     buf_deinit(&self->splits->payload);

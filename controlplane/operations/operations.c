@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a node remembers of nodes and shards. Every node keeps it, so the next leader of the
-// catalogue goes on with the silences and rests that it has seen itself, and no wall clock counts.
+// catalog continues with the silences and cooldowns that it has seen itself, and no wall clock
+// counts.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/checksum.h"
@@ -61,7 +62,7 @@ const struct operations_node *operations__node(const struct operations *self, st
     return at < self->node_count ? &self->nodes[at] : &blank;
 }
 
-// Returns NULL for a node that the catalogue lacks.
+// Returns NULL for a node that the catalog lacks.
 static struct operations_node *keep_node(struct operations *self, struct node_id id, int64_t now) {
     const uint32_t at = node_position(self, id);
     if (at < self->node_count) { return &self->nodes[at]; }
@@ -104,7 +105,7 @@ bool operations__is_drained(const struct operations *self, const struct catalog_
 bool operations__may_lead(const struct operations *self, const struct catalog_node *node) {
     const struct operations_node *known = operations__node(self, node->id);
     return !catalog_node_departs(node) && !operations__is_drained(self, node) &&
-           known->health.boot != 0 && self->now_ns - known->told_ns < ASLEEP_NS &&
+           known->health.boot != 0 && self->now_ns - known->reported_ns < ASLEEP_NS &&
            known->health.sickness == OPERATIONS_WELL;
 }
 
@@ -163,7 +164,7 @@ void operations__steered(struct operations *self, const struct catalog_place_sha
     }
 }
 
-static void look_at_members(const struct operations *self, const struct shard_descriptor *shard,
+static void observe_members(const struct operations *self, const struct shard_descriptor *shard,
                             struct operations_shard *known) {
     if (shard->config_epoch <= known->config_epoch || shard->target_count > 0) { return; }
     uint64_t digest = 0;
@@ -184,7 +185,7 @@ static void look_at_members(const struct operations *self, const struct shard_de
     known->steered = 0;
 }
 
-static void look_at_leader(const struct operations *self,
+static void observe_leader(const struct operations *self,
                            const struct operations_replicas *replicas,
                            struct operations_shard *known) {
     uint64_t term = 0;
@@ -254,7 +255,7 @@ static void find_bypass(const struct operations *self, const struct operations_r
 
 // --- Events -------------------------------------------------------------------------------------
 
-// Forgets the nodes that have left the catalogue.
+// Forgets the nodes that have left the catalog.
 static void forget_removed(struct operations *self) {
     if (self->removal_version == catalog_removal_version(self->catalog)) { return; }
     self->removal_version = catalog_removal_version(self->catalog);
@@ -280,7 +281,7 @@ void operations_look(struct operations *self, const struct operations_replicas *
     if ((int64_t)now_ns - self->now_ns > ASLEEP_NS) { self->awake_ns = (int64_t)now_ns; }
     self->now_ns = (int64_t)now_ns;
     forget_removed(self);
-    operations__look_at_deleted(self);
+    operations__observe_deleted(self);
     operations__forget_merges(self);
     operations__record_peaks(self);
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
@@ -294,9 +295,9 @@ void operations_look(struct operations *self, const struct operations_replicas *
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
         struct operations_shard *known = keep_shard(self, shard);
-        look_at_members(self, shard, known);
-        look_at_leader(self, replicas, known);
-        operations__look_at_load(self, shard, known);
+        observe_members(self, shard, known);
+        observe_leader(self, replicas, known);
+        operations__observe_load(self, shard, known);
     }
     forget_shards(self);
 }
@@ -308,7 +309,7 @@ static void note_heard(struct operations_node *node, int64_t at_ns) {
 }
 
 void operations_hear(struct operations *self, struct node_id from,
-                     const struct operations_beat *beat, uint64_t now_ns) {
+                     const struct operations_heartbeat *beat, uint64_t now_ns) {
     const int64_t now = (int64_t)now_ns;
     struct operations_node *node = keep_node(self, from, now);
     if (node == NULL || beat->health.boot < node->health.boot) { return; }
@@ -317,7 +318,7 @@ void operations_hear(struct operations *self, struct node_id from,
         node->unfit_ns = now;
     }
     node->health = beat->health;
-    node->told_ns = now;
+    node->reported_ns = now;
     node->step_count = beat->step_count;
     memcpy(node->steps, beat->steps, beat->step_count * sizeof(*beat->steps));
     note_heard(node, now);

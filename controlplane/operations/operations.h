@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// operations.h - what the cluster does by itself: states of nodes, repair, balance and leaders.
-// Invariants: no operation is recorded: each round works out anew what differs from what is wanted;
-//             what is remembered here (beats, rests) may be lost, which delays moves and no more;
-//             no voter is given up without another in its place, unless fewer are wanted.
-// Ownership:  the catalogue is borrowed, and outlives the operations.
+// operations.h - what the cluster does automatically: states of nodes, repair, balance and leaders.
+// Invariants: no operation is recorded: each round recomputes what differs from what is wanted;
+//             what is remembered here (heartbeats, cooldowns) may be lost, which delays moves and
+//             no more; no voter is given up without another in its place, unless fewer are wanted.
+// Ownership:  the catalog is borrowed, and outlives the operations.
 // Thread:     confined to the shard loop.
 // See:        controlplane/operations/README.md; tests/unit/controlplane/operations
 #pragma once
@@ -19,9 +19,9 @@ struct operations *operations_create(struct node_id self, const struct catalog *
                                      uint64_t now_ns);
 void operations_destroy(struct operations *self);
 
-// Takes a beat of another node, or this node's own.
+// Takes a heartbeat of another node, or this node's own.
 void operations_hear(struct operations *self, struct node_id from,
-                     const struct operations_beat *beat, uint64_t now_ns);
+                     const struct operations_heartbeat *beat, uint64_t now_ns);
 
 // Returns what a node has last reported; NULL if it is silent, or has reported nothing.
 const struct operations_health *operations_health_of(const struct operations *self,
@@ -42,11 +42,12 @@ struct operations_replicas {
 void operations_look(struct operations *self, const struct operations_replicas *replicas,
                      uint64_t now_ns);
 
-// Tells whether this node should lead nothing that another can: it is drained, leaving or sick.
-bool operations_is_shy(const struct operations *self);
-// While this node bears its sickness, that does not make it shy: the others are no better off.
-void operations_bear_sickness(struct operations *self, bool bears);
-// Hands over leaderships of this node: all when it is shy, else by region, load and count.
+// Returns whether this node should lead nothing that another can: it is drained, leaving or
+// unhealthy.
+bool operations_avoids_leading(const struct operations *self);
+// While this node tolerates its fault, it keeps leading: the others are no better off.
+void operations_tolerate_fault(struct operations *self, bool tolerates);
+// Hands over leaderships of this node: all when it avoids leading, else by region, load and count.
 void operations_lead(struct operations *self, const struct operations_replicas *replicas);
 
 // Why the members of a shard are to change; a larger one goes first.
@@ -78,8 +79,8 @@ struct operations_orders {
         uint8_t timeouts;  // drains that have timed out so far
     } cedes[OPERATIONS_MERGES_MAX];
 };
-// Runs one round of the driver, on the catalogue's leader.
-void operations_drive(struct operations *self, struct operations_orders *out);
+// Runs one round of the controller, on the catalog's leader.
+void operations_reconcile(struct operations *self, struct operations_orders *out);
 
 // --- Merges
 // The controller's part in a merge: equal members, then a request to cede.
@@ -93,7 +94,7 @@ void operations_drive(struct operations *self, struct operations_orders *out);
 void operations_cede_answered(struct operations *self, struct shard_id shard, enum status status,
                               struct slice detail, uint64_t now_ns);
 // Adds the latest refusals to a heartbeat, so that every node can explain a blocked merge.
-void operations_add_refusals(const struct operations *self, struct operations_beat *beat);
+void operations_add_refusals(const struct operations *self, struct operations_heartbeat *beat);
 // Checks that a merge of `right` into its left neighbor could start now, and would last.
 NODISCARD enum status operations_check_merge(const struct operations *self,
                                              const struct shard_descriptor *right, struct err *err);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Uses the driver's tests, so that reports and repairs agree on what a violation is.
+// Uses the controller's tests, so that reports and repairs agree on what a violation is.
 #include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
-// Tells whether a member other than a read replica is outside the allowed regions.
+// Returns whether a member other than a read replica is outside the allowed regions.
 static bool violates_regions(const struct operations_survey *survey,
                              const struct shard_descriptor *shard) {
     const struct catalog_keyspace *keyspace = operations__keyspace(survey->operations, shard);

@@ -74,16 +74,16 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
     const struct shard_tally tally = operations__tally_now(survey, shard);
     if (tally.alive < tally.voters) { return; }
     if (shard->replica_count > SHARD_REPLICAS_MAX) { return; }  // they would not fit into an order
-    struct operations_wish wish;
-    operations__wish(survey, shard, &wish);
-    const struct operations_score score = operations__score(survey, &wish, voters);
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
+    const struct operations_score score = operations__score(survey, &desired, voters);
     const double weights[OPERATIONS_RESOURCES] = {
         operations__weight(survey, shard, OPERATIONS_BY_SIZE),
         operations__weight(survey, shard, OPERATIONS_BY_NUMBER)};
     const struct operations_readers readers = operations__readers(survey, shard);
     const uint64_t learners = operations__members(survey, shard, SHARD_LEARNER);
     weigh_reader_moves(self, shard, &readers, weights);
-    uint64_t takers = wish.takers & ~voters & ~learners;
+    uint64_t takers = desired.takers & ~voters & ~learners;
     for (; takers != 0; takers &= takers - 1) {
         const uint32_t to = operations__first(takers);
         // Balance takes one of a node's two turns at most, so that no repair waits for it.
@@ -93,7 +93,7 @@ static void weigh_moves(struct search *self, const struct shard_descriptor *shar
             const uint64_t next = voters ^ operations__bit(from) ^ operations__bit(to);
             const double gain = gain_of(self, weights, from, to);
             if (gain <= self->gain || changes_readers(survey, readers.nodes, voters, next) ||
-                operations__compare(operations__score(survey, &wish, next), score) > 0) {
+                operations__compare(operations__score(survey, &desired, next), score) > 0) {
                 continue;
             }
             self->gain = gain;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A round of the driver. States of nodes go first and alone, since all else follows from them. Then
-// orders that cannot end are cancelled, and shards get targets by the urgency of their cause.
+// A round of the controller. States of nodes go first and alone, since all else follows from them.
+// Then orders that cannot end are cancelled, and shards get targets by the urgency of their cause.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -43,7 +43,7 @@ static enum catalog_node_state next_state(const struct operations *self,
     const struct catalog_node *node = place->node;
     const int64_t silence = operations__silence_ns(self, node->id);
     if (catalog_node_departs(node)) {
-        // A leader that goes by an order which was taken back may have made the node a member.
+        // A leader that follows an order which was taken back may have made the node a member.
         const struct operations_node *known = operations__node(self, node->id);
         const bool keeps =
             place->alive && (known->health.replicas > 0 || known->bypasses[0].v != 0);
@@ -58,7 +58,7 @@ static enum catalog_node_state next_state(const struct operations *self,
     return suspect ? CATALOG_NODE_SUSPECT : node->state;
 }
 
-static void judge_nodes(const struct operations_survey *survey, struct catalog_set_state *out) {
+static void evaluate_nodes(const struct operations_survey *survey, struct catalog_set_state *out) {
     for (uint32_t i = 0; i < survey->count; i++) {
         const struct catalog_node *node = survey->places[i].node;
         const enum catalog_node_state to = next_state(survey->operations, &survey->places[i]);
@@ -100,8 +100,8 @@ void operations__order(const struct operations_round *self, const struct shard_d
 // forbids the change because of a dead voter.
 static enum operations_cause why_stuck(const struct operations_survey *survey,
                                        const struct shard_descriptor *shard) {
-    struct operations_wish wish;
-    operations__wish(survey, shard, &wish);
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
     uint64_t voters = 0;
     bool dead = false;
     for (uint32_t i = 0; i < shard->target_count; i++) {
@@ -115,7 +115,7 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
         const uint32_t at = operations__first(node);
         const bool votes = target->role == SHARD_VOTER;
         const bool comes = member == NULL || (votes && member->role != SHARD_VOTER);
-        if (comes && wish.unfit[at] == OPERATIONS_CAUSE_DEAD) { return OPERATIONS_CAUSE_DEAD; }
+        if (comes && desired.unfit[at] == OPERATIONS_CAUSE_DEAD) { return OPERATIONS_CAUSE_DEAD; }
         if (comes && survey->places[at].impaired && survey->places[at].full) {
             return OPERATIONS_CAUSE_DISK;
         }
@@ -123,7 +123,7 @@ static enum operations_cause why_stuck(const struct operations_survey *survey,
             return OPERATIONS_CAUSE_LEAVING;
         }
         voters |= votes ? node : 0;
-        dead = dead || wish.unfit[at] == OPERATIONS_CAUSE_DEAD;
+        dead = dead || desired.unfit[at] == OPERATIONS_CAUSE_DEAD;
     }
     const bool changes = voters != operations__members(survey, shard, SHARD_VOTER);
     const bool allowed = shard_margin_allows(operations__tally_now(survey, shard),
@@ -193,7 +193,7 @@ static void steer_shards(const struct operations_round *self) {
     mem_free(passes);
 }
 
-// Waits for sizes to be told after a start.
+// Waits for sizes to be reported after a start.
 static void balance(const struct operations_round *self) {
     const struct operations *operations = self->operations;
     const int64_t settle_ns = operations__setting_ns(operations, CATALOG_KEY_PLACEMENT_SETTLE_MS);
@@ -210,18 +210,18 @@ static void balance(const struct operations_round *self) {
     }
 }
 
-void operations_drive(struct operations *self, struct operations_orders *out) {
+void operations_reconcile(struct operations *self, struct operations_orders *out) {
     const uint32_t count = catalog_shard_count(self->catalog);
     const struct operations_round round = {self, operations__survey(self), out};
     out->states = (struct catalog_set_state){.count = 0};
     out->steer.count = 0;
     out->merge.v = 0;
     out->cede_count = 0;
-    judge_nodes(round.survey, &out->states);
+    evaluate_nodes(round.survey, &out->states);
     operations__retire(self, &out->retire);
     if (out->states.count == 0 && out->retire.keyspace == 0 && count > 0) {
         steer_shards(&round);
-        operations__drive_merges(&round);
+        operations__advance_merges(&round);
         balance(&round);
         if (out->steer.count == 0) { operations__choose_merge(&round); }
         self->cursor = count > OPERATIONS_WINDOW ? (self->cursor + OPERATIONS_WINDOW) % count : 0;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Counts how long deleted keyspaces have been kept. A wall clock that jumps must not erase data, so
-// each node counts on its monotonic clock from the moment it saw the record, and the driver writes
-// the sum into the catalogue now and then. A restart loses a part of the count, and never adds any.
+// each node counts on its monotonic clock from the moment it saw the record, and the controller
+// writes the sum into the catalog now and then. A restart loses a part of the count, and never adds
+// any.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
@@ -19,7 +20,7 @@ static const struct operations_deleted *find(const struct operations *self,
     return NULL;
 }
 
-void operations__look_at_deleted(struct operations *self) {
+void operations__observe_deleted(struct operations *self) {
     const uint32_t count = catalog_keyspace_count(self->catalog);
     struct operations_deleted *deleted = NULL;
     uint32_t deleted_count = 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Why something waits is never stored: it is the sentence of the plan, made again when an operator
-// asks, or the sentence that the shard's leader has told in its beat.
+// asks, or the sentence that the shard's leader has reported in its heartbeat.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
@@ -25,7 +25,7 @@ void operations__say(void (*listener)(void *ctx, const char *text), void *ctx, c
     listener(ctx, text);
 }
 
-static const char *sickness_text(const struct operations_health *health) {
+static const char *fault_text(const struct operations_health *health) {
     static const char *const texts[OPERATIONS_SICKNESS_COUNT] = {
         "it is healthy",
         "its disk is slow to sync",
@@ -55,8 +55,9 @@ static const char *step_of(const struct operations *self, struct shard_id shard)
 }
 
 // Returns the cause as a word, with a sentence in out->why; NULL when the shard is as it should be.
-static const char *judge_shard(struct operations_survey *survey,
-                               const struct shard_descriptor *shard, struct operations_plan *out) {
+static const char *evaluate_shard(struct operations_survey *survey,
+                                  const struct shard_descriptor *shard,
+                                  struct operations_plan *out) {
     struct shard_recovery order;
     if (shard_recovery_is_pending(shard, &order)) {
         *out = (struct operations_plan){.blocked = true};
@@ -78,21 +79,22 @@ static const char *judge_shard(struct operations_survey *survey,
     return "moving";
 }
 
-static void tell_shard_facts(struct operations_survey *survey, const struct shard_descriptor *shard,
-                             const struct operations_listener *to) {
+static void explain_shard_facts(struct operations_survey *survey,
+                                const struct shard_descriptor *shard,
+                                const struct operations_listener *to) {
     const struct operations *self = survey->operations;
     const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
     const struct shard_tally tally = operations__tally_now(survey, shard);
-    struct operations_wish wish;
-    operations__wish(survey, shard, &wish);
-    const struct operations_score score = operations__score(survey, &wish, voters);
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
+    const struct operations_score score = operations__score(survey, &desired, voters);
     char exposure[OPERATIONS_TEXT_SIZE];
     if (operations__describe_exposure(survey, shard, exposure)) { to->fact(to->ctx, exposure); }
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s, %" PRIu32 " alive, %" PRIu32 " wanted",
-                    tally.voters, plural(tally.voters), tally.alive, wish.voters);
+                    tally.voters, plural(tally.voters), tally.alive, desired.voters);
     operations__say(to->fact, to->ctx, "%" PRIu32 " excess voter%s in a single %s", score.exposed,
-                    plural(score.exposed), catalog_survive_name(wish.survive));
-    if (memcmp(wish.rank, (uint8_t[sizeof(wish.rank)]){0}, sizeof(wish.rank)) != 0) {
+                    plural(score.exposed), catalog_survive_name(desired.survive));
+    if (memcmp(desired.rank, (uint8_t[sizeof(desired.rank)]){0}, sizeof(desired.rank)) != 0) {
         operations__say(to->fact, to->ctx, "%s voter in the preferred leader region",
                         score.away == 0 ? "it has a" : "it has no");
     }
@@ -101,7 +103,7 @@ static void tell_shard_facts(struct operations_survey *survey, const struct shar
                     UINT64_C(10) * score.far);
     operations__say(to->fact, to->ctx, "%" PRIu32 " voter%s sharing a zone with another voter",
                     score.crowded, plural(score.crowded));
-    operations__tell_readers(survey, shard, to);
+    operations__explain_readers(survey, shard, to);
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const struct operations_place *place = &survey->places[operations__first(rest)];
         operations__say(
@@ -130,10 +132,10 @@ static bool awaits_split(const struct operations *self, const struct shard_descr
                catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB);
 }
 
-static bool tell_shard(struct operations_survey *survey, const struct shard_descriptor *shard,
-                       const struct operations_listener *to) {
+static bool explain_shard(struct operations_survey *survey, const struct shard_descriptor *shard,
+                          const struct operations_listener *to) {
     struct operations_plan plan;
-    const char *cause = judge_shard(survey, shard, &plan);
+    const char *cause = evaluate_shard(survey, shard, &plan);
     const struct shard_descriptor *right = catalog_merge_of(survey->operations->catalog, shard);
     struct shard_recovery recovery;
     if (right != NULL && !shard_recovery_is_pending(shard, &recovery)) {
@@ -153,8 +155,8 @@ static bool tell_shard(struct operations_survey *survey, const struct shard_desc
                                                                    cause, plan.why, false});
 }
 
-static void tell_absorbed(const struct operations *self, const struct shard_descriptor *shard,
-                          const struct operations_listener *to) {
+static void explain_absorbed(const struct operations *self, const struct shard_descriptor *shard,
+                             const struct operations_listener *to) {
     char why[LINE_SIZE];
     (void)snprintf(why, sizeof(why), "its first key now belongs to shard %" PRIu64,
                    catalog_shard_holding(self->catalog, bytes_slice(shard->start))->id.v);
@@ -176,7 +178,7 @@ static void summarise(struct operations_survey *survey, const struct shard_descr
                       struct summary *self) {
     struct operations_plan plan;
     self->count++;
-    if (self->differ == PLANS_MAX || judge_shard(survey, shard, &plan) == NULL) { return; }
+    if (self->differ == PLANS_MAX || evaluate_shard(survey, shard, &plan) == NULL) { return; }
     self->differ++;
     const uint32_t weight = 1U + (shard->target_count > 0) + 2U * plan.blocked;
     if (weight <= self->weight) { return; }
@@ -186,8 +188,8 @@ static void summarise(struct operations_survey *survey, const struct shard_descr
                    plan.why);
 }
 
-static bool tell_deleted(const struct operations *self, const struct catalog_keyspace *keyspace,
-                         const struct operations_listener *to) {
+static bool explain_deleted(const struct operations *self, const struct catalog_keyspace *keyspace,
+                            const struct operations_listener *to) {
     char why[LINE_SIZE];
     char left[UNITS_TEXT_SIZE];
     const uint64_t left_s = (operations_left_ms(self, keyspace) + 999) / 1000;
@@ -211,10 +213,11 @@ static bool moves_only_to_merge(const struct operations_survey *survey,
            shard_margin(operations__tally_now(survey, shard)) >= 0;
 }
 
-static bool tell_keyspace(struct operations_survey *survey, const struct catalog_keyspace *keyspace,
-                          const struct operations_listener *to) {
+static bool explain_keyspace(struct operations_survey *survey,
+                             const struct catalog_keyspace *keyspace,
+                             const struct operations_listener *to) {
     const struct operations *self = survey->operations;
-    if (catalog_keyspace_is_deleted(keyspace)) { return tell_deleted(self, keyspace, to); }
+    if (catalog_keyspace_is_deleted(keyspace)) { return explain_deleted(self, keyspace, to); }
     struct summary summary = {0};
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
@@ -236,9 +239,9 @@ static bool tell_keyspace(struct operations_survey *survey, const struct catalog
                                        OPERATIONS_KEYSPACE, keyspace->id, cause, why, false});
 }
 
-static void tell_keyspace_facts(const struct operations_survey *survey,
-                                const struct catalog_keyspace *keyspace,
-                                const struct operations_listener *to) {
+static void explain_keyspace_facts(const struct operations_survey *survey,
+                                   const struct catalog_keyspace *keyspace,
+                                   const struct operations_listener *to) {
     const struct operations *self = survey->operations;
     if (catalog_keyspace_is_deleted(keyspace)) { return; }
     operations_check_voters(self, keyspace, to);
@@ -280,8 +283,8 @@ static void describe_exodus(struct operations_survey *survey, struct node_id nod
 }
 
 // Returns false for a node about which there is nothing to say. Plans only when it is `thorough`.
-static bool judge_node(struct operations_survey *survey, const struct operations_place *place,
-                       bool thorough, struct operations_difference *out, char why[LINE_SIZE]) {
+static bool evaluate_node(struct operations_survey *survey, const struct operations_place *place,
+                          bool thorough, struct operations_difference *out, char why[LINE_SIZE]) {
     const struct operations *self = survey->operations;
     const struct catalog_node *node = place->node;
     const struct operations_health *health = &operations__node(self, node->id)->health;
@@ -328,23 +331,23 @@ static bool judge_node(struct operations_survey *survey, const struct operations
             units_format_duration((uint64_t)operations__grace_ns(self, node), grace));
     } else if (place->sick && place->alive) {
         out->cause = "sick";
-        (void)snprintf(why, LINE_SIZE, "%s", sickness_text(health));
+        (void)snprintf(why, LINE_SIZE, "%s", fault_text(health));
     } else {
         return false;
     }
     return true;
 }
 
-static bool tell_node(struct operations_survey *survey, const struct operations_place *place,
-                      const struct operations_listener *to) {
+static bool explain_node(struct operations_survey *survey, const struct operations_place *place,
+                         const struct operations_listener *to) {
     struct operations_difference difference;
     char why[LINE_SIZE];
-    return !judge_node(survey, place, true, &difference, why) ||
+    return !evaluate_node(survey, place, true, &difference, why) ||
            to->difference(to->ctx, &difference);
 }
 
-static void tell_node_facts(const struct operations *self, const struct operations_place *place,
-                            const struct operations_listener *to) {
+static void explain_node_facts(const struct operations *self, const struct operations_place *place,
+                               const struct operations_listener *to) {
     const struct operations_health *health = &operations__node(self, place->node->id)->health;
     operations__say(to->fact, to->ctx, "it is %s, with %" PRIu32 " replica%s",
                     catalog_node_state_name(place->state), place->holds, plural(place->holds));
@@ -352,22 +355,22 @@ static void tell_node_facts(const struct operations *self, const struct operatio
         operations__say(to->fact, to->ctx,
                         "it leads %" PRIu32 " shard%s; %" PRIu32 "%% of its disk is free; %s",
                         health->leads, plural(health->leads), health->free_percent,
-                        sickness_text(health));
+                        fault_text(health));
     }
     if (place->refusal != NULL) {
         operations__say(to->fact, to->ctx, "it cannot receive replicas: %s", place->refusal);
     }
 }
 
-// Shards that only wait are told of with their node and their keyspace.
-static void tell_all(struct operations_survey *survey, const struct operations_listener *to) {
+// Shards that only wait are reported with their node and their keyspace.
+static void explain_all(struct operations_survey *survey, const struct operations_listener *to) {
     const struct catalog *catalog = survey->operations->catalog;
     bool more = true;
     for (uint32_t i = 0; i < survey->count && more; i++) {
-        more = tell_node(survey, &survey->places[i], to);
+        more = explain_node(survey, &survey->places[i], to);
     }
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog) && more; i++) {
-        more = tell_keyspace(survey, catalog_keyspace_at(catalog, i), to);
+        more = explain_keyspace(survey, catalog_keyspace_at(catalog, i), to);
     }
     for (uint32_t i = 0; i < catalog_shard_count(catalog) && more; i++) {
         const struct shard_descriptor *shard = catalog_shard_at(catalog, i);
@@ -375,7 +378,7 @@ static void tell_all(struct operations_survey *survey, const struct operations_l
             shard->merge == SHARD_MERGE_NONE && !awaits_split(survey->operations, shard)) {
             continue;
         }
-        more = tell_shard(survey, shard, to);
+        more = explain_shard(survey, shard, to);
     }
 }
 
@@ -390,19 +393,21 @@ void operations_explain(const struct operations *self, enum operations_subject s
                        "it was decommissioned and has given its place up for a new node");
     } else if (subject == OPERATIONS_NODE) {
         const uint64_t node = operations__set_of(survey, (struct node_id){(uint32_t)id});
-        (void)tell_node(survey, &survey->places[operations__first(node)], listener);
-        tell_node_facts(self, &survey->places[operations__first(node)], listener);
+        (void)explain_node(survey, &survey->places[operations__first(node)], listener);
+        explain_node_facts(self, &survey->places[operations__first(node)], listener);
     } else if (subject == OPERATIONS_KEYSPACE) {
-        (void)tell_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
-        tell_keyspace_facts(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id), listener);
+        (void)explain_keyspace(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id),
+                               listener);
+        explain_keyspace_facts(survey, catalog_keyspace_by_id(self->catalog, (uint32_t)id),
+                               listener);
     } else if (subject == OPERATIONS_SHARD && absorbed != NULL) {
-        tell_absorbed(self, absorbed, listener);
+        explain_absorbed(self, absorbed, listener);
     } else if (subject == OPERATIONS_SHARD) {
         const struct shard_descriptor *shard = catalog_shard(self->catalog, (struct shard_id){id});
-        (void)tell_shard(survey, shard, listener);
-        tell_shard_facts(survey, shard, listener);
+        (void)explain_shard(survey, shard, listener);
+        explain_shard_facts(survey, shard, listener);
     } else {
-        tell_all(survey, listener);
+        explain_all(survey, listener);
     }
     mem_free(survey);
 }
@@ -434,7 +439,7 @@ void operations_remark(const struct operations *self, const struct operations_li
         const struct operations_health *health = &operations__node(self, place->node->id)->health;
         struct operations_difference difference;
         char why[LINE_SIZE];
-        if (judge_node(survey, place, false, &difference, why)) {
+        if (evaluate_node(survey, place, false, &difference, why)) {
             operations__say(listener->fact, listener->ctx, "node %" PRIu64 ", %s: %s",
                             difference.id, difference.cause, why);
         } else if (place->alive && health->boot != 0 && place->state == CATALOG_NODE_LIVE &&

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // operations_explain.h - sentences for operators: what differs and why, and what an order would do.
-// Invariants: they come from the plans that the driver makes, by what this node knows; nothing
+// Invariants: they come from the plans that the controller makes, by what this node knows; nothing
 //             changes.
 // Ownership:  texts are borrowed for the call of the listener.
 // Thread:     confined to the shard loop.
@@ -32,10 +32,11 @@ struct operations_listener {
     void (*blocker)(void *ctx, const char *text);
 };
 
-// Tells the differences of everything, or the difference and the facts of one subject that exists.
+// Reports the differences of everything, or the difference and the facts of one subject that
+// exists.
 void operations_explain(const struct operations *self, enum operations_subject subject, uint64_t id,
                         const struct operations_listener *listener);
-// Tells as facts which nodes are not as they should be, and which keyspaces lack voters.
+// Reports as facts which nodes are not as they should be, and which keyspaces lack voters.
 void operations_remark(const struct operations *self, const struct operations_listener *listener);
 // Reports as facts what a keyspace's policy needs and the cluster lacks: regions, zones or nodes.
 void operations_check_policy(const struct operations *self, const struct catalog_keyspace *keyspace,
@@ -55,12 +56,12 @@ NODISCARD enum status operations_check_regions(const struct catalog *catalog, co
                                                struct err *err);
 // Counts the nodes in these regions that are not leaving. An empty list stands for all regions.
 uint32_t operations_count_nodes(const struct catalog *catalog, const char *regions);
-// Tells the facts and blockers of a drain or a decommission that the catalogue would take.
+// Reports the facts and blockers of a drain or a decommission that the catalog would take.
 void operations_preview(const struct operations *self, const struct catalog_set_state *order,
                         const struct operations_listener *listener);
 // Returns the size that the leader of a shard has last reported.
 uint32_t operations_size_mib(const struct operations *self, struct shard_id shard);
-// Returns the latest boot that a node has told; 0 = none.
+// Returns the latest boot that a node has reported; 0 = none.
 uint32_t operations_boot(const struct operations *self, struct node_id node);
 
 // Returns how long a deleted keyspace is kept from now on.
@@ -83,9 +84,9 @@ struct operations_audit {
     struct operations_violations readers;  // a read region has no replica
     struct operations_violations at_risk;  // needlessly depends on one region, but violates no goal
     struct node_id at_risk_in;             // a node of that region, for the last one
-    enum catalog_survive catalog;  // a goal of a keyspace that the catalogue misses; AUTO = none
+    enum catalog_survive catalog;  // a goal of a keyspace that the catalog misses; AUTO = none
 };
 
-// Adds the shards at the positions [begin, end) of the catalogue.
+// Adds the shards at the positions [begin, end) of the catalog.
 void operations_audit(const struct operations *self, uint32_t begin, uint32_t end,
                       struct operations_audit *audit);

@@ -120,10 +120,10 @@ bool operations__describe_exposure(const struct operations_survey *survey,
         catalog_keyspace_voters(keyspace) == 1) {
         return false;
     }
-    struct operations_wish wish;
+    struct operations_desired desired;
     struct exposure exposure;
-    operations__wish(survey, shard, &wish);
-    if (!is_exposed(survey, shard, wish.survive, &exposure)) { return false; }
+    operations__desired(survey, shard, &desired);
+    if (!is_exposed(survey, shard, desired.survive, &exposure)) { return false; }
     char id[sizeof("4294967295")];
     (void)snprintf(id, sizeof(id), "%" PRIu32, exposure.node->id.v);
     const char *const names[CATALOG_SURVIVE_COUNT] = {
@@ -135,8 +135,8 @@ bool operations__describe_exposure(const struct operations_survey *survey,
     (void)snprintf(out, OPERATIONS_TEXT_SIZE,
                    "shard %" PRIu64 " would not survive the loss of %s %s, which has %" PRIu32
                    " of %" PRIu32 " voters",
-                   shard->id.v, catalog_survive_name(wish.survive),
-                   names[wish.survive][0] != '\0' ? names[wish.survive] : "(unnamed)",
+                   shard->id.v, catalog_survive_name(desired.survive),
+                   names[desired.survive][0] != '\0' ? names[desired.survive] : "(unnamed)",
                    exposure.held, exposure.voters);
     return true;
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// A beat is the node's health, then three lists, each behind its count. The load may follow.
+// A heartbeat is the node's health, then three lists, each behind its count. The load may follow.
 #include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
 
 enum { PERCENT_MAX = 100 };
 
-static void encode_load(struct codec_writer *w, const struct operations_beat *self) {
+static void encode_load(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->load.busy);
     codec_put_varint(w, self->load.requests);
     codec_put_varint(w, self->load.led_rate);
@@ -17,7 +17,7 @@ static void encode_load(struct codec_writer *w, const struct operations_beat *se
     }
 }
 
-void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self) {
+void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->health.boot);
     codec_put_varint(w, self->health.free_percent);
     codec_put_varint(w, self->health.sickness);
@@ -49,7 +49,7 @@ static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
     return 0;
 }
 
-static void decode_load(struct codec_reader *r, struct operations_beat *out) {
+static void decode_load(struct codec_reader *r, struct operations_heartbeat *out) {
     out->load.busy = get_up_to(r, INT32_MAX);
     out->load.requests = get_up_to(r, INT32_MAX);
     out->load.led_rate = get_up_to(r, INT32_MAX);
@@ -60,7 +60,7 @@ static void decode_load(struct codec_reader *r, struct operations_beat *out) {
     }
 }
 
-enum status operations_beat_decode(struct slice body, struct operations_beat *out) {
+enum status operations_heartbeat_decode(struct slice body, struct operations_heartbeat *out) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     out->health.boot = get_up_to(&r, UINT32_MAX);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// operations_heartbeat.h - what a node tells all others each second (PEER_BEAT).
-// Invariants: nothing of it is replicated; a beat may be lost, late or repeated.
+// operations_heartbeat.h - what a node reports to all others each second (PEER_BEAT).
+// Invariants: nothing of it is replicated; a heartbeat may be lost, late or repeated.
 // Thread:     pure.
 #pragma once
 
@@ -21,11 +21,11 @@ struct operations_health {
     uint32_t free_percent;  // of the fuller of its disks
     enum operations_sickness sickness;
     uint32_t leads;     // shards of keyspaces
-    uint32_t movable;   // groups that it leads and that have another voter, the catalogue's too
+    uint32_t movable;   // groups that it leads and that have another voter, the catalog's too
     uint32_t replicas;  // that are open there, and its remnants
 };
 
-// A node below its disk reserve reports that it is sick and has no space, which nodes of every
+// A node below its disk reserve reports that it is unhealthy and has no space, which nodes of every
 // release act on.
 static inline bool operations_is_full(const struct operations_health *health) {
     return health->sickness != OPERATIONS_WELL && health->free_percent == 0;
@@ -46,7 +46,7 @@ struct operations_load {
     uint32_t led_rate;  // sum of the rates of the shards that it leads
 };
 
-struct operations_beat {
+struct operations_heartbeat {
     struct operations_health health;
     uint32_t heard_count;
     struct operations_heard {
@@ -71,5 +71,6 @@ struct operations_beat {
     struct operations_load load;
 };
 
-void operations_beat_encode(struct codec_writer *w, const struct operations_beat *self);
-NODISCARD enum status operations_beat_decode(struct slice body, struct operations_beat *out);
+void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self);
+NODISCARD enum status operations_heartbeat_decode(struct slice body,
+                                                  struct operations_heartbeat *out);

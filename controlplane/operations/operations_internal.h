@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // operations_internal.h - what is remembered, the survey that a round begins with, and plans.
-// Invariants: a survey's nodes stand in the catalogue's order, and a set of nodes is a mask of
-//             these positions; a survey is valid until the catalogue changes.
+// Invariants: a survey's nodes stand in the catalog's order, and a set of nodes is a mask of
+//             these positions; a survey is valid until the catalog changes.
 #pragma once
 
 #include "controlplane/catalog/catalog_settings.h"
@@ -18,13 +18,13 @@ enum {
 // Times are signed: another node may have heard something before this node's clock began.
 struct operations_node {
     struct node_id id;
-    struct operations_health health;  // boot 0 = it has told nothing
-    bool was_heard;                   // by this node or by a voter of the catalogue
+    struct operations_health health;  // boot 0 = it has reported nothing
+    bool was_heard;                   // by this node or by a voter of the catalog
     bool hears_us;
-    int64_t heard_ns;   // else since when it is known here
-    int64_t told_ns;    // of its latest beat
-    int64_t broken_ns;  // when it was last seen silent, or restarted
-    int64_t unfit_ns;   // when it was last seen unfit to lead, or restarted
+    int64_t heard_ns;     // else since when it is known here
+    int64_t reported_ns;  // of its latest heartbeat
+    int64_t broken_ns;    // when it was last seen silent, or restarted
+    int64_t unfit_ns;     // when it was last seen unfit to lead, or restarted
     uint32_t step_count;
     struct operations_step steps[OPERATIONS_STEPS_MAX];
     struct operations_load load;
@@ -56,16 +56,16 @@ struct operations_shard {
     struct shard_id id;
     uint32_t mib;
     uint64_t config_epoch;  // of the latest members that it had without targets
-    uint64_t steered;       // digest of the targets that this node's driver has ordered last
+    uint64_t steered;       // digest of the targets that this node's controller has ordered last
     bool moved;
     int64_t moved_ns;
-    uint64_t ordered;  // catalogue version of a move that this driver did not order; 0 = none
+    uint64_t ordered;  // catalog version of a move that this controller did not order; 0 = none
     int64_t ordered_ns;
     struct node_id leader;
     struct node_id previous;  // from which the leader has it; 0 = it is the first
     uint64_t term;
     int64_t led_ns;
-    uint64_t led_version;  // of the catalogue at that time
+    uint64_t led_version;  // of the catalog at that time
     bool led_here;
     struct operations_meter meter;
     struct operations_report report;
@@ -95,22 +95,22 @@ struct operations_cold {
 struct operations {
     struct node_id self;
     const struct catalog *catalog;
-    int64_t now_ns;  // of the latest look
+    int64_t now_ns;  // of the latest observation
     int64_t started_ns;
-    int64_t awake_ns;                // since then no look was long in coming
+    int64_t awake_ns;                // since then no observation was late
     int64_t handed_ns;               // when leaders were last handed over by region or number
     int64_t even_ns;                 // when this node last had no load worth shedding
     int64_t shed_ns;                 // when it last shed some
     struct operations_average busy;  // these three as in operations_load
     struct operations_average requests;
     double led_rate;
-    bool bears_sickness;
+    bool tolerates_fault;
     uint32_t node_count;
     struct operations_node nodes[CATALOG_NODES_MAX];
     uint32_t shard_count;  // in the order of ids
     uint32_t shard_capacity;
     struct operations_shard *shards;
-    uint64_t removal_version;  // of the catalogue at the latest look
+    uint64_t removal_version;  // of the catalog at the latest observation
     uint32_t merge_count;
     uint32_t merge_capacity;
     struct operations_merge *merges;
@@ -121,7 +121,7 @@ struct operations {
 };
 
 // --- operations.c ---
-// Both return a blank record for what no look has seen yet.
+// Both return a blank record for what has not been observed yet.
 const struct operations_node *operations__node(const struct operations *self, struct node_id id);
 const struct operations_shard *operations__shard(const struct operations *self, struct shard_id id);
 // Returns NULL instead.
@@ -134,22 +134,22 @@ int64_t operations__silence_ns(const struct operations *self, struct node_id id)
 bool operations__is_alive(const struct operations *self, struct node_id id);
 bool operations__is_drained(const struct operations *self, const struct catalog_node *node);
 bool operations__may_lead(const struct operations *self, const struct catalog_node *node);
-// Returns NULL for the catalogue's own shard.
+// Returns NULL for the catalog's own shard.
 const struct catalog_keyspace *operations__keyspace(const struct operations *self,
                                                     const struct shard_descriptor *shard);
 
 // --- operations_load.c ---
 // Restarts the measurement when the shard's leader or range has changed.
-void operations__look_at_load(const struct operations *self, const struct shard_descriptor *shard,
+void operations__observe_load(const struct operations *self, const struct shard_descriptor *shard,
                               struct operations_shard *known);
 void operations__hear_load(struct operations *self, struct operations_node *node,
-                           const struct operations_beat *beat);
+                           const struct operations_heartbeat *beat);
 // Returns whether this node leads the shard, and has measured its rate itself.
 bool operations__is_measured(const struct operations_shard *known);
 uint32_t operations__rate(const struct operations_shard *known);
 
 // --- operations_deleted.c ---
-void operations__look_at_deleted(struct operations *self);
+void operations__observe_deleted(struct operations *self);
 // Orders the first step that is due for a deleted keyspace; keyspace 0 when there is none.
 void operations__retire(const struct operations *self, struct catalog_retire *out);
 // operations_removed_home.c: returns the state of a deleted keyspace's grace period.
@@ -202,7 +202,7 @@ static inline uint32_t operations__count(uint64_t set) {
 struct operations_survey *operations__survey(const struct operations *self);
 // The same without what the nodes hold, which takes a pass over all shards.
 struct operations_survey *operations__survey_nodes(const struct operations *self);
-// Returns the set of just this node; it is empty for a node that the catalogue lacks.
+// Returns the set of just this node; it is empty for a node that the catalog lacks.
 uint64_t operations__set_of(const struct operations_survey *survey, struct node_id id);
 uint64_t operations__members(const struct operations_survey *survey,
                              const struct shard_descriptor *shard, enum shard_role role);
@@ -216,13 +216,13 @@ double operations__weight(const struct operations_survey *survey,
 void operations__count_move(struct operations_survey *survey, const struct shard_descriptor *shard,
                             uint64_t members);
 
-// --- operations_wish.c ---
+// --- operations_desired.c ---
 // What one shard is to be like.
-struct operations_wish {
+struct operations_desired {
     uint32_t voters;
     enum catalog_survive survive;  // never AUTO
     bool rests;                    // an order by hand stands above the policy
-    bool pinned;                   // it rests, and not even `survive` moves it
+    bool pinned;                   // it is in cooldown, and not even `survive` moves it
     bool nowhere;                  // no node is in a region that the policy allows
     bool wants_learner;
     uint64_t outside;                                // nodes in regions that are not allowed
@@ -237,10 +237,11 @@ struct operations_score {
     uint32_t far;      // from there to the nearest majority, in classes of 10 ms
     uint32_t crowded;  // voters that share a zone
 };
-void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,
-                      struct operations_wish *out);
+void operations__desired(const struct operations_survey *survey,
+                         const struct shard_descriptor *shard, struct operations_desired *out);
 struct operations_score operations__score(struct operations_survey *survey,
-                                          const struct operations_wish *wish, uint64_t voters);
+                                          const struct operations_desired *desired,
+                                          uint64_t voters);
 int operations__compare(struct operations_score a, struct operations_score b);
 
 // --- operations_goal.c ---
@@ -254,7 +255,7 @@ uint32_t operations__domain_of(const struct operations_survey *survey, uint32_t 
 // Returns over how many nodes, zones or regions a set of nodes is spread.
 uint32_t operations__domain_count(const struct operations_survey *survey, uint64_t nodes,
                                   enum catalog_survive survive);
-// Tells whether the loss of one such domain would cost the shard its quorum.
+// Returns whether the loss of one such domain would cost the shard its quorum.
 bool operations__is_exposed(const struct operations_survey *survey,
                             const struct shard_descriptor *shard, enum catalog_survive survive);
 // Returns what `auto` means on these nodes.
@@ -264,10 +265,10 @@ enum catalog_survive operations__widest_goal(const struct operations_survey *sur
 // regions to avoid that; otherwise NULL.
 const struct catalog_node *operations__critical_region(const struct operations_survey *survey,
                                                        const struct shard_descriptor *shard);
-// Returns the keyspace with the widest explicit survival goal, which the catalogue has to meet
+// Returns the keyspace with the widest explicit survival goal, which the catalog has to meet
 // too; NULL if there is none.
 const struct catalog_keyspace *operations__strictest(const struct catalog *catalog);
-// Tells whether the shard's voters violate a survival goal other than `auto`.
+// Returns whether the shard's voters violate a survival goal other than `auto`.
 bool operations__violates_goal(const struct operations_survey *survey,
                                const struct shard_descriptor *shard);
 // Describes the loss that the shard should survive and would not. Returns false if there is none.
@@ -310,7 +311,7 @@ int64_t operations__grace_ns(const struct operations *self, const struct catalog
 
 // --- operations_merge.c ---
 void operations__forget_merges(struct operations *self);
-void operations__drive_merges(const struct operations_round *round);
+void operations__advance_merges(const struct operations_round *round);
 NODISCARD enum status operations__check_merge(const struct operations_survey *survey,
                                               const struct shard_descriptor *right,
                                               struct err *err);
@@ -349,14 +350,14 @@ uint64_t operations__regions_of(const struct operations_survey *survey, uint64_t
 // Returns the learners that the shard should have next to `voters`.
 uint64_t operations__choose_learners(const struct operations_survey *survey,
                                      const struct shard_descriptor *shard,
-                                     const struct operations_wish *wish, uint64_t voters);
-// Tells whether a read region has no fit replica. If so, sets `why` and `unknown_region`.
+                                     const struct operations_desired *desired, uint64_t voters);
+// Returns whether a read region has no fit replica. If so, sets `why` and `unknown_region`.
 bool operations__lacks_reader(const struct operations_survey *survey,
                               const struct shard_descriptor *shard, struct operations_plan *out);
 // Names the replica that serves each read region.
-void operations__tell_readers(const struct operations_survey *survey,
-                              const struct shard_descriptor *shard,
-                              const struct operations_listener *to);
+void operations__explain_readers(const struct operations_survey *survey,
+                                 const struct shard_descriptor *shard,
+                                 const struct operations_listener *to);
 // Warns of the read regions that lose their replicas when `nodes` are drained or decommissioned.
 void operations__preview_readers(const struct operations_survey *survey, uint64_t nodes,
                                  bool are_leaving, const struct operations_listener *to);

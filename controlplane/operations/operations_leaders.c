@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Leaders are no intent, since nothing durable changes. Each node hands over what it leads itself,
-// by the counts that the beats tell, so this goes on while the catalogue has no majority.
+// by the counts that the heartbeats report, so this continues while the catalog has no majority.
 //
 // One order decides: region, then load, then count. No transfer worsens an earlier term for the
 // sake of a later one, so none is undone.
@@ -28,8 +28,8 @@ enum {
     SPARE_BELOW_PERCENT = 80,  // of a loop's time
 };
 
-void operations_bear_sickness(struct operations *self, bool bears) {
-    self->bears_sickness = bears;
+void operations_tolerate_fault(struct operations *self, bool tolerates) {
+    self->tolerates_fault = tolerates;
 }
 
 // A full node refuses commits, so even a slow node is a better leader.
@@ -40,8 +40,8 @@ static bool relieves_full_disk(const struct operations *self, const struct catal
            !operations__is_drained(self, node);
 }
 
-// Where all nodes are sick, all lead as if none were.
-bool operations_is_shy(const struct operations *self) {
+// Where all nodes are unhealthy, all lead as if none were.
+bool operations_avoids_leading(const struct operations *self) {
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (own == NULL) { return false; }
     if (catalog_node_departs(own)) { return true; }
@@ -49,7 +49,7 @@ bool operations_is_shy(const struct operations *self) {
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         if (relieves_full_disk(self, catalog_node_at(self->catalog, i))) { return true; }
     }
-    if (self->bears_sickness ||
+    if (self->tolerates_fault ||
         operations__node(self, self->self)->health.sickness == OPERATIONS_WELL) {
         return false;
     }
@@ -98,7 +98,7 @@ static struct successor successor_of(const struct operations *self,
     return best;
 }
 
-// Counts the leadership at both nodes until their next beats.
+// Counts the leadership at both nodes until their next heartbeats.
 static bool hand_over(struct operations *self, const struct operations_replicas *replicas,
                       struct shard_id shard, struct node_id to) {
     if (!replicas->hand_over(replicas->ctx, shard, to)) { return false; }
@@ -137,8 +137,8 @@ static void give_away(struct operations *self, const struct operations_replicas 
     }
 }
 
-// A leadership rests when it came from a node that has been fit ever since: an operator or the
-// balance has put it here. One that a failure, a drain, a restart or a move has brought may go.
+// A leadership is in cooldown when it came from a node that has been fit ever since: an operator or
+// the balance has put it here. One that a failure, a drain, a restart or a move has brought may go.
 static bool rests(const struct operations *self, const struct shard_descriptor *shard,
                   const struct operations_shard *known) {
     const int64_t rest_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
@@ -226,7 +226,7 @@ static double gain_of(const struct transfer *self) {
 }
 
 struct transfers {
-    uint64_t rate;  // of all shards worth moving, including those that rest
+    uint64_t rate;  // of all shards worth moving, including those in cooldown
     uint32_t count;
     struct transfer items[SHED_MAX + 1];  // best first; the last is scratch space
 };
@@ -240,7 +240,7 @@ static void keep_best(struct transfers *self, const struct transfer *transfer) {
     self->count += self->count < SHED_MAX;
 }
 
-// Load cannot wait for placement.rest_ms, so it ends a rest after ranges.busy_ms.
+// Load cannot wait for placement.rest_ms, so it ends a cooldown after ranges.busy_ms.
 static void find_transfers(const struct operations *self, struct transfers *out) {
     const int64_t busy_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS);
     for (uint32_t i = 0; i < self->shard_count; i++) {
@@ -337,7 +337,7 @@ static void even_out(struct operations *self, const struct operations_replicas *
 }
 
 void operations_lead(struct operations *self, const struct operations_replicas *replicas) {
-    const bool shy = operations_is_shy(self);
+    const bool shy = operations_avoids_leading(self);
     const bool balances = !shy && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
     if (balances) {
         shed_load(self, replicas);

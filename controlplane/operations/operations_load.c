@@ -47,7 +47,7 @@ void operations_measure(struct operations *self, const struct operations_second 
     }
 }
 
-void operations__look_at_load(const struct operations *self, const struct shard_descriptor *shard,
+void operations__observe_load(const struct operations *self, const struct shard_descriptor *shard,
                               struct operations_shard *known) {
     struct operations_meter *meter = &known->meter;
     if (known->led_here && meter->epoch == shard->epoch && meter->since_ns >= known->led_ns) {
@@ -86,7 +86,7 @@ uint32_t operations_prominent(const struct operations *self,
     return count;
 }
 
-void operations_report_load(const struct operations *self, struct operations_beat *beat) {
+void operations_report_load(const struct operations *self, struct operations_heartbeat *beat) {
     beat->has_load = true;
     beat->load = (struct operations_load){.busy = rounded(self->busy.value),
                                           .requests = rounded(self->requests.value),
@@ -118,7 +118,7 @@ static double cost_us(const struct operations *self, const struct operations_loa
 }
 
 void operations__hear_load(struct operations *self, struct operations_node *node,
-                           const struct operations_beat *beat) {
+                           const struct operations_heartbeat *beat) {
     if (!beat->has_load) { return; }
     node->load = beat->load;
     node->cost_us = cost_us(self, &node->load);
@@ -126,9 +126,9 @@ void operations__hear_load(struct operations *self, struct operations_node *node
         const struct operations_size *item = &beat->sizes[i];
         struct operations_shard *known = operations__find_shard(self, item->shard);
         if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
-        known->report = (struct operations_report){item->epoch, node->told_ns, item->size,
+        known->report = (struct operations_report){item->epoch, node->reported_ns, item->size,
                                                    rounded(item->rate * node->cost_us)};
-        // A new leader goes by this until it has measured the rate itself.
+        // A new leader uses this until it has measured the rate itself.
         if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
     }
 }

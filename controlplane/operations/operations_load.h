@@ -47,7 +47,7 @@ bool operations_is_prominent(const struct operations *self, struct shard_id shar
 uint32_t operations_prominent(const struct operations *self,
                               struct shard_id out[OPERATIONS_PROMINENT_MAX]);
 // Adds the load to a heartbeat whose `sizes` have their shard, size and epoch.
-void operations_report_load(const struct operations *self, struct operations_beat *beat);
+void operations_report_load(const struct operations *self, struct operations_heartbeat *beat);
 
 // --- History
 // Request rates by key range over time, with splits and merges.

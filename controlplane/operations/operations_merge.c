@@ -108,11 +108,11 @@ static void follow(const struct operations_survey *survey, const struct shard_de
 
 static bool needs_repair(const struct operations_survey *survey,
                          const struct shard_descriptor *shard) {
-    struct operations_wish wish;
-    operations__wish(survey, shard, &wish);
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const uint64_t node = operations__set_of(survey, shard->replicas[i].node);
-        if (node == 0 || wish.unfit[operations__first(node)] > OPERATIONS_CAUSE_POLICY) {
+        if (node == 0 || desired.unfit[operations__first(node)] > OPERATIONS_CAUSE_POLICY) {
             return true;
         }
     }
@@ -206,7 +206,7 @@ void operations_cede_answered(struct operations *self, struct shard_id shard, en
                    (const char *)detail.data);
 }
 
-void operations_add_refusals(const struct operations *self, struct operations_beat *beat) {
+void operations_add_refusals(const struct operations *self, struct operations_heartbeat *beat) {
     for (uint32_t i = 0; i < self->merge_count && beat->step_count < OPERATIONS_STEPS_MAX; i++) {
         const struct operations_merge *merge = &self->merges[i];
         const bool current = merge->asking || self->now_ns < merge->retry_ns + REFUSAL_NS;
@@ -219,8 +219,9 @@ void operations_add_refusals(const struct operations *self, struct operations_be
 
 // --- A round ------------------------------------------------------------------------------------
 
-static void drive_planned(const struct operations_round *round, const struct shard_descriptor *left,
-                          const struct shard_descriptor *right) {
+static void advance_planned(const struct operations_round *round,
+                            const struct shard_descriptor *left,
+                            const struct shard_descriptor *right) {
     struct operations *self = round->operations;
     struct operations_merge *merge = find_or_add(self, right->id);
     if (merge->asking) { return; }
@@ -275,8 +276,8 @@ static void follow_quorum(const struct operations_round *round, const struct sha
 
 // The range is unavailable until the members are equal. So if the right shard cannot follow, for
 // example onto a drained node, the left one moves instead. If neither can, a quorum will do.
-static void drive_ceded(const struct operations_round *round, const struct shard_descriptor *left,
-                        const struct shard_descriptor *right) {
+static void advance_ceded(const struct operations_round *round, const struct shard_descriptor *left,
+                          const struct shard_descriptor *right) {
     if (is_moving(right)) { return; }
     struct operations_plan plan;
     follow(round->survey, right, left, &plan);
@@ -291,7 +292,7 @@ static void drive_ceded(const struct operations_round *round, const struct shard
     }
 }
 
-void operations__drive_merges(const struct operations_round *round) {
+void operations__advance_merges(const struct operations_round *round) {
     const struct operations *self = round->operations;
     const struct catalog_steer *ordered = &round->orders->steer;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
@@ -302,7 +303,7 @@ void operations__drive_merges(const struct operations_round *round) {
             operations__is_ordered(ordered, right->id)) {
             continue;
         }
-        (right->merge == SHARD_MERGE_PLANNED ? drive_planned : drive_ceded)(round, left, right);
+        (right->merge == SHARD_MERGE_PLANNED ? advance_planned : advance_ceded)(round, left, right);
     }
 }
 

@@ -13,7 +13,7 @@
 struct planner {
     struct operations_survey *survey;
     const struct shard_descriptor *shard;
-    struct operations_wish wish;
+    struct operations_desired desired;
     struct shard_tally now;
     uint64_t voters;  // as they are
     uint64_t learners;
@@ -36,7 +36,7 @@ static void consider(const struct planner *self, uint64_t others, uint32_t node,
     const struct operations_place *place = &self->survey->places[node];
     const bool copies = ((self->voters | self->learners) & operations__bit(node)) == 0;
     struct choice next = {.voters = others | operations__bit(node), .node = node};
-    next.score = operations__score(self->survey, &self->wish, next.voters);
+    next.score = operations__score(self->survey, &self->desired, next.voters);
     next.drawback = 4U * place->sick + copies;
     next.drawback += 2U * (copies && place->incoming >= OPERATIONS_INCOMING_MAX);
     for (uint32_t r = 0; r < OPERATIONS_RESOURCES; r++) {
@@ -69,7 +69,7 @@ static uint64_t without_worst(const struct planner *self, uint64_t voters) {
         const struct operations_place *place = &self->survey->places[at];
         struct choice next = {.voters = voters & ~operations__bit(at)};
         if (!place->alive) { return next.voters; }
-        next.score = operations__score(self->survey, &self->wish, next.voters);
+        next.score = operations__score(self->survey, &self->desired, next.voters);
         next.fill = place->use[OPERATIONS_BY_NUMBER];
         next.drawback = !place->impaired;
         int order = best.voters == 0 ? -1 : (int)next.drawback - (int)best.drawback;
@@ -83,7 +83,7 @@ static uint64_t with_cause(const struct planner *self, uint64_t set, enum operat
     uint64_t found = 0;
     for (; set != 0; set &= set - 1) {
         const uint32_t at = operations__first(set);
-        if (self->wish.unfit[at] == cause) { found |= operations__bit(at); }
+        if (self->desired.unfit[at] == cause) { found |= operations__bit(at); }
     }
     return found;
 }
@@ -102,29 +102,29 @@ static uint64_t with_unfit(const struct planner *self, uint64_t voters, uint32_t
 }
 
 // Exchanges voters for as long as that lets the shard outlast more, or brings it a better region
-// for its leader. Distances and zones alone move nothing, and a shard that rests moves only to
+// for its leader. Distances and zones alone move nothing, and a shard in cooldown moves only to
 // outlast more.
 static uint64_t improved(const struct planner *self, uint64_t voters) {
     for (;;) {
-        const struct operations_score now = operations__score(self->survey, &self->wish, voters);
+        const struct operations_score now = operations__score(self->survey, &self->desired, voters);
         struct choice best = {0};
         for (uint64_t rest = voters; rest != 0 && now.exposed + now.away > 0; rest &= rest - 1) {
             const uint64_t others = voters & ~operations__bit(operations__first(rest));
-            for (uint64_t from = self->wish.takers & ~voters; from != 0; from &= from - 1) {
+            for (uint64_t from = self->desired.takers & ~voters; from != 0; from &= from - 1) {
                 consider(self, others, operations__first(from), &best);
             }
         }
         const bool healthy = !self->survey->places[best.node].impaired;
         const bool better = best.score.exposed != now.exposed
                                 ? best.score.exposed < now.exposed
-                                : healthy && !self->wish.rests && best.score.away < now.away;
+                                : healthy && !self->desired.rests && best.score.away < now.away;
         if (best.voters == 0 || !better) { return voters; }
         voters = best.voters;
     }
 }
 
 static uint64_t choose_voters(const struct planner *self) {
-    const uint32_t wanted = self->wish.voters;
+    const uint32_t wanted = self->desired.voters;
     const uint32_t least = wanted < self->now.voters ? wanted : self->now.voters;
     uint64_t voters = with_cause(self, self->voters, OPERATIONS_CAUSE_NONE);
     uint64_t before_last = voters;
@@ -132,7 +132,7 @@ static uint64_t choose_voters(const struct planner *self) {
         voters = without_worst(self, voters);
     }
     while (operations__count(voters) < wanted) {
-        const struct choice best = best_addition(self, voters, self->wish.takers);
+        const struct choice best = best_addition(self, voters, self->desired.takers);
         if (best.voters == 0) { break; }
         before_last = voters;
         voters = best.voters;
@@ -142,24 +142,24 @@ static uint64_t choose_voters(const struct planner *self) {
     }
     voters = with_unfit(self, voters, least);
     if (operations__count(voters) < least) { return self->voters; }
-    return self->wish.pinned ? voters : improved(self, voters);
+    return self->desired.pinned ? voters : improved(self, voters);
 }
 
 static uint64_t choose_learners(const struct planner *self, uint64_t voters) {
     const uint64_t learners =
-        operations__choose_learners(self->survey, self->shard, &self->wish, voters);
-    if (!self->wish.wants_learner || learners != 0 || operations__count(voters) > 1) {
+        operations__choose_learners(self->survey, self->shard, &self->desired, voters);
+    if (!self->desired.wants_learner || learners != 0 || operations__count(voters) > 1) {
         return learners;
     }
-    return best_addition(self, voters, self->wish.takers).voters & ~voters;
+    return best_addition(self, voters, self->desired.takers).voters & ~voters;
 }
 
 static void find_cause(struct planner *self) {
     for (uint64_t set = self->voters | (self->learners & ~self->fit_readers); set != 0;
          set &= set - 1) {
         const uint32_t at = operations__first(set);
-        if (self->wish.unfit[at] <= self->cause) { continue; }
-        self->cause = self->wish.unfit[at];
+        if (self->desired.unfit[at] <= self->cause) { continue; }
+        self->cause = self->desired.unfit[at];
         self->culprit = at;
     }
 }
@@ -167,13 +167,13 @@ static void find_cause(struct planner *self) {
 // --- Sentences ----------------------------------------------------------------------------------
 
 // Says why the first of these nodes that lacks a replica gets none. Returns false if there is none.
-static bool tell_refusal(const struct planner *self, const char *lack, uint64_t nodes,
-                         struct operations_plan *out) {
+static bool explain_refusal(const struct planner *self, const char *lack, uint64_t nodes,
+                            struct operations_plan *out) {
     for (uint32_t i = 0; i < self->survey->count; i++) {
         const struct operations_place *place = &self->survey->places[i];
         const bool gone =
             place->state == CATALOG_NODE_DECOMMISSIONED || place->state == CATALOG_NODE_LEAVING;
-        const bool takes = (self->wish.takers & operations__bit(i)) != 0;
+        const bool takes = (self->desired.takers & operations__bit(i)) != 0;
         if (gone || (nodes & ~self->voters & operations__bit(i)) == 0 ||
             (takes && !place->impaired)) {
             continue;
@@ -191,8 +191,8 @@ static bool tell_refusal(const struct planner *self, const char *lack, uint64_t 
 
 // Names the allowed regions, or the first one for leaders, that have no node. Returns false if all
 // have one.
-static bool tell_unknown_region(const struct planner *self, const char *lack,
-                                struct operations_plan *out) {
+static bool explain_unknown_region(const struct planner *self, const char *lack,
+                                   struct operations_plan *out) {
     const struct operations *operations = self->survey->operations;
     const struct catalog_keyspace *keyspace = operations__keyspace(operations, self->shard);
     if (keyspace == NULL) { return false; }
@@ -208,37 +208,38 @@ static bool tell_unknown_region(const struct planner *self, const char *lack,
     return true;
 }
 
-static void tell_lack(const struct planner *self, const char *lack, struct operations_plan *out) {
-    if (tell_unknown_region(self, lack, out) ||
-        tell_refusal(self, lack, ~self->wish.outside, out) ||
-        tell_refusal(self, lack, self->wish.outside, out)) {
+static void explain_lack(const struct planner *self, const char *lack,
+                         struct operations_plan *out) {
+    if (explain_unknown_region(self, lack, out) ||
+        explain_refusal(self, lack, ~self->desired.outside, out) ||
+        explain_refusal(self, lack, self->desired.outside, out)) {
         return;
     }
     (void)snprintf(out->why, sizeof(out->why), "%s; add a node", lack);
 }
 
 // Says what is wrong with a shard for which there are no better members.
-static void tell_blocked(const struct planner *self, struct operations_plan *out) {
+static void explain_blocked(const struct planner *self, struct operations_plan *out) {
     const struct operations_score score =
-        operations__score(self->survey, &self->wish, self->voters);
+        operations__score(self->survey, &self->desired, self->voters);
     char lack[OPERATIONS_TEXT_SIZE / 2];
     if (self->cause != OPERATIONS_CAUSE_NONE) {
         (void)snprintf(lack, sizeof(lack), "no node can take the place of node %" PRIu32,
                        self->survey->places[self->culprit].node->id.v);
-    } else if (self->now.voters < self->wish.voters) {
+    } else if (self->now.voters < self->desired.voters) {
         (void)snprintf(lack, sizeof(lack), "%" PRIu32 " of %" PRIu32 " voters", self->now.voters,
-                       self->wish.voters);
-    } else if (!self->wish.pinned && score.exposed > 0) {
+                       self->desired.voters);
+    } else if (!self->desired.pinned && score.exposed > 0) {
         (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
-                       catalog_survive_name(self->wish.survive));
-    } else if (self->wish.nowhere) {
+                       catalog_survive_name(self->desired.survive));
+    } else if (self->desired.nowhere) {
         (void)snprintf(lack, sizeof(lack), "no node is in an allowed region");
-    } else if (!self->wish.pinned && operations__violates_goal(self->survey, self->shard)) {
+    } else if (!self->desired.pinned && operations__violates_goal(self->survey, self->shard)) {
         out->blocked = true;
         (void)snprintf(out->why, sizeof(out->why),
                        "its survival goal needs at least 3 voters; see `keyspace alter`");
         return;
-    } else if (!self->wish.rests && score.away > 0) {
+    } else if (!self->desired.rests && score.away > 0) {
         (void)snprintf(lack, sizeof(lack), "no voter is in the preferred leader region");
     } else {
         out->blocked = operations__lacks_reader(self->survey, self->shard, out);
@@ -246,10 +247,10 @@ static void tell_blocked(const struct planner *self, struct operations_plan *out
         return;
     }
     out->blocked = true;
-    tell_lack(self, lack, out);
+    explain_lack(self, lack, out);
 }
 
-// Tells whether the change may be ordered now, and says why not.
+// Returns whether the change may be ordered now, and says why not.
 static bool may_begin(const struct planner *self, struct operations_plan *out) {
     const struct shard_tally after = operations__tally(self->survey, out->voters);
     const bool off = catalog_setting(self->survey->operations->catalog, CATALOG_KEY_REPAIR) == 0;
@@ -298,26 +299,26 @@ void operations__plan(struct operations_survey *survey, const struct shard_descr
                            .voters = operations__members(survey, shard, SHARD_VOTER),
                            .learners = operations__members(survey, shard, SHARD_LEARNER)};
     *out = (struct operations_plan){.voters = self.voters, .learners = self.learners};
-    // A founder that has not registered gets as long as a silent one.
+    // An initial member that has not registered gets as long as a silent one.
     const bool unknown = operations__count(self.voters) < self.now.voters;
     const int64_t wait_ns =
         operations__setting_ns(operations, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS);
     if (self.voters == 0 || (unknown && operations->now_ns - operations->awake_ns < wait_ns)) {
         return;
     }
-    operations__wish(survey, shard, &self.wish);
+    operations__desired(survey, shard, &self.desired);
     self.fit_readers = operations__readers(survey, shard).fit;
     find_cause(&self);
     out->cause = self.cause != OPERATIONS_CAUSE_NONE ? self.cause : OPERATIONS_CAUSE_POLICY;
     out->voters = choose_voters(&self);
     out->learners = choose_learners(&self, out->voters);
     // Only fit nodes gain a vote or a replica, and a lack of them never costs the shard a voter.
-    ASSERT((out->voters & ~self.voters & ~self.wish.takers) == 0);
-    ASSERT((out->learners & ~self.learners & ~self.wish.takers & ~self.fit_readers) == 0);
+    ASSERT((out->voters & ~self.voters & ~self.desired.takers) == 0);
+    ASSERT((out->learners & ~self.learners & ~self.desired.takers & ~self.fit_readers) == 0);
     ASSERT_IF(operations__count(out->voters) < operations__count(self.voters),
-              operations__count(out->voters) >= self.wish.voters);
+              operations__count(out->voters) >= self.desired.voters);
     if (out->voters == self.voters && (unknown || out->learners == self.learners)) {
-        tell_blocked(&self, out);
+        explain_blocked(&self, out);
     } else {
         out->ready = may_begin(&self, out);
     }

@@ -54,9 +54,9 @@ static bool would_violate_goal(struct operations_survey *survey,
         keyspace->policy.survive == CATALOG_SURVIVE_AUTO) {
         return false;
     }
-    struct operations_wish wish;
-    operations__wish(survey, shard, &wish);
-    return operations__score(survey, &wish, voters).exposed > 0;
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
+    return operations__score(survey, &desired, voters).exposed > 0;
 }
 
 static void preview_decommission(struct operations_survey *survey, uint64_t nodes,
@@ -72,7 +72,7 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
                         place->node->id.v, place->holds, plural(place->holds),
                         units_format_size(mib > 0 ? (uint64_t)mib << 20 : 0, size));
         place->state = CATALOG_NODE_LEAVING;
-        place->holds = 1;  // as when only the catalogue's replica is left
+        place->holds = 1;  // as when only the catalog's replica is left
     }
     uint32_t blocked = 0;
     uint32_t exposed = 0;

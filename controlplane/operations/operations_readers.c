@@ -84,12 +84,12 @@ static uint64_t best_of(const struct operations_survey *survey, uint64_t nodes) 
 
 static uint64_t fit_learners(const struct operations_survey *survey,
                              const struct shard_descriptor *shard,
-                             const struct operations_wish *wish) {
+                             const struct operations_desired *desired) {
     uint64_t fit = 0;
     uint64_t rest = operations__members(survey, shard, SHARD_LEARNER);
     for (; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
-        if (wish->unfit[at] == OPERATIONS_CAUSE_NONE) { fit |= operations__bit(at); }
+        if (desired->unfit[at] == OPERATIONS_CAUSE_NONE) { fit |= operations__bit(at); }
     }
     return fit;
 }
@@ -106,11 +106,11 @@ static uint64_t cover(const struct operations_survey *survey, uint64_t members, 
 
 uint64_t operations__choose_learners(const struct operations_survey *survey,
                                      const struct shard_descriptor *shard,
-                                     const struct operations_wish *wish, uint64_t voters) {
+                                     const struct operations_desired *desired, uint64_t voters) {
     const struct operations_readers readers = operations__readers(survey, shard);
     const uint64_t holders = holders_of(survey, shard);
-    uint64_t kept = fit_learners(survey, shard, wish) & ~voters;
-    if (!wish->rests) { kept &= ~(readers.nodes | readers.former); }
+    uint64_t kept = fit_learners(survey, shard, desired) & ~voters;
+    if (!desired->rests) { kept &= ~(readers.nodes | readers.former); }
     while (kept != 0 && operations__count(voters | kept) > SHARD_REPLICAS_MAX) {
         kept &= kept - 1;
     }
@@ -151,9 +151,9 @@ bool operations__lacks_reader(const struct operations_survey *survey,
     return true;
 }
 
-void operations__tell_readers(const struct operations_survey *survey,
-                              const struct shard_descriptor *shard,
-                              const struct operations_listener *to) {
+void operations__explain_readers(const struct operations_survey *survey,
+                                 const struct shard_descriptor *shard,
+                                 const struct operations_listener *to) {
     for (uint64_t rest = operations__readers(survey, shard).nodes; rest != 0;) {
         const char *name = first_of(survey, rest)->node->region;
         const uint64_t node =

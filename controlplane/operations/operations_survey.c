@@ -81,7 +81,7 @@ struct shard_tally operations__tally(const struct operations_survey *survey, uin
     return tally;
 }
 
-// Counts a founder that has never registered, too.
+// Counts an initial member that has never registered, too.
 struct shard_tally operations__tally_now(const struct operations_survey *survey,
                                          const struct shard_descriptor *shard) {
     struct shard_tally tally =

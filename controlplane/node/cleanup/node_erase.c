@@ -3,7 +3,7 @@
 //
 // A sweep begins at each start and with each removal, and stores nothing: it finds what is left. It
 // removes a few replicas at a time, so that the other shards keep their turns. Open replicas and
-// recorded ranges name their keyspace; a closed log is found by the catalogue's list of erased
+// recorded ranges name their keyspace; a closed log is found by the catalog's list of erased
 // shards. The keys go last, in case a crash has left some without their shard.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/cleanup/node_cleanup_internal.h"

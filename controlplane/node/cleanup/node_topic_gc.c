@@ -21,7 +21,7 @@ struct node_topic_gc {
     struct buf acts;
     bool calling;
     bool needed;    // some keyspace has deleted a topic
-    bool scanning;  // a pass is under way
+    bool scanning;  // a pass is in progress
     bool clean;     // that pass, or else the last one, has found nothing left to do
     uint64_t catalog_version;
     uint64_t scope;            // a hash of the shards to scan: terms, epochs and deleted topics

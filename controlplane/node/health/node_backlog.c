@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// No replica keeps a count of its effects, so their keys are walked. Only the first record of a
+// No replica keeps a count of its messages, so their keys are walked. Only the first record of a
 // key is read, and only if it can be its topic's oldest due message.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health_internal.h"
@@ -29,7 +29,7 @@ static const struct catalog_keyspace *keyspace_of(const struct node_core *core,
 static bool is_counted(const struct node_core *core, const struct shard_descriptor *shard) {
     const struct replica *replica = replica_table_find(node_host(core)->table, shard->id);
     const struct slice start = bytes_slice(shard->start);
-    // The catalogue's shard begins before all keyspaces.
+    // The catalog's shard begins before all keyspaces.
     if (replica == NULL || !replica_is_ready(replica) || start.size < SHARD_KEYSPACE_PREFIX_SIZE) {
         return false;
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Goes by the gossip, which each node sends to all others ten times a second, and by support, which
+// Uses gossip, which each node sends to all others ten times a second, and lease traffic, which
 // overtakes it on a crowded link. A connection proves nothing: a frozen process keeps it open.
 #include "controlplane/node/health/node_health.h"
 
@@ -158,7 +158,7 @@ bool node_health_is_lost(const struct node_core *self, const struct shard_descri
 }
 
 // One shard is enough: a shard that is lost to all nodes must not take all of them out of service.
-// The catalogue's group counts only while there is no keyspace.
+// The catalog's group counts only while there is no keyspace.
 static bool reaches_data(const struct node_core *self) {
     const uint32_t count = catalog_shard_count(node_host(self)->catalog);
     struct node_hearing hearing;

@@ -19,8 +19,8 @@ bool node_health_hears(const struct node_core *self, struct node_id node);
 // Returns whether a message of the node came so long after that time that it was sent after it.
 bool node_health_heard_since(const struct node_core *self, struct node_id node, uint64_t since_ns);
 
-// Lists the other nodes of the cluster. A node that crashed just after the founding may have none
-// in its catalog yet, so this includes the founders.
+// Lists the other nodes of the cluster. A node that crashed just after bootstrap may have none
+// in its catalog yet, so this includes the initial members.
 uint32_t node_health_peers(const struct node_core *self, struct node_id out[CATALOG_NODES_MAX]);
 bool node_health_is_peer(const struct node_core *self, struct node_id node);
 
@@ -87,7 +87,7 @@ enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
 // Zeros stand for all that is well, or that only another node can see.
 struct node_trouble {
     bool leaderless;
-    uint32_t voters_short;     // leader: voters that are not heard, or lack a whole copy
+    uint32_t voters_short;     // leader: voters that are not heard, or lack a complete copy
     uint64_t replication_lag;  // leader: entries that the slowest member that is heard lacks
     uint64_t apply_lag;        // committed entries that the replica here has not applied
     uint64_t closed_age_us;    // of a closed timestamp that is behind its ceiling
@@ -101,7 +101,7 @@ struct node_shards {
     struct shard_id first[NODE_SURVEY_NAMED];
 };
 
-// A pass over all shards of the catalogue.
+// A pass over all shards of the catalog.
 struct node_survey {
     uint64_t due_ns;
     uint32_t position;
@@ -123,7 +123,7 @@ struct node_survey {
     uint64_t backup_overdue_us;  // likewise
 };
 
-// Goes on with the pass, and sets the gauges at its end. One begins each second, or less often
+// Continues the pass, and sets the gauges at its end. One begins each second, or less often
 // beyond 2500 shards. Returns true at the end; the result stays until the next pass begins.
 bool node_survey_step(struct node_survey *self, struct node_core *core, uint64_t now_ns);
 // Makes a whole pass at once, and sets no gauge.
@@ -157,7 +157,7 @@ void node_convergence_deinit(struct node_convergence *self);
 bool node_convergence_step(struct node_convergence *self, struct node_core *core, bool urgent);
 
 // --- Outbox backlog
-// Counts the effects that wait in the shards led here, for the outbox's gauges.
+// Counts the messages that wait in the shards led here, for the outbox's gauges.
 // Invariants: it takes about a hundredth of the loop's time, so a large backlog is counted late.
 // Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // Thread:     the shard loop, between turns of the core.
@@ -176,7 +176,7 @@ struct node_backlog_series {
 
 struct node_backlog {
     uint64_t due_ns;
-    uint32_t position;         // of the shard in the catalogue
+    uint32_t position;         // of the shard in the catalog
     struct command_effect at;  // the record found last in it; an empty key = none yet
     uint8_t key[SHARD_KEY_SIZE_MAX];
     uint64_t count;
@@ -188,7 +188,7 @@ struct node_backlog {
     struct node_backlog_series series[NODE_BACKLOG_SERIES_MAX + 1];  // the last is the shared one
 };
 
-// Goes on counting when it is due, and sets the gauges at the end of a pass.
+// Continues counting when it is due, and sets the gauges at the end of a pass.
 void node_backlog_step(struct node_backlog *self, struct node_core *core, uint64_t now_ns);
 // Returns the dead letters that the latest complete pass has found.
 uint64_t node_backlog_dead_letters(const struct node_core *core);

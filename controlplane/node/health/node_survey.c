@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define PASS_NS UINT64_C(1000000000)
-// A look at a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
+// Checking a shard misses the processor's caches, and takes about 2 us: this keeps passes at half
 // a percent of a core, however many shards there are.
 #define PASS_NS_A_SHARD UINT64_C(400000)
 
@@ -83,7 +83,7 @@ static void find_disks(const struct node_core *core, struct disks *out) {
     }
 }
 
-// Returns 0 for the catalogue's shard, and for a deleted keyspace.
+// Returns 0 for the catalog's shard, and for a deleted keyspace.
 static uint32_t voters_wanted(const struct catalog *catalog, const struct shard_descriptor *shard) {
     const struct slice start = bytes_slice(shard->start);
     if (start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return 0; }

@@ -104,7 +104,7 @@ struct node_heard {
     struct node_id node;
     uint64_t version;
     bool settled;            // as new as what its leader had committed
-    uint64_t heard_ns;       // when it last spoke
+    uint64_t heard_ns;       // when it was last heard
     uint64_t delta_version;  // that the latest delta for it leads to
     uint64_t delta_due_ns;   // until then that delta is on its way
     uint64_t grants_synced;  // see struct node_grants
@@ -113,7 +113,7 @@ struct node_heard {
 };
 
 const struct node_heard *node_host_heard(const struct node_core *core, uint32_t *out_count);
-// Returns the sickness and free space of this node, or what another has last reported; all zero
+// Returns the fault and free space of this node, or what another has last reported; all zero
 // when that is unknown.
 struct operations_health node_core_health_of(const struct node_core *self, struct node_id node);
 // Returns the operations as of their latest round.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides a recovery once the nodes have answered (node_plan_query.c). Both kinds choose their ranges
-// alike (node_recovery.h). The recovery of the cluster also chooses a catalog, and takes all ranges.
+// Decides a recovery once the nodes have answered (node_plan_query.c). Both kinds choose their
+// ranges alike (node_recovery.h). The recovery of the cluster also chooses a catalog, and takes all
+// ranges.
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_recover.h"

@@ -201,7 +201,7 @@ static bool is_missing(const struct node_recover_call *self, struct node_id node
            !catalog_gone_has(node_host(self->core)->catalog, &self->order.gone, node);
 }
 
-// A silent node may hold a longer log. The logs may name members that the catalogue lacks.
+// A silent node may hold a longer log. The logs may name members that the catalog lacks.
 static struct node_id missing_member(const struct node_recover_call *self,
                                      const struct shard_descriptor *shard) {
     struct node_id missing = {0};
@@ -248,13 +248,13 @@ static bool is_longer(const struct node_remains *a, const struct node_remains *b
     return a->last_index != b->last_index ? a->last_index > b->last_index : a->node.v < b->node.v;
 }
 
-// Returns the whole replica with the longest log; NULL when there is none.
+// Returns the complete replica with the longest log; NULL when there is none.
 static const struct node_remains *find_survivor(const struct node_recover_call *self,
                                                 const struct shard_descriptor *shard) {
     const struct node_remains *best = NULL;
     for (uint32_t i = 0; i < self->count; i++) {
         const struct node_remains *remains = &self->remains[i];
-        // A replica that was added, and has got nothing yet, is whole and holds nothing.
+        // A replica that was added, and has got nothing yet, is complete and holds nothing.
         const bool blank =
             remains->last_index == 0 && (shard->config_epoch > 1 || remains->incarnation > 1);
         if (remains->incarnation == 0 || remains->health != RAFT_WHOLE || blank ||

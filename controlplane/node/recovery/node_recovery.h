@@ -172,7 +172,7 @@ struct node_remains {
     uint64_t last_term;
     uint64_t last_index;
     uint64_t commit;
-    uint64_t epoch;  // of its range, after the changes in its log that the catalogue shows
+    uint64_t epoch;  // of its range, after the changes in its log that the catalog shows
     bool cedes;      // it has a CEDE, applied or not
     struct node_blocked_absorb blocked;
     struct raft_membership members;

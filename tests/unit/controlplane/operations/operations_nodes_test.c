@@ -218,13 +218,13 @@ static void test_operations_sick_nodes_lead_only_where_all_are(void **state) {
     }
     world_run(world, 3);
     assert_int_equal(world->handovers, 0);
-    assert_false(operations_is_shy(world->nodes[2].operations));
+    assert_false(operations_avoids_leading(world->nodes[2].operations));
     world->nodes[3].health.sickness = OPERATIONS_WELL;
-    operations_bear_sickness(world->nodes[2].operations, true);
+    operations_tolerate_fault(world->nodes[2].operations, true);
     world_run(world, 2);
     assert_int_equal(world_leads(world, 1), 0);
     assert_int_equal(world_leads(world, 2), 3);
-    operations_bear_sickness(world->nodes[2].operations, false);
+    operations_tolerate_fault(world->nodes[2].operations, false);
     world_run(world, 2);
     assert_int_equal(world_leads(world, 3), 9);
     assert_true(world_says(world, OPERATIONS_NODE, 2, "event loop is overloaded"));
@@ -253,7 +253,7 @@ static void test_operations_full_node_hands_over_even_to_slow_ones(void **state)
     }
     world->nodes[1].health.free_percent = 0;
     world->nodes[2].health.free_percent = 0;
-    operations_bear_sickness(world->nodes[2].operations, true);
+    operations_tolerate_fault(world->nodes[2].operations, true);
     world_run(world, 30);
     assert_int_equal(world_leads(world, 3), 9);
     assert_int_equal(world->handovers, 6);

@@ -221,7 +221,7 @@ static void measure(struct world *self, uint32_t id) {
 }
 
 static void beat(struct world *self, uint32_t id) {
-    struct operations_beat told = {.health = self->nodes[id].health};
+    struct operations_heartbeat told = {.health = self->nodes[id].health};
     told.health.leads = world_leads(self, id);
     told.health.movable = told.health.leads;
     for (uint32_t other = 1; other <= WORLD_NODES_MAX; other++) {
@@ -246,9 +246,9 @@ static void beat(struct world *self, uint32_t id) {
     }
     operations_add_refusals(self->nodes[id].operations, &told);
     struct command message;
-    struct operations_beat heard;
-    operations_beat_encode(begin(&message), &told);
-    const enum status st = operations_beat_decode(buf_slice(&message.bytes), &heard);
+    struct operations_heartbeat heard;
+    operations_heartbeat_encode(begin(&message), &told);
+    const enum status st = operations_heartbeat_decode(buf_slice(&message.bytes), &heard);
     ASSERT(st == STATUS_OK);
     buf_deinit(&message.bytes);
     for (uint32_t to = 1; to <= WORLD_NODES_MAX; to++) {
@@ -316,7 +316,7 @@ static void second(struct world *self) {
         measure(self, id);
         operations_lead(self->nodes[id].operations, &replicas);
     }
-    operations_drive(self->nodes[self->driver].operations, &self->orders);
+    operations_reconcile(self->nodes[self->driver].operations, &self->orders);
     self->orders.states.since.v = self->now_ns;
     const enum status st = self->orders.states.count > 0 ? world_order(self, &self->orders.states)
                                                          : world_steer(self, &self->orders.steer);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a shard is to be like, and how good a set of voters is. The catalogue's own group differs
-// from the shards of keyspaces only in its wish, so one plan serves both.
+// What a shard is to be like, and how good a set of voters is. The catalog's own group differs
+// from the shards of keyspaces only in its desired placement, so one plan serves both.
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/hlc/hlc_skew.h"
 #include "dataplane/shard/shard_recovery.h"
@@ -16,22 +16,22 @@ static enum operations_cause unfit_by_state(const struct operations_place *place
 
 // Silent nodes count: a region that is away for a while changes no placement.
 static enum catalog_survive widest_domain(const struct operations_survey *survey,
-                                          const struct operations_wish *wish) {
+                                          const struct operations_desired *desired) {
     uint64_t nodes = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
-        if (wish->unfit[i] == OPERATIONS_CAUSE_NONE) { nodes |= operations__bit(i); }
+        if (desired->unfit[i] == OPERATIONS_CAUSE_NONE) { nodes |= operations__bit(i); }
     }
-    return operations__widest_goal(survey, nodes & ~wish->outside);
+    return operations__widest_goal(survey, nodes & ~desired->outside);
 }
 
-// --- The catalogue's own group ------------------------------------------------------------------
+// --- The catalog's own group ------------------------------------------------------------------
 
 static uint32_t group_size(uint32_t nodes) {
     if (nodes >= GROUP_LARGE) { return GROUP_LARGE; }
     return nodes >= GROUP_SMALL ? GROUP_SMALL : 1;
 }
 
-// Tells whether five of the nodes can vote without three of them in one failure domain.
+// Returns whether five of the nodes can vote without three of them in one failure domain.
 static bool spreads_large_group(const struct operations_survey *survey, uint64_t nodes,
                                 enum catalog_survive survive) {
     uint8_t held[CATALOG_NODES_MAX] = {0};
@@ -47,7 +47,7 @@ static bool spreads_large_group(const struct operations_survey *survey, uint64_t
 // then cancelled has not cost it a voter. A fenced voter never returns, so it goes at once.
 static uint32_t group_voters(const struct operations_survey *survey,
                              const struct shard_descriptor *shard,
-                             const struct operations_wish *wish) {
+                             const struct operations_desired *desired) {
     const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
     const uint32_t now = operations__tally_now(survey, shard).voters;
     uint32_t staying = 0;
@@ -59,10 +59,11 @@ static uint32_t group_voters(const struct operations_survey *survey,
         const bool leaves = place->state == CATALOG_NODE_LEAVING;
         staying += !leaves && place->state != CATALOG_NODE_DECOMMISSIONED;
         left = left || (votes && ((leaves && place->holds == 1) || place->node->fenced));
-        able += votes ? place->alive && !leaves : (wish->takers & operations__bit(i)) != 0;
+        able += votes ? place->alive && !leaves : (desired->takers & operations__bit(i)) != 0;
     }
     if (left && staying < now) { return group_size(staying); }
-    if (able > GROUP_SMALL && !spreads_large_group(survey, voters | wish->takers, wish->survive)) {
+    if (able > GROUP_SMALL &&
+        !spreads_large_group(survey, voters | desired->takers, desired->survive)) {
         able = GROUP_SMALL;
     }
     const uint64_t most =
@@ -71,7 +72,7 @@ static uint32_t group_voters(const struct operations_survey *survey,
     return size > now ? size : now;
 }
 
-// Without the catalogue nothing is repaired, so its own repair waits for no node to prove steady.
+// Without the catalog nothing is repaired, so its own repair waits for no node to prove steady.
 // A group of one is merely young, unless a keyspace has a survival goal.
 static bool is_urgent(const struct operations_survey *survey, const struct shard_descriptor *shard,
                       enum catalog_survive survive) {
@@ -80,8 +81,9 @@ static bool is_urgent(const struct operations_survey *survey, const struct shard
             operations__strictest(survey->operations->catalog) != NULL);
 }
 
-static void wish_for_group(const struct operations_survey *survey,
-                           const struct shard_descriptor *shard, struct operations_wish *out) {
+static void desired_for_catalog(const struct operations_survey *survey,
+                                const struct shard_descriptor *shard,
+                                struct operations_desired *out) {
     const struct operations *self = survey->operations;
     const int64_t replace_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS);
     const int64_t steady_ns = operations__setting_ns(self, CATALOG_KEY_CATALOG_GROW_AFTER_MS);
@@ -126,13 +128,13 @@ static uint64_t present_regions(const struct operations_survey *survey,
     return operations__regions_of(survey, operations__members(survey, shard, SHARD_VOTER) | manual);
 }
 
-void operations__wish(const struct operations_survey *survey, const struct shard_descriptor *shard,
-                      struct operations_wish *out) {
+void operations__desired(const struct operations_survey *survey,
+                         const struct shard_descriptor *shard, struct operations_desired *out) {
     const struct operations *self = survey->operations;
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
-    *out = (struct operations_wish){.voters = 0};
+    *out = (struct operations_desired){.voters = 0};
     if (shard_id_equal(shard->id, SHARD_CATALOG)) {
-        wish_for_group(survey, shard, out);
+        desired_for_catalog(survey, shard, out);
         return;
     }
     // A delta that was lost may leave a shard here without its keyspace.
@@ -171,7 +173,7 @@ void operations__wish(const struct operations_survey *survey, const struct shard
 
 // --- The score ----------------------------------------------------------------------------------
 
-// Goes by coordinates, since measured times would waver.
+// Uses coordinates, since measured times would waver.
 static uint32_t way_us(struct operations_survey *survey, uint32_t from, uint32_t to) {
     const struct catalog_node *a = survey->places[from].node;
     const struct catalog_node *b = survey->places[to].node;
@@ -200,8 +202,9 @@ static uint32_t way_to_majority(struct operations_survey *survey, uint32_t from,
 }
 
 struct operations_score operations__score(struct operations_survey *survey,
-                                          const struct operations_wish *wish, uint64_t voters) {
-    const uint32_t bound = wish->voters > 1 ? (wish->voters - 1) / 2 : 1;
+                                          const struct operations_desired *desired,
+                                          uint64_t voters) {
+    const uint32_t bound = desired->voters > 1 ? (desired->voters - 1) / 2 : 1;
     struct operations_score score = {.away = CATALOG_REGIONS_MAX, .far = UINT32_MAX};
     uint8_t regions[CATALOG_NODES_MAX] = {0};
     uint8_t zones[CATALOG_NODES_MAX] = {0};
@@ -209,16 +212,16 @@ struct operations_score operations__score(struct operations_survey *survey,
         const uint32_t at = operations__first(rest);
         const uint32_t in_region = ++regions[survey->places[at].region];
         const uint32_t in_zone = ++zones[survey->places[at].zone];
-        score.exposed += wish->survive == CATALOG_SURVIVE_REGION && in_region > bound;
-        score.exposed += wish->survive == CATALOG_SURVIVE_ZONE && in_zone > bound;
+        score.exposed += desired->survive == CATALOG_SURVIVE_REGION && in_region > bound;
+        score.exposed += desired->survive == CATALOG_SURVIVE_ZONE && in_zone > bound;
         score.crowded += in_zone > 1;
-        if (wish->rank[at] < score.away) { score.away = wish->rank[at]; }
+        if (desired->rank[at] < score.away) { score.away = desired->rank[at]; }
     }
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
-        if (wish->rank[at] != score.away) { continue; }
+        if (desired->rank[at] != score.away) { continue; }
         const uint32_t far =
-            way_to_majority(survey, at, voters, wish->voters / 2 + 1) / FAR_CLASS_US;
+            way_to_majority(survey, at, voters, desired->voters / 2 + 1) / FAR_CLASS_US;
         if (far < score.far) { score.far = far; }
     }
     return score;
