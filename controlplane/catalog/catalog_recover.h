@@ -38,7 +38,6 @@ void catalog_recover_encode(struct codec_writer *w, const struct catalog_recover
 // The order to rebuild a cluster, and the command by which release 0.3 did so.
 // Invariants: it takes effect once per order; afterwards the shards still cover each keyspace
 //             exactly, and no id that the lost nodes may have given out is given again.
-// Ownership:  values, except where stated.
 // See:        docs/internals/protocols/recovery.md "Rebuilding the catalog";
 //             tests/sim/rebuild_test.c
 

@@ -8,7 +8,6 @@
 // --- Memory
 // Derives the budgets of a node core from the memory limit, and reports their use.
 // Invariants: the budgets of an owner add up to its share in memory_shares.h.
-// Ownership:  nothing is allocated.
 // See:        docs/internals/protocols/admission.md
 
 // A limit of 0 means that there is none.
@@ -35,7 +34,6 @@ const char *node_core__quota_refusal(void *ctx, const struct replica *replica, s
 // Gives the gateway's fair sharing the distances and activity of other nodes, and the gateway its
 // rate limits.
 // Invariants: distances and activity are hints, which affect only how long commits wait.
-// Ownership:  keeps no state.
 // See:        txn/gateway/gateway_share.h
 
 struct operations;

@@ -86,7 +86,6 @@ bool node_core_is_clearing_topics(const struct node_core *self);
 // Drops the Raft log's tombstones of shards that no longer exist.
 // Invariants: a tombstone goes only when no catalog version from the floor on, no local SPLIT and
 //             no split request can bring its shard back.
-// Ownership:  the core owns the list of tombstones to drop.
 // See:        docs/internals/protocols/replication.md; tests/sim/tombstones_test.c
 
 enum {

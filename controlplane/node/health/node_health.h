@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_health.h - what a node reports about itself, its peers and its shards.
-// Thread:     the shard loop, unless a section says otherwise.
+// Ownership:  the caller owns the structs, which begin zeroed.
+// Thread:     the shard loop. Passes over all shards run between turns of the core.
 #pragma once
 
 #include "controlplane/node/host/node_host.h"
@@ -9,8 +10,8 @@
 // --- Reachability
 // Which nodes and shards this node can reach now, and what it can serve.
 // Invariants: these verdicts inform operators and load balancers; no safety rule depends on them.
-// Ownership:  reads the core and keeps nothing.
-// See:        docs/how-to/monitoring.md "gRPC health checks"; tests/cluster/monitoring/health_test.py
+// See:        docs/how-to/monitoring.md "gRPC health checks";
+//             tests/cluster/monitoring/health_test.py
 
 // Returns the time since the node's last message, or since this node's start; 0 for this node.
 uint64_t node_health_silence_ns(const struct node_core *self, struct node_id node);
@@ -55,7 +56,6 @@ enum node_health node_health(const struct node_core *self);
 // Whether a node that has started is back, so that the next one may be stopped.
 // Invariants: once ready, it stays so; without a catalog quorum, a node becomes ready only if it
 //             can serve a home.
-// Ownership:  reads the core; the caller owns the struct, which begins zeroed.
 // See:        docs/how-to/monitoring.md "Probes"; tests/cluster/monitoring/probes_test.py
 
 // What the node waits for, in this order.
@@ -78,8 +78,6 @@ void node_ready_advance(struct node_ready *self, struct node_core *core);
 // --- Shard health
 // What is wrong with each shard, as far as this node sees; and the gauges that sum it up.
 // Invariants: a step looks at 1000 shards at most; no protocol depends on what it finds.
-// Ownership:  reads the core; the caller owns the structs, which begin zeroed.
-// Thread:     the shard loop, between turns of the core.
 // See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 
 enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
@@ -135,8 +133,6 @@ const char *node_survey_catalog_region(const struct catalog *catalog);
 // --- Convergence
 // Whether all replicas have caught up, as far as this node can tell.
 // Invariants: a step examines at most 1000 shards; no protocol depends on the result.
-// Ownership:  reads the core; the caller owns the struct, which starts zeroed.
-// Thread:     the shard loop, between turns of the core.
 // See:        docs/reference/logs.md "Conditions"; tests/cluster/monitoring/report_test.py
 
 struct node_convergence {
@@ -159,8 +155,6 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
 // --- Outbox backlog
 // Counts the messages that wait in the shards led here, for the outbox's gauges.
 // Invariants: it takes about a hundredth of the loop's time, so a large backlog is counted late.
-// Ownership:  reads the core; the caller owns the struct, which begins zeroed.
-// Thread:     the shard loop, between turns of the core.
 // See:        docs/reference/metrics.md "Metrics"; tests/cluster/monitoring/metrics_test.py
 
 struct metric;

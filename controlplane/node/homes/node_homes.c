@@ -307,10 +307,9 @@ uint64_t node_core__borrow(void *ctx, const struct gateway_loan *loan) {
 }
 
 static bool leads(void *ctx, uint32_t keyspace) {
-    const struct node_core *self = ctx;
-    const struct shard_descriptor *first = node_home_first_shard(self, keyspace);
+    const struct shard_descriptor *first = node_home_first_shard(ctx, keyspace);
     const struct replica *replica =
-        first != NULL ? replica_table_find(node_host(self)->table, first->id) : NULL;
+        first != NULL ? replica_table_find(node_host(ctx)->table, first->id) : NULL;
     return replica != NULL && replica_is_leader(replica);
 }
 

@@ -10,7 +10,6 @@
 #include "controlplane/operations/operations.h"
 #include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_table.h"
-#include "dataplane/shard/shard.h"
 #include "storage/raftlog/raftlog.h"
 #include "txn/apply/apply.h"
 #include "txn/gateway/gateway.h"
@@ -96,7 +95,6 @@ bool node_host_home_lags(struct node_core *core, uint32_t keyspace, uint64_t lag
 // --- Peers
 // What a node knows of a peer's catalog.
 // Invariants: `version` never decreases.
-// Ownership:  plain values, held by the node's core.
 
 #define NODE_HEARD_NS UINT64_C(1000000000)  // a change waits for the nodes heard this recently
 

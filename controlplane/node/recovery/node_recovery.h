@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_recovery.h - recovery from a lost quorum, a corrupt data store or a lost Raft log.
+// Ownership:  arguments are borrowed for the call, unless a section says otherwise.
 // Thread:     the shard loop, unless a section says otherwise.
 #pragma once
 
@@ -199,9 +200,7 @@ void node_core_plan_recovery(struct node_core *self, struct node_recover_call *c
 // --- Rebuilding the cluster
 // A survivor carries out the plan of `cluster unsafe-recover`.
 // Invariants: no log changes before the order is durable; from then on every boot continues it.
-// Ownership:  the core copies what it needs of a plan.
-// See:        docs/internals/protocols/recovery.md "Rebuilding the catalog";
-//             tests/sim/rebuild_test.c
+// See:        tests/sim/rebuild_test.c
 
 // Stops listening to all peers. Call it when the plan is done, then store its order durably.
 void node_core_rebuild_begin(struct node_core *self, const struct node_plan *plan);
@@ -215,7 +214,6 @@ bool node_core_awaits_survivors(const struct node_core *self);
 // --- Last copies
 // Keeps outdated rows while a recovery may need them.
 // Invariants: what it keeps never blocks a reachable shard.
-// Ownership:  the replicas and the remnants are those of the core.
 // See:        docs/internals/protocols/recovery.md "Last copies"; tests/sim/last_copy_test.c
 
 // Returns whether the replica of a shard that has moved or was merged away must stay for now.
@@ -230,7 +228,6 @@ void node_last_copy_drop_remnants(struct node_core *core);
 // --- Replacing the data store
 // When and how a node may replace its data store with snapshots from peers.
 // Invariants: the Raft log is only read, so the node keeps its votes and acknowledged entries.
-// Ownership:  everything is borrowed for the call.
 // Thread:     the shard loop, or startup.
 // See:        docs/internals/protocols/storage.md; tests/sim/corruption_test.c
 
@@ -245,7 +242,6 @@ bool node_data_repair_is_done(struct node_core *core);
 // Derives a new Raft log from the data store of a single-node cluster.
 // Invariants: a node with peers is refused, because it would forget its votes and the entries that
 //             it acknowledged. The data store is only read.
-// Ownership:  everything is borrowed for the call.
 // Thread:     startup, before the core exists.
 // See:        docs/how-to/corruption.md; tests/sim/corruption_test.c
 
