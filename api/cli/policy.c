@@ -84,7 +84,8 @@ const char *policy_mode(const Lightcone__V1__Keyspace *keyspace) {
     return keyspace->strict ? "strict" : "-";
 }
 
-// --- The catalog does not record leaders, and a node's hints may be stale, so each shard is asked.
+// --- Waiting for leaders
+// The catalog does not record leaders, and a node's hints may be stale, so each shard is asked.
 
 enum { POLL_MS = 200 };
 

@@ -98,7 +98,8 @@ struct slice etcd_user_key_of_index(struct slice key) {
     return skip(key, ETCD_LEASE_KEY_SIZE);
 }
 
-// --- The TTL and the deadline are separate rows, so that keep-alives do not conflict with puts.
+// --- Leases
+// The TTL and the deadline are separate rows, so that keep-alives do not conflict with puts.
 
 struct etcd_lease etcd_lease_renewed(int64_t id, int64_t ttl, int64_t stored_clock_ms) {
     // Unsigned, because a raw write can put any number into a row.

@@ -19,7 +19,7 @@ struct relay_wire {
     uint16_t target_port;
     // The target is a node's port for peers, and from_us applies to the nodes that dial it.
     bool reads_hello;
-    uint64_t from_us[RELAY_WIRES_MAX];  // by the wire whose port the dialling node advertises
+    uint64_t from_us[RELAY_WIRES_MAX];  // by the wire whose port the dialing node advertises
 };
 
 struct relay_config {

@@ -24,10 +24,10 @@ struct relay_handshake {
     uint8_t data[TRANSPORT_FRAME_HEADER_SIZE + TRANSPORT_HELLO_PAYLOAD_SIZE_MAX];
 };
 
-enum relay_dialler {
-    RELAY_DIALLER_UNDECIDED,  // more bytes are needed
-    RELAY_DIALLER_NODE,       // it advertises the port of the wire *out_wire
-    RELAY_DIALLER_STRANGER,   // it sends no hello, or advertises the port of no wire
+enum relay_dialer {
+    RELAY_DIALER_UNDECIDED,  // more bytes are needed
+    RELAY_DIALER_NODE,       // it advertises the port of the wire *out_wire
+    RELAY_DIALER_UNKNOWN,    // it sends no hello, or advertises the port of no wire
 };
 
 // Returns the port of 127.0.0.1 that the hello in a payload advertises; 0 when there is none.
@@ -44,29 +44,29 @@ static uint16_t advertised_port(struct slice payload) {
     return good ? address.port : 0;
 }
 
-// Takes the next bytes that the dialling side has sent.
-static enum relay_dialler relay_handshake_add(struct relay_handshake *self, struct slice bytes,
-                                              const struct relay_config *config,
-                                              uint32_t *out_wire) {
+// Takes the next bytes that the dialing side has sent.
+static enum relay_dialer relay_handshake_add(struct relay_handshake *self, struct slice bytes,
+                                             const struct relay_config *config,
+                                             uint32_t *out_wire) {
     const size_t room = sizeof(self->data) - self->size;
     const size_t taken = bytes.size < room ? bytes.size : room;
     memcpy(self->data + self->size, bytes.data, taken);
     self->size += taken;
-    if (self->size < TRANSPORT_FRAME_HEADER_SIZE) { return RELAY_DIALLER_UNDECIDED; }
+    if (self->size < TRANSPORT_FRAME_HEADER_SIZE) { return RELAY_DIALER_UNDECIDED; }
     uint32_t size = 0;
     if (transport_frame_size(self->data, TRANSPORT_HELLO_PAYLOAD_SIZE_MAX, &size) != STATUS_OK) {
-        return RELAY_DIALLER_STRANGER;
+        return RELAY_DIALER_UNKNOWN;
     }
-    if (self->size - TRANSPORT_FRAME_HEADER_SIZE < size) { return RELAY_DIALLER_UNDECIDED; }
+    if (self->size - TRANSPORT_FRAME_HEADER_SIZE < size) { return RELAY_DIALER_UNDECIDED; }
     const uint16_t port =
         advertised_port(slice_make(self->data + TRANSPORT_FRAME_HEADER_SIZE, size));
     for (uint32_t i = 0; i < config->wire_count; i++) {
         if (config->wires[i].port == port) {
             *out_wire = i;
-            return RELAY_DIALLER_NODE;
+            return RELAY_DIALER_NODE;
         }
     }
-    return RELAY_DIALLER_STRANGER;
+    return RELAY_DIALER_UNKNOWN;
 }
 
 // --- Links
@@ -100,7 +100,7 @@ struct relay_link {
     struct relay_link *next;
     struct relay_links *owner;
     const struct relay_wire *wire;
-    struct way there;  // from the dialling side to the target
+    struct way there;  // from the dialing side to the target
     struct way home;
     uv_connect_t connect;
     uint64_t delay_us;
@@ -207,13 +207,13 @@ static void deliver(struct relay_link *link) {
 
 // Waits for the dialer's hello, unless the target speaks first or either side ends.
 static void learn_delay(struct relay_link *link, const struct way *way, struct slice bytes) {
-    enum relay_dialler dialler = RELAY_DIALLER_STRANGER;
+    enum relay_dialer dialer = RELAY_DIALER_UNKNOWN;
     uint32_t from = 0;
     if (way == &link->there && bytes.size > 0) {
-        dialler = relay_handshake_add(&link->handshake, bytes, link->owner->config, &from);
+        dialer = relay_handshake_add(&link->handshake, bytes, link->owner->config, &from);
     }
-    link->knows_delay = dialler != RELAY_DIALLER_UNDECIDED;
-    if (dialler == RELAY_DIALLER_NODE) { link->delay_us = link->wire->from_us[from]; }
+    link->knows_delay = dialer != RELAY_DIALER_UNDECIDED;
+    if (dialer == RELAY_DIALER_NODE) { link->delay_us = link->wire->from_us[from]; }
 }
 
 static void hold(struct way *way, struct slice bytes) {
