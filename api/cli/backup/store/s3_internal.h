@@ -127,8 +127,8 @@ struct s3_request {
 struct s3_client;
 struct s3_client *s3_client_create(struct s3_config *config);
 void s3_client_destroy(struct s3_client *self);
-// Replaces the initialized buffer `out` with the response. The errors are those of s3_error, and
-// UNAVAILABLE means that all attempts failed.
+// Replaces the initialized buffer `out` with the response. The errors are those of
+// s3_error_explain, and UNAVAILABLE means that all attempts failed.
 NODISCARD enum status s3_client_call(struct s3_client *self, const struct s3_request *request,
                                      struct buf *out, struct err *err);
 // Returns whether the last call failed for invalid credentials.
