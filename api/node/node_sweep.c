@@ -13,13 +13,13 @@ static void run(struct worker_job *job) {
     struct node_sweep_job *self = (struct node_sweep_job *)job;
     thread_stands_back(THREAD_A_TENTH);
     const uint64_t begin_ns = loop_monotonic_ns();
-    const struct apply_sweep_stretch stretch = apply_sweep_step(self->sweep);
+    const struct apply_sweep_segment segment = apply_sweep_step(self->sweep);
     const uint64_t worked_ns = loop_monotonic_ns() - begin_ns;
-    const uint64_t paced_ns = stretch.size * 1000000000 / BYTES_PER_S;
-    const uint64_t busy_ns = stretch.is_behind ? worked_ns : 2 * worked_ns;
+    const uint64_t paced_ns = segment.size * 1000000000 / BYTES_PER_S;
+    const uint64_t busy_ns = segment.is_behind ? worked_ns : 2 * worked_ns;
     if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
     self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
-    if (stretch.failed) { self->due_ns += RETRY_NS; }
+    if (segment.failed) { self->due_ns += RETRY_NS; }
 }
 
 void node__sweep_end(struct node *self) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A time that is too late expires keys, outcomes and history for good. A time that is too early can
-// be corrected. So a boot starts from the earlier of the wall clock and the recorded time, and only
-// a majority moves it forward faster than the monotonic clock.
+// A time that is too late expires keys, outcomes and history permanently. A time that is too early
+// can be corrected. So a boot starts from the earlier of the wall clock and the recorded time, and
+// only a majority moves it forward faster than the monotonic clock.
 #include "dataplane/hlc/hlc_time.h"
 
 #include "dataplane/base/assert.h"

@@ -9,9 +9,9 @@
 #define SECOND_US UINT64_C(1000000)
 
 // Returns whether the event's next second has begun, as part of a flood.
-static bool end_second(struct log_limit_event *event, uint64_t now_us, log_limit_fn tell) {
+static bool end_second(struct log_limit_event *event, uint64_t now_us, log_limit_fn report) {
     if (event->seen > event->allowed) {
-        tell(event->level, event->name, event->seen - event->allowed);
+        report(event->level, event->name, event->seen - event->allowed);
     }
     if (event->seen <= LOG_LIMIT_LINES || now_us - event->since_us >= 2 * SECOND_US) {
         return false;
@@ -21,11 +21,11 @@ static bool end_second(struct log_limit_event *event, uint64_t now_us, log_limit
     return true;
 }
 
-void log_limit_expire(struct log_limit *self, uint64_t now_us, log_limit_fn tell) {
+void log_limit_expire(struct log_limit *self, uint64_t now_us, log_limit_fn report) {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < self->count; i++) {
         struct log_limit_event *event = &self->events[i];
-        if (now_us - event->since_us < SECOND_US || end_second(event, now_us, tell)) {
+        if (now_us - event->since_us < SECOND_US || end_second(event, now_us, report)) {
             self->events[kept++] = *event;
         }
     }

@@ -44,14 +44,14 @@ struct log_limit {
 typedef void (*log_limit_fn)(enum log_level level, const char *event, uint64_t suppressed);
 
 // Ends the seconds that are over. At UINT64_MAX all are.
-void log_limit_expire(struct log_limit *self, uint64_t now_us, log_limit_fn tell);
-// Counts a line, and tells whether it is written. Call log_limit_expire first.
+void log_limit_expire(struct log_limit *self, uint64_t now_us, log_limit_fn report);
+// Counts a line, and returns whether to write it. Call log_limit_expire first.
 bool log_limit_admit(struct log_limit *self, uint64_t now_us, enum log_level level,
                      const char *event);
 
 // --- Output ---
-// Lines to a descriptor, without waiting for its reader.
-// Invariants: a line arrives whole or not at all, as long as the descriptor takes its end some day.
+// Writes lines to a descriptor, without waiting for its reader.
+// Invariants: a line arrives whole or not at all, provided that the reader eventually resumes.
 // Ownership:  the caller owns the struct and the descriptor.
 // Thread:     under the log's mutex.
 

@@ -12,7 +12,7 @@ enum raft_reason {
     // Of a campaign.
     RAFT_REASON_NO_LEADER,        // none was heard of since the start, or since the latest election
     RAFT_REASON_NEW_SHARD,        // the replica has seen no term yet
-    RAFT_REASON_LEADER_SILENT,    // the leader's node fell silent, or started anew
+    RAFT_REASON_LEADER_SILENT,    // the leader's node went silent or restarted
     RAFT_REASON_LEADER_RESIGNED,  // the leader said that it leads no more
     // Of a campaign and of a leadership's end.
     RAFT_REASON_TRANSFER,

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies an ABSORB, for which this node's replica of the right shard must have applied its CEDE.
 //
-// If it does not get there, the left replica asks for a snapshot of the union, by telling Raft that
-// it is hollow. It keeps its state until one arrives, because the right replica may still catch up.
+// If it does not get there, the left replica asks for a snapshot of the union, by reporting to Raft
+// that it has no state. It keeps its state until one arrives, because the right replica may still
+// catch up.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/tables.h"

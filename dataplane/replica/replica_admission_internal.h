@@ -58,37 +58,37 @@ void replica__fit_logs(struct replica_table *table);
 bool replica__log_refuses(const struct replica *self, const struct raft_message *append);
 
 // --- Compaction debt ---
-// What the table keeps of the debt of its stores, and where it asks.
+// The table's view of the compaction backlog, and the checks that depend on it.
 // Invariants: while a replica is held back, the table has a deadline.
 // Ownership:  a part of the table.
 
 struct replica_debt {
     struct replica_debt_config config;
-    struct replica_brake brake;
+    struct replica_throttle throttle;
     uint32_t own;
     bool stalled;
-    bool backlogged;  // stalled by debt, and not just by a full write buffer
+    bool backlogged;  // stalled by compactions, not just by a full write buffer
     bool disk_lags;
     bool resigned;      // for this stall
     bool held_back;     // a replica has committed entries that it was not allowed to apply
     bool contended;     // a turn has reached its limit during this backlog
     uint32_t position;  // in the table, of the replica that was woken last
     uint64_t stalled_ns;
-    uint64_t look_ns;
-    uint64_t tell_ns;
+    uint64_t poll_ns;
+    uint64_t report_ns;
     uint64_t calm_ns;        // when the log says that writes are free again; 0 = it has
-    uint64_t unseen_size;    // applied since the latest look
+    uint64_t unseen_size;    // applied since the last poll
     uint64_t turn_size;      // and in this turn
     uint64_t total_size;     // and since the start
-    uint64_t followed_size;  // applied by followers, and not yet told to the brake
+    uint64_t followed_size;  // applied by followers, not yet counted by the throttle
     char text[96];
 };
 
 // False sets the proposal's time to try again.
 bool replica__admits(struct replica *self, struct replica_proposal *proposal);
-// Returns whether that node has lately told of slowed writes or slow syncs.
+// Returns whether that node has recently reported throttling or slow syncs.
 bool replica__is_burdened(struct replica_table *table, struct node_id node);
-// Ask before each entry. After false the replica is made dirty when it may go on.
+// Ask before each entry. After false, the replica is marked dirty once it may continue.
 bool replica__may_apply(struct replica *self);
 void replica__note_applied(struct replica *self, uint64_t size, uint64_t merged_size);
 // At the start of a turn.

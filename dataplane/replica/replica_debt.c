@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// replica_debt.c - looks at the debt of the stores, tells peers of it, and acts on it.
+// Polls the stores' compaction backlog (debt), reports it to peers, and throttles writes.
 //
-//   PEER_DEBT  varint debt      every TELL_NS while the sender slows writes or its disk lags;
+//   PEER_DEBT  varint debt      every REPORT_NS while the sender slows writes or its disk lags;
 //                               it counts for HEARD_NS
 //
-// A follower stores whatever its leaders admit, so its debt slows their large writes too, but never
-// stops them. A stalled store is not written to: committed entries stay in the log, as if their
-// commit were not known yet, and reads go on below them
+// A follower stores whatever its leaders admit, so its backlog slows their large writes too, but
+// never stops them. A stalled store is not written to: committed entries stay in the log, as if
+// their commit were not known yet, and reads continue below them
 // (docs/internals/protocols/admission.md).
 #include "dataplane/replica/replica_debt.h"
 
@@ -20,18 +20,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define LOOK_NS         UINT64_C(10000000)
-#define LOOK_STALLED_NS UINT64_C(1000000)
-#define TELL_NS         UINT64_C(50000000)
+#define POLL_NS         UINT64_C(10000000)
+#define POLL_STALLED_NS UINT64_C(1000000)
+#define REPORT_NS       UINT64_C(50000000)
 #define HEARD_NS        UINT64_C(300000000)
-#define BURDENED_NS     UINT64_C(10000000000)  // after that: an import's debt comes in waves
+#define PRESSURE_NS     UINT64_C(10000000000)  // after that: imports cause waves of backlog
 #define RESIGN_NS       UINT64_C(1000000000)
-#define CALM_NS         UINT64_C(10000000000)  // without debt, until the log says so
+#define CALM_NS         UINT64_C(10000000000)  // without a backlog, before that is logged
 enum {
-    LOOK_SIZE = 256 << 10,  // applied between two looks
+    POLL_SIZE = 256 << 10,  // applied between two polls
     TURN_SIZE = 4 << 20,    // applied in one turn
     ENTRY_SIZE_MIN = 512,   // what an entry counts toward that
-    PEER_PARTS = 8,         // a peer's debt leaves one of so many between `slow` and `stop`
+    PEER_PARTS = 8,         // a peer's backlog is capped 1/N of the way from `stop` to `slow`
     PERCENT = 10,
 };
 
@@ -77,7 +77,7 @@ static void log_changes(struct replica_debt *self, struct replica_debts debts, u
     }
 }
 
-static void look(struct replica_table *table, uint64_t now_ns) {
+static void poll_backlog(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
     const struct replica_debts debts = self->config.debts(self->config.ctx);
     const bool backlogged = debts.data >= REPLICA_DEBT_STALL;
@@ -88,20 +88,20 @@ static void look(struct replica_table *table, uint64_t now_ns) {
     self->stalled = stalled;
     self->own = debts.data > debts.log ? debts.data : debts.log;
     self->unseen_size = 0;
-    self->look_ns = now_ns + (stalled ? LOOK_STALLED_NS : LOOK_NS);
+    self->poll_ns = now_ns + (stalled ? POLL_STALLED_NS : POLL_NS);
     log_changes(self, debts, now_ns);
 }
 
 // --- Peers
 
-// A node that has resigned says nothing: its shards go on without it.
-static void tell(struct replica_table *table, uint64_t now_ns) {
+// A node that has resigned reports nothing: its shards continue without it.
+static void report_backlog(struct replica_table *table, uint64_t now_ns) {
     struct replica_debt *self = &table->debt;
-    if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->tell_ns ||
+    if (!(slows(self) || self->disk_lags) || self->resigned || now_ns < self->report_ns ||
         !env_has_version(table->config.env, CLUSTER_VERSION_PEER_THROTTLING)) {
         return;
     }
-    self->tell_ns = now_ns + TELL_NS;
+    self->report_ns = now_ns + REPORT_NS;
     struct codec_writer w = codec_rewrite(&table->scratch);
     codec_put_varint(&w, self->own);
     ASSERT(w.status == STATUS_OK);
@@ -125,7 +125,7 @@ enum status replica__on_debt(struct replica_table *table, struct node_id from,
 bool replica__is_burdened(struct replica_table *table, struct node_id node) {
     const struct replica_peer *peer = replica__peer(table, node);
     return peer != NULL && peer->debt_until_ns != 0 &&
-           env_now(table->config.env) < peer->debt_until_ns + BURDENED_NS;
+           env_now(table->config.env) < peer->debt_until_ns + PRESSURE_NS;
 }
 
 // Raises *debt to that of the member that is furthest behind, and names it.
@@ -151,13 +151,13 @@ bool replica__admits(struct replica *self, struct replica_proposal *proposal) {
     struct replica_debt *debt = &self->table->debt;
     if (proposal->pace == REPLICA_PACE_NEVER || debt->config.debts == NULL) { return true; }
     const uint64_t now_ns = replica__now(self);
-    const bool small = proposal->payload.size <= REPLICA_BRAKE_SMALL_SIZE;
-    struct replica_brake_write write = {proposal->payload.size, debt->own,
-                                        .is_part = proposal->pace == REPLICA_PACE_PART};
+    const bool small = proposal->payload.size <= REPLICA_THROTTLE_SMALL_SIZE;
+    struct replica_throttle_write write = {proposal->payload.size, debt->own,
+                                           .is_part = proposal->pace == REPLICA_PACE_PART};
     struct node_id node = self->table->config.self;
     if (!small) { count_members(self, now_ns, &write.debt, &node); }
     proposal->retry_after_ms =
-        replica_brake_admit(&debt->brake, debt->config.limits, write, now_ns);
+        replica_throttle_admit(&debt->throttle, debt->config.limits, write, now_ns);
     if (proposal->retry_after_ms == 0) { return true; }
     metrics_count(METRIC_writes_slowed_total, small ? "small" : "large");
     (void)snprintf(debt->text, sizeof(debt->text),
@@ -174,7 +174,7 @@ bool replica__may_apply(struct replica *self) {
     if (debt->config.debts == NULL || shard_id_equal(self->descriptor.id, SHARD_CATALOG)) {
         return true;
     }
-    if (debt->unseen_size >= LOOK_SIZE) { look(self->table, replica__now(self)); }
+    if (debt->unseen_size >= POLL_SIZE) { poll_backlog(self->table, replica__now(self)); }
     if (!debt->stalled && debt->turn_size < TURN_SIZE) { return true; }
     debt->held_back = true;
     return false;
@@ -237,10 +237,10 @@ void replica__debt_turn(struct replica_table *table) {
     struct replica_debt *self = &table->debt;
     if (self->config.debts == NULL) { return; }
     const uint64_t now_ns = env_now(table->config.env);
-    if (now_ns >= self->look_ns) { look(table, now_ns); }
+    if (now_ns >= self->poll_ns) { poll_backlog(table, now_ns); }
     follow_stall(table, now_ns);
-    tell(table, now_ns);
-    replica_brake_follow(&self->brake, self->followed_size, now_ns);
+    report_backlog(table, now_ns);
+    replica_throttle_follow(&self->throttle, self->followed_size, now_ns);
     self->followed_size = 0;
     self->contended = self->held_back && (self->contended || self->turn_size >= TURN_SIZE);
     self->turn_size = 0;
@@ -250,8 +250,8 @@ void replica__debt_turn(struct replica_table *table) {
     }
 }
 
-// Without a stall, the side channel's beat brings enough turns.
+// Without a stall, the side channel's heartbeat brings enough turns.
 uint64_t replica__debt_deadline(const struct replica_table *table) {
-    if (table->debt.stalled) { return table->debt.look_ns; }
+    if (table->debt.stalled) { return table->debt.poll_ns; }
     return table->debt.held_back ? env_now(table->config.env) : UINT64_MAX;
 }

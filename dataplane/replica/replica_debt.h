@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // replica_debt.h - what a table does while flushes and compactions are behind: its leaders admit
 // writes more slowly, and as the last resort its replicas apply nothing.
-// Invariants: what counts as applied is in the store; only proposals that ask for it are paced; the
-//             catalogue is never held back.
+// Invariants: what counts as applied is in the store; only proposals that ask for it are throttled;
+//             the catalog is never held back.
 // Ownership:  the table copies the configuration.
 // Thread:     the shard loop.
 // See:        docs/internals/protocols/admission.md;
 //             tests/unit/dataplane/replica/replica_debt_test.c;
-//             tests/unit/dataplane/replica/replica_brake_test.c
+//             tests/unit/dataplane/replica/replica_throttle_test.c
 #pragma once
 
 #include "dataplane/replica/replica_table.h"
@@ -16,55 +16,55 @@
 #include <stdint.h>
 
 // --- Write throttle ---
-// Decides how fast writes are admitted while a store is in debt.
+// Decides how fast writes are admitted while a store has a compaction backlog.
 // Invariants: below `slow` nothing is refused; from `stop` on every large write is; small writes
-//             never wait for large ones, and keep REPLICA_BRAKE_SMALL_RATE whatever the debt.
-// Ownership:  plain values; all zero is a brake that has seen no write.
+//             never wait for large ones, and keep REPLICA_THROTTLE_SMALL_RATE whatever the backlog.
+// Ownership:  plain values; all zero is a throttle that has seen no write.
 // Thread:     any one.
 
 enum {
-    REPLICA_BRAKE_SMALL_SIZE = 4 << 10,  // the largest payload of a small write
-    REPLICA_BRAKE_SMALL_RATE = 1 << 20,  // bytes a second
-    REPLICA_BRAKE_SECONDS = 60,          // over which the pace is measured
+    REPLICA_THROTTLE_SMALL_SIZE = 4 << 10,  // the largest payload of a small write
+    REPLICA_THROTTLE_SMALL_RATE = 1 << 20,  // bytes a second
+    REPLICA_THROTTLE_SECONDS = 60,          // over which the rate is measured
 };
 
-// Debts are in thousandths, as engine_debt gives them.
+// Backlogs are in thousandths, as engine_debt returns them.
 struct replica_brake_limits {
     uint32_t slow;
     uint32_t stop;
 };
 
-struct replica_brake_write {
+struct replica_throttle_write {
     uint64_t size;
     uint32_t debt;
     bool is_part;  // of a transaction whose other parts come at the same time
 };
 
-struct replica_brake_lane {
+struct replica_throttle_lane {
     uint64_t paid_ns;      // what was admitted is paid for then
-    uint64_t promised_ns;  // the latest time that a refused write was told
+    uint64_t promised_ns;  // the latest retry time given to a rejected write
 };
 
-struct replica_brake_second {
+struct replica_throttle_second {
     uint64_t admitted;  // bytes, by this node's leaders
     uint64_t all;       // with those that its followers took
 };
 
-struct replica_brake {
-    struct replica_brake_lane small;
-    struct replica_brake_lane large;
+struct replica_throttle {
+    struct replica_throttle_lane small;
+    struct replica_throttle_lane large;
     uint64_t second;  // of the latest write
-    struct replica_brake_second seconds[REPLICA_BRAKE_SECONDS + 1];
+    struct replica_throttle_second seconds[REPLICA_THROTTLE_SECONDS + 1];
 };
 
 // Counts bytes that the leaders of other nodes have admitted to this node's store.
-void replica_brake_follow(struct replica_brake *self, uint64_t size, uint64_t now_ns);
+void replica_throttle_follow(struct replica_throttle *self, uint64_t size, uint64_t now_ns);
 
 // Returns 0 and counts the write, or the milliseconds after which to try again.
-uint32_t replica_brake_admit(struct replica_brake *self, struct replica_brake_limits limits,
-                             struct replica_brake_write write, uint64_t now_ns);
+uint32_t replica_throttle_admit(struct replica_throttle *self, struct replica_brake_limits limits,
+                                struct replica_throttle_write write, uint64_t now_ns);
 
-// --- Compaction debt ---
+// --- Compaction backlog ---
 
 enum {
     REPLICA_DEBT_SLOW = 500,
@@ -85,10 +85,10 @@ struct replica_debt_config {
     struct replica_brake_limits limits;  // stop 0 = REPLICA_DEBT_SLOW and REPLICA_DEBT_STOP
 };
 
-// Without this call the stores are never in debt.
+// Without this call, the backlog counts as zero.
 void replica_table_watch_debt(struct replica_table *self, const struct replica_debt_config *config);
 
-// While the syncs of the log lag, peers hear of it as they hear of debt. It slows no write.
+// Slow log syncs are reported to peers in the same way as a backlog. They slow no write.
 void replica_table_set_disk_lags(struct replica_table *self, bool lags);
 
 struct replica_debt_status {

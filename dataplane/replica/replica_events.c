@@ -3,9 +3,9 @@
 // changed (docs/reference/logs.md). Each event is logged at one place.
 //
 // A campaign is one event however often its pre-vote is repeated, so a node that is cut off does
-// not fill its log. Members are told by the leader alone and when they are committed, so there is
-// no line for a change that a later leader cuts off. A leader that does not know whether its
-// predecessor committed a change tells it again.
+// not fill its log. Only the leader logs membership changes, once they commit, so there is no line
+// for a change that a later leader truncates. A leader that does not know whether its predecessor
+// committed a change logs it again.
 
 #include "dataplane/replica/replica_events.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// replica_events.h - what a replica has told the log of its role and its members.
-// Invariants: nothing here decides anything; a leadership is told as won once, and as lost once at
-//             most.
+// replica_events.h - log events for changes of a replica's role and membership.
+// Invariants: this state is only diagnostic; each leadership is logged once as won, and at most
+//             once as lost.
 // Ownership:  a part of the replica.
 // Thread:     the shard loop.
 // See:        docs/reference/logs.md; tests/unit/dataplane/replica/replica_events_test.c;

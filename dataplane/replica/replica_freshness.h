@@ -36,14 +36,15 @@ uint64_t replica_age_sample(struct replica *self);
 bool replica_age_renew(struct replica *self, uint64_t idle_ns);
 
 // --- Strict keyspaces ---
-// The mark of a strict keyspace: its highest published timestamp, which the leader of its first
-// shard keeps in memory.
-// Invariants: a mark that is returned is at most the committed ceiling, and a new leader's mark is
-//             at least the ceiling in its log. So the mark never decreases across leaders.
+// The watermark of a strict keyspace is its highest published timestamp, which the leader of its
+// first shard keeps in memory.
+// Invariants: a watermark that is returned is at most the committed ceiling, and a new leader's
+//             watermark is at least the ceiling in its log. So the watermark never decreases across
+//             leaders.
 // Thread:     the shard loop.
 
-// Raises the mark to read->at_least, which the clock has reached, and returns it as the read's
-// timestamp. A mark below `oldest` is raised to the present. Fails like replica_read_begin, but
-// waits for no write. Call replica_read_confirm next.
+// Raises the watermark to read->at_least, which the clock has reached, and returns it as the read's
+// timestamp. A watermark below `oldest` is raised to the present. Fails like replica_read_begin,
+// but waits for no write. Call replica_read_confirm next.
 NODISCARD enum status replica_tick(struct replica *self, struct replica_read *read,
                                    struct hlc_ts oldest);

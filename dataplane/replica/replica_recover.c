@@ -173,7 +173,7 @@ void replica_table_close(struct replica_table *self, struct shard_id shard) {
 }
 
 bool replica_has_copy(const struct replica *self) {
-    // A replica that waits at an ABSORB may claim to be hollow, but keeps its state.
+    // A replica that waits at an ABSORB may claim to need a snapshot, but keeps its state.
     return (replica_health(self) == RAFT_WHOLE && replica_last_term(self) > 0) ||
            self->absorbing.entry.right.v != 0;
 }

@@ -9,9 +9,9 @@
 #include "dataplane/shard/shard_recovery.h"
 
 // --- Quorum loss ---
-// A replica that has lost its majority tells what it holds, and goes on alone.
-// Invariants: all of its log commits, whether it had been committed or not; it goes on under a new
-//             incarnation and a far later term, so no former member can speak to it.
+// A replica that has lost its quorum reports what it holds, and becomes the only voter.
+// Invariants: all of its log commits, whether it had been committed or not; it continues under a
+//             new incarnation and a much later term, so it ignores all former members.
 
 uint64_t replica_last_term(const struct replica *self);
 
@@ -40,13 +40,15 @@ NODISCARD enum status replica_table_begin_alone(struct replica_table *self,
 // Commits the log up to this entry without a quorum. Returns whether it is applied that far.
 bool replica_force_commit(struct replica *self, uint64_t index, uint64_t term);
 // Gives the applied state from the shard's first key on to a new replica of that shard, and leaves
-// this one hollow. A crash before a flush undoes that. UNAVAILABLE as replica_table_go_alone.
+// this one without state. A crash before a flush undoes that. UNAVAILABLE as
+// replica_table_go_alone.
 NODISCARD enum status replica_donate(struct replica *self, const struct shard_descriptor *to);
 // Does the same from a remnant, given its latest timestamp and that up to which it is complete.
 NODISCARD enum status replica_table_revive(struct replica_table *self, struct shard_id remnant,
                                            struct hlc_ts latest, struct hlc_ts complete,
                                            const struct shard_descriptor *to);
-// Turns the state into a remnant, and leaves the replica hollow. It can be removed after a flush.
+// Turns the state into a remnant, and leaves the replica without state. It can be removed after a
+// flush.
 // UNAVAILABLE as replica_table_remove.
 NODISCARD enum status replica_set_aside(struct replica *self);
 // Closes the replica and keeps its log, so that it can be opened on another state.

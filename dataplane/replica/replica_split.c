@@ -253,10 +253,10 @@ void replica__split_off(struct replica_table *table, struct shard_id donor,
     shard_descriptor_deinit(&halves.right);
 }
 
-static void tell_left(struct replica *self) {
+static void notify_left(struct replica *self) {
     struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
     if (!MUTANT(SPLIT_NOT_REPLAYED)) { (void)!replica__step(self, &event); }
-    // The entry tells followers of the commit before the right half asks for their votes.
+    // The entry notifies followers of the commit before the right half asks for their votes.
     replica__append_empty(self);
     replica__flush_gathered(self);
 }
@@ -269,7 +269,7 @@ void replica__open_halves(struct replica_table *table) {
                  LOG_U64("right", halves->right.id.v), LOG_U64("epoch", halves->right.epoch));
         struct replica *left = replica_table_find(table, halves->left);
         ASSERT(left != NULL);
-        tell_left(left);
+        notify_left(left);
         if (halves->incarnation != 0) { open_right(table, halves); }
         if (table->config.split != NULL) {
             table->config.split(table->config.ctx, &left->descriptor, &halves->right);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // shard_home.h - keyspace ids of homes, the regional copies of an active-active keyspace.
-// Invariants: a key alone tells whether it is in a home, and in which, so that replicas apply a
-//             commit alike whatever version of the catalog they have.
+// Invariants: a key alone determines whether it is in a home, and in which, so that replicas apply
+//             a commit alike whatever version of the catalog they have.
 // Ownership:  values.
 // Thread:     pure.
 // See:        docs/internals/protocols/active-active.md

@@ -14,7 +14,7 @@
 
 // --- Modes ---
 // The ids of strict keyspaces and record keyspaces.
-// Invariants: a key alone tells the mode of its keyspace, so gateways and replicas agree on it
+// Invariants: a key alone determines the mode of its keyspace, so gateways and replicas agree on it
 //             whatever version of the catalog they have. A record keyspace is also strict.
 // Thread:     pure.
 

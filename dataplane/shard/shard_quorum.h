@@ -35,8 +35,8 @@ static inline bool shard_quorum_is_reached(const struct shard_quorum *self) {
 
 // --- Failure tolerance ---
 // The majority rule: how many more voters may fail, and which changes are allowed.
-// Invariants: plans, the driver and the shard's leader all ask here; only the leader's answer, just
-//             before the joint configuration, is proof.
+// Invariants: plans, the placement controller and the shard's leader all ask here; only the
+//             leader's answer, just before the joint configuration, is proof.
 // Thread:     pure.
 
 struct shard_tally {

@@ -8,8 +8,8 @@
 #include "dataplane/shard/shard.h"
 
 // --- Splits ---
-// The entry that makes two shards of one, and the range that a replica holds.
-// Invariants: a shard keeps its first key for ever; each split raises its epoch by one, and gives
+// The entry that splits a shard, and the range that a replica holds.
+// Invariants: a shard keeps its first key forever; each split raises its epoch by one, and gives
 //             the right half the same epoch.
 // Ownership:  values; keys are views.
 

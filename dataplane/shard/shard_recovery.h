@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// shard_recovery.h - the order by which one replica goes on alone, and its record in a descriptor.
+// shard_recovery.h - the command that makes one replica the only voter, and its record in a
+// descriptor.
 // Invariants: the order is pending until the descriptor's config_epoch has reached its epoch; the
 //             record stays until the shard's next recovery.
 // Ownership:  values.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What TLS asks of the transport: which connections get the filter, the pace of handshakes, the
-// names of peers, and the end of connections whose CA is gone.
+// The transport's TLS policy: which connections use TLS, the handshake rate, peer identities, and
+// closing connections whose CA was removed.
 //
 // With plain_peers a node dials with TLS first. A node without TLS closes such a connection without
 // a word, and then the next attempt at that address is plain.
@@ -13,10 +13,10 @@
 #include <string.h>
 
 // A handshake takes a millisecond of the loop. All nodes of a cluster may come at once.
-enum { TURN_MS = 20, TURNS_AT_ONCE = 64, LOOK_MS = 1000 };
+enum { TURN_MS = 20, TURNS_AT_ONCE = 64, RECHECK_MS = 1000 };
 #define TURN_NS ((uint64_t)TURN_MS * 1000000)
 
-// --- The pace
+// --- Handshake rate
 
 static struct transport_connection *longest_waiting(const struct transport *self) {
     struct transport_connection *oldest = NULL;
@@ -176,10 +176,10 @@ void transport__secure_failed(struct transport_connection *conn) {
 }
 
 // One connection a second, so that a node is never without a majority of its peers.
-static void on_look_due(struct transport_timer *timer) {
+static void on_recheck_due(struct transport_timer *timer) {
     struct transport *self =
         (struct transport *)(void *)((char *)timer - offsetof(struct transport, secure.look));
-    transport__timer_set(self, timer, LOOK_MS);
+    transport__timer_set(self, timer, RECHECK_MS);
     for (uint32_t i = 0; i < self->connections_count; i++) {
         struct transport_connection *conn = self->connections[i];
         if (conn->filter != NULL && transport_tls_is_disowned(self->secure.tls, conn->filter)) {
@@ -193,8 +193,8 @@ void transport__secure_init(struct transport *self) {
     if (self->config.tls == NULL) { return; }
     self->secure.tls = transport_tls_create(self->config.tls, 0);
     self->secure.turn.fire = on_turn_due;
-    self->secure.look.fire = on_look_due;
-    transport__timer_set(self, &self->secure.look, LOOK_MS);
+    self->secure.look.fire = on_recheck_due;
+    transport__timer_set(self, &self->secure.look, RECHECK_MS);
 }
 
 void transport__secure_deinit(struct transport *self) {

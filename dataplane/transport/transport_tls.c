@@ -214,7 +214,7 @@ enum status transport_filter_open(struct transport_filter *self, struct slice wi
 enum status transport_filter_seal(struct transport_filter *self, struct slice plain,
                                   struct buf *out_wire) {
     self->out = out_wire;
-    ASSERT(self->mode != MODE_UNKNOWN);  // the side that dials speaks first
+    ASSERT(self->mode != MODE_UNKNOWN);  // the dialing side sends first
     if (self->mode == MODE_PLAIN) { return buf_append(out_wire, plain); }
     if (SSL_is_init_finished(self->ssl)) { return write_records(self, plain); }
     const enum status st = buf_append(&self->held, plain);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// transport_tls.h - the filter that speaks TLS 1.3 between nodes, with certificates at both ends.
+// transport_tls.h - the filter that implements TLS 1.3 between nodes, with certificates at both
+// ends.
 // Invariants: of a TLS connection no plain byte comes out before the other side has proved to be
 //             a node of this cluster. An accepted one that begins in plain text passes unchanged,
 //             and has no name.
@@ -19,7 +20,7 @@ struct transport_tls;
 struct transport_tls *transport_tls_create(struct tls_keeper *keeper, uint32_t records_max);
 // NULL is allowed.
 void transport_tls_destroy(struct transport_tls *self);
-// Makes a filter from the keeper's current set. It judges certificates at the Unix time now_s.
+// Makes a filter from the keeper's current set. It verifies certificates at the Unix time now_s.
 struct transport_filter *transport_tls_filter(struct transport_tls *self, bool dialled,
                                               int64_t now_s);
 void transport_filter_destroy(struct transport_filter *self);

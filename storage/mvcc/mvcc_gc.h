@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// mvcc_gc.h - which versions count under a frontier `gc`, and which a compaction may drop.
+// mvcc_gc.h - which versions are live at a GC threshold, and which a compaction may drop.
 // Invariants: of a key, all versions above gc count, and the newest at or below it unless that is a
-//             delete or has expired at gc. What does not count under one frontier counts under no
-//             later one. A retained delete counts like a value.
+//             delete or has expired at gc. A version that is garbage at one threshold is garbage at
+//             every later one. A retained delete counts like a value.
 // Ownership:  the caller owns the structs and the cursor.
 // Thread:     each struct is confined to one.
 // See:        docs/internals/protocols/retention.md; tests/unit/storage/mvcc/mvcc_gc_test.c
@@ -24,7 +24,7 @@ struct mvcc_sieve {
     size_t size;
     uint8_t first[MVCC_KEY_SIZE_MAX];
 };
-// Tells whether the version counts. One version may be asked about several times in a row. Bytes
+// Returns whether the version is live. One version may be asked about several times in a row. Bytes
 // that are no version count.
 bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice value);
 
@@ -33,7 +33,7 @@ bool mvcc_sieve_counts(struct mvcc_sieve *self, struct slice key, struct slice v
 struct mvcc_dropper {
     struct mvcc_sieve sieve;  // its gc may change between two keys
     struct engine_cursor *view;
-    struct hlc_ts now;  // of the shard; only a mutant goes by it
+    struct hlc_ts now;  // of the shard; only a mutant uses it
     // Private: what the view shows of the key of sieve.first.
     bool looked;
     struct hlc_ts newest;  // at or below gc; zero = none

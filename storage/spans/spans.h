@@ -14,7 +14,7 @@
 // --- Span sets ---
 // A sorted set of dead spans: ranges of version keys in which no row is live.
 // Invariants: spans are disjoint and not empty; no edge lies between two versions of one row. The
-//             set may forget or weaken what it was told, but never claims more.
+//             set may forget or weaken a span, but never claims more.
 // Ownership:  a set holds references to its edges. An empty set is all zero.
 // Thread:     the caller serializes all calls.
 

@@ -139,8 +139,8 @@ static void resolve_crossing(struct pair *self) {
     mem_free(self->resolutions);
 }
 
-// Locks are loaded from the open space alone. The original is hidden for good, but would keep the
-// values of the transaction beyond a purge.
+// Locks are loaded from the open space alone. The original is permanently hidden, but would keep
+// the values of the transaction beyond a purge.
 static bool move_prepared(void *ctx, const struct lock_holder *holder) {
     const struct pair *self = ctx;
     struct apply__lookup lookup = {APPLY_LOCAL_TXN, holder->txn, 1};

@@ -17,7 +17,7 @@ NODISCARD enum status apply_may_merge(struct apply *self, struct shard_id id, st
 bool apply_may_absorb(struct apply *self, struct shard_id left, struct shard_id right);
 // Returns the epoch of the shard that holds the keys just below `key` here; 0 = none does.
 uint64_t apply_epoch_before(const struct apply *self, struct slice key);
-// Drops the state and the keys of a closed replica. It stays in the store, hollow and without keys.
+// Drops the state and the keys of a closed replica. It stays in the store, without state or keys.
 void apply_vacate(struct apply *self, struct shard_id id);
 
 // --- Flattening ---
@@ -32,5 +32,5 @@ enum apply_flatten_step {
     APPLY_FLATTEN_FLUSH,  // there may be more, and a flush would free much space
 };
 
-// Copies up to `count_max` ids. Without room, it copies only merges whose results have expired.
+// Copies up to `count_max` ids. On a full disk, it copies only merges whose results have expired.
 enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bool has_room);

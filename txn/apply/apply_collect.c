@@ -59,7 +59,7 @@ static bool needs(struct apply *self, const struct apply_shard *shard, const str
     if (!counts(self, shard, found)) {
         return place_of(self, shard, found, place + 1) <= shard->closed_count;
     }
-    // Only a committed record that waits for its FORGET would count for ever behind a newer one.
+    // Only a committed record that waits for its FORGET would stay live forever behind a newer one.
     return found->kind != APPLY_LOCAL_TXN || place_of(self, shard, found, 0) == place;
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The chunks of a snapshot on their way out. Where there are jobs, one reads the next chunk while
-// the one before is sent. It is a short job: a repair must go on however busy the node is.
+// the one before is sent. It is a short job: a repair must continue however busy the node is.
 #include "txn/apply/apply_export.h"
 
 #include "dataplane/base/mem.h"

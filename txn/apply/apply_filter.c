@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The store's filter: compactions drop the versions, outcomes and records that no longer count.
 //
-// A compaction is durable at once, a memtable is not. So filters go by a table of what a finished
+// A compaction is durable at once, a memtable is not. So filters use a table of what a finished
 // flush covers. The table does not change, but for one thing: a shard that is being replaced
 // revokes its rows. A filter takes its view of the store before it reads a row, so a row that still
 // stands vouches for the view.
@@ -238,7 +238,7 @@ void apply_flush_done(struct apply *self, bool flushed) {
     }
     sort_rows(&table->versions);
     sort_rows(&table->local);
-    // Otherwise one shard's frontier would decide about the records of another.
+    // Otherwise one shard's GC threshold would decide about the records of another.
     ASSERT_SLOW(are_disjoint(&table->versions));
     ASSERT_SLOW(are_disjoint(&table->local));
     publish(self, table);

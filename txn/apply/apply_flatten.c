@@ -256,7 +256,7 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
     }
     apply__write_batch(self);
     const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
-    // Filters go by the lists as they are when a flush ends, so that flush has to cover them.
+    // Filters use the lists as of the end of a flush, so that flush has to cover them.
     if (!self->is_flushing && finish(self)) {
         return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
     }

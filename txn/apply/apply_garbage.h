@@ -8,11 +8,11 @@
 #include "txn/command/command_retain.h"
 
 // --- Thresholds ---
-// What decides when a shard's frontier moves, and when it is swept.
-// Invariants: no entry is decided by it, so replicas may differ in it.
+// Determines when a shard's GC threshold advances, and when the shard is swept.
+// Invariants: it affects no entry's result, so it may differ between replicas.
 // Ownership:  values, kept with the shard.
 
-// How far a shard has got, for what it may forget.
+// The timestamps that determine what a shard may discard.
 struct apply_horizon {
     struct hlc_ts gc;
     struct hlc_ts timestamp;
@@ -20,18 +20,18 @@ struct apply_horizon {
     struct hlc_ts aging;  // see apply__aging
 };
 
-// What this store knows of a shard's garbage. No part of the state: replicas differ in it.
+// What this store knows of a shard's garbage. It is not replicated.
 struct apply_garbage {
     struct hlc_ts oldest;  // at or below every write above gc; zero = there is none
     struct hlc_ts newest;  // at or above every write
     struct apply_horizon flushing;
-    struct apply_horizon flushed;  // what filters go by
-    struct apply_horizon used;     // the most that they went by on the records that lie here
+    struct apply_horizon flushed;  // what compaction filters use
+    struct apply_horizon used;     // the highest that a filter has applied to these records
     // The next sweep is due when gc, or the age of outcomes, passes these; zero = none is.
     struct hlc_ts versions_due;
     struct hlc_ts outcomes_due;
-    // What the latest sweep has found of keys that expire above its frontier: when another sweep
-    // is worth it, and the last expiry. Zero = there are none.
+    // For keys that expire above the last sweep's GC threshold: when another sweep is worthwhile,
+    // and the last expiry. Zero = there are none.
     struct hlc_ts expiry_due;
     struct hlc_ts expiry_last;
     struct command_census census;

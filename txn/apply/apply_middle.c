@@ -143,7 +143,7 @@ struct middle_job {
     struct apply *apply;
     struct shard_id shard;
     uint64_t life;
-    apply_middle_fn tell;
+    apply_middle_fn report;
     void *ctx;
     struct engine *engine;
     struct apply__spans spans;  // points into itself
@@ -160,12 +160,12 @@ static void middle_done(struct job *job) {
     struct middle_job *self = (struct middle_job *)(void *)job;
     if (!job_is_abandoned(job)) {
         const bool counts = self->found && apply_life(self->apply, self->shard) == self->life;
-        self->tell(self->ctx, counts ? bytes_copy(view(&self->key)) : NULL);
+        self->report(self->ctx, counts ? bytes_copy(view(&self->key)) : NULL);
     }
     mem_free(self);
 }
 
-struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn tell,
+struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn report,
                                void *ctx) {
     struct middle_job *job = mem_alloc(sizeof(*job));
     job->job.run = middle_run;
@@ -174,7 +174,7 @@ struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_mid
     job->apply = self;
     job->shard = id;
     job->life = apply_life(self, id);
-    job->tell = tell;
+    job->report = report;
     job->ctx = ctx;
     job->engine = apply_store(self);
     apply__spans(apply__shard(self, id), &job->spans);

@@ -6,10 +6,10 @@
 //
 // The pairs are the closed spaces with their largest ids (apply_space.c). A shard without the
 // record is in epoch 1, with the range that its keyspace was created with. The record changes in
-// one batch with the applied index, so a replay judges each entry by the epoch of its time.
+// one batch with the applied index, so a replay checks each entry against the epoch of its time.
 //
 // No two shards of a store hold one key. A shard that cannot be given its keys yet holds none: it
-// is hollow, in epoch 0.
+// awaits a snapshot, in epoch 0.
 #include "txn/apply/apply_range.h"
 
 #include "dataplane/base/assert.h"
@@ -137,14 +137,14 @@ void apply__ranges_load(struct apply *self) {
 
 // --- Which shard holds which keys ---
 
-static struct shard_range told_range(const struct apply_shard *shard) {
+static struct shard_range assigned_range(const struct apply_shard *shard) {
     return (struct shard_range){shard->epoch, bytes_slice(shard->range_start),
                                 bytes_slice(shard->range_end)};
 }
 
 static struct shard_range range_of(const struct apply_shard *shard) {
     return shard->removed || shard->range_start == NULL ? (struct shard_range){0}
-                                                        : told_range(shard);
+                                                        : assigned_range(shard);
 }
 
 struct shard_range apply_range(struct apply *self, struct shard_id shard) {
@@ -160,8 +160,8 @@ struct shard_id apply_ranged_at(const struct apply *self, uint32_t position) {
     return position < self->ranged_count ? self->ranged[position]->id : (struct shard_id){0};
 }
 
-static bool is_in_the_way(const struct apply_shard *other, struct shard_id shard,
-                          const struct shard_range *range) {
+static bool conflicts_with(const struct apply_shard *other, struct shard_id shard,
+                           const struct shard_range *range) {
     const struct shard_range held = range_of(other);
     return !shard_id_equal(other->id, shard) && shard_range_overlaps(&held, range);
 }
@@ -172,11 +172,11 @@ bool apply_is_free(const struct apply *self, struct shard_id shard,
     if (apply__space_is_inherited(self, shard, range->epoch)) { return false; }
     // Shards in epoch 1 do not overlap one another.
     for (uint32_t i = 0; range->epoch == 1 && i < self->ranged_count; i++) {
-        if (is_in_the_way(self->ranged[i], shard, range)) { return false; }
+        if (conflicts_with(self->ranged[i], shard, range)) { return false; }
     }
     for (const struct apply_shard *it = NULL;
          range->epoch > 1 && (it = apply__next(self, it)) != NULL;) {
-        if (is_in_the_way(it, shard, range)) { return false; }
+        if (conflicts_with(it, shard, range)) { return false; }
     }
     return true;
 }
@@ -271,14 +271,14 @@ void apply__rerange(struct apply *self, struct apply_shard *shard,
 // --- The port ---
 
 static struct shard_range port_range(void *ctx, struct shard_id id) {
-    return told_range(apply__shard(ctx, id));
+    return assigned_range(apply__shard(ctx, id));
 }
 
 static bool port_is_free(void *ctx, struct shard_id id, const struct shard_range *range) {
     if (apply__space_is_inherited(ctx, id, range->epoch)) { return false; }
     for (const struct apply_shard *it = NULL; (it = apply__next(ctx, it)) != NULL;) {
         const struct shard_range held = range_of(it);
-        if (is_in_the_way(it, id, range) && !shard_range_has_absorbed(range, &held) &&
+        if (conflicts_with(it, id, range) && !shard_range_has_absorbed(range, &held) &&
             !shard_is_remnant(it->id)) {
             return false;
         }
@@ -317,8 +317,9 @@ static void port_set_proofs(void *ctx, struct shard_id id, struct slice proofs) 
     apply__write_batch(self);
 }
 
-static enum status judge(const struct apply_shard *shard, const struct state_split *order) {
-    const struct shard_range range = told_range(shard);
+static enum status validate_split(const struct apply_shard *shard,
+                                  const struct state_split *order) {
+    const struct shard_range range = assigned_range(shard);
     if (order->entry->shard_epoch != shard->epoch) { return STATUS_STALE_SHARD_MAP; }
     if (!shard_range_splits_at(&range, order->split->key) ||
         shard_id_equal(order->split->right, shard->id)) {
@@ -349,7 +350,7 @@ void apply__inherit(struct apply *self, const struct apply_shard *from, struct a
     to->timestamp = from->timestamp;
     apply__range_set(self, to, range);
     apply__held_split(self, from, to);
-    // They share files, from which versions below the frontier may already be gone.
+    // They share files, from which versions below the GC threshold may already be gone.
     ASSERT(hlc_equal(to->held.gc, from->held.gc));
     ASSERT(to->held.pin_count == from->held.pin_count);
     to->expiry_bound = from->expiry_bound;
@@ -373,7 +374,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
     }
 }
 
-// The left half ends up hollow, so no replica keeps a state that its log does not explain.
+// The left half ends up without state, so no replica keeps a state that its log does not explain.
 static void donate(struct apply *self, struct apply_shard *left, const struct state_split *order) {
     apply__abort_prepared(self, left, order->entry->timestamp);
     ASSERT(slice_compare(bytes_slice(left->range_start), order->split->key) <= 0);
@@ -406,7 +407,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
         return;
     }
     ASSERT(order->entry->index == left->applied + 1);
-    *out = (struct apply_result){.status = judge(left, order)};
+    *out = (struct apply_result){.status = validate_split(left, order)};
     left->applied = order->entry->index;
     apply__advance(self, left, order->entry->timestamp);
     if (out->status != STATUS_OK) {

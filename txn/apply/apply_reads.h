@@ -96,8 +96,8 @@ NODISCARD bool apply__resolve_read(struct apply *self, const struct apply_shard 
 
 // --- Recent writes ---
 // Validates most point reads from memory, so replicas need not look up their keys.
-// Invariants: "unchanged" is exactly what a lookup would find. Replicas may differ in when they can
-//             tell, but never in the verdict.
+// Invariants: "unchanged" is exactly what a lookup would find. Replicas may differ in when they
+//             need a lookup, but never in the result.
 // Ownership:  the state is part of `struct apply` and of its shards.
 // Thread:     the shard loop.
 

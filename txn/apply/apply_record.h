@@ -40,8 +40,8 @@ NODISCARD enum status apply__record_find(struct apply *self, struct apply_shard 
                                          struct apply_record *out);
 void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                        const struct apply_record *record);
-// Applies FORGET to a record from apply__record_find. It loses its rivals if none is above
-// `resolved`.
+// Applies FORGET to a record from apply__record_find. It loses its duplicate commits if none is
+// above `resolved`.
 void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                           struct apply_record record, struct hlc_ts resolved);
 // Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
@@ -58,15 +58,15 @@ struct apply__age {
 // Borrows the range.
 struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
                                 struct hlc_ts now);
-// Tells whether a stored outcome or record counts for no entry after `now`.
+// Returns whether a stored outcome or record has expired for all entries after `now`.
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value);
-// Tells whether only a missing FORGET keeps the stored record. Sets out->attempt, and sets
-// out->commit to its newest commit, which may be a rival's.
+// Returns whether only a missing FORGET keeps the stored record. Sets out->attempt, and sets
+// out->commit to its newest commit, which may be a duplicate.
 bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
                            struct apply_unforgotten *out);
 // Returns the timestamp at which the stored record shows the attempt committed, or zero.
 struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_shard *shard,
                                       struct txn_id txn, struct txn_attempt attempt);
 void apply__record_encode(struct codec_writer *w, const struct apply_record *record);
-// Appends the record's attempt to a list of rivals.
+// Appends the record's attempt to a list of duplicate commits of its id.
 void apply__rival_encode(struct codec_writer *w, const struct apply_record *record);

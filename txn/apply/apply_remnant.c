@@ -59,7 +59,7 @@ struct aborting {
     struct apply_shard *shard;
 };
 
-// No waiter or observer is told: the shard's own replicas may yet commit the transaction.
+// No waiter or observer is notified: the shard's own replicas may yet commit the transaction.
 static bool record_abort(void *ctx, const struct lock_holder *holder) {
     const struct aborting *self = ctx;
     const struct apply_record record = {.state = COMMAND_TXN_ABORTED,

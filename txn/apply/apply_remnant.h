@@ -26,7 +26,7 @@ bool apply_remnant_holding(struct apply *self, struct slice key, struct apply_re
 // --- Within this package. These only add to the batch. ---
 
 struct apply_shard;
-// Moves the keys from `key` on to a new remnant. The caller makes the shard hollow in this batch.
+// Moves the keys from `key` on to a new remnant. The caller clears the shard's state in this batch.
 void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct slice key);
 // Takes the keys of the range away from all remnants, and leaves their rows to the caller.
 void apply__trim_remnants(struct apply *self, const struct shard_range *range);

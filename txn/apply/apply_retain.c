@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The frontier gc of a shard and the pins that hold it. The log alone moves them.
+// A shard's GC threshold, and the pins that hold it back. The log alone moves them.
 //
-//   0x19 | be64 shard -> u8 format | u64 timestamp | u64 newest write | frontier and pins
+//   0x19 | be64 shard -> u8 format | u64 timestamp | u64 newest write | gc and pins
 //
 // The first two are local: while the shard still stands at that timestamp, a restart knows that
 // nothing has been written since, and the shard stays silent.
@@ -16,7 +16,7 @@
 
 enum {
     RECORD_SIZE_MAX = 2 * SNAPSHOT_META_SIZE_MAX,
-    STEPS = 50,  // of the frontier in one retention, unless they are too short or too long
+    STEPS = 50,  // GC advances per retention period, unless too short or too long
     STEP_US_MIN = 5000000,
     STEP_US_MAX = 600000000,
     AGED_US = 1000000,
@@ -110,7 +110,7 @@ static void remove_pin(struct command_held *held, uint32_t at) {
     memmove(held->pins + at, held->pins + at + 1, (held->pin_count - at) * sizeof(*held->pins));
 }
 
-// Lowers the frontier to the pins that live at `now`, and to a raised fence.
+// Lowers the GC threshold to the pins that live at `now`, and to a raised fence.
 static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts frontier,
                                 struct hlc_ts now) {
     for (uint32_t i = 0; i < held->pin_count; i++) {
@@ -122,8 +122,9 @@ static struct hlc_ts below_pins(const struct command_held *held, struct hlc_ts f
     return frontier;
 }
 
-// A swap's order names the owner whose pins give way. They go in the entry that moves the frontier,
-// so the owner cannot pin again in between. Its backup status stays, and with it the alert.
+// A swap's order names the owner whose pins give way. They go in the entry that moves the GC
+// threshold, so the owner cannot pin again in between. Its backup status stays, and with it the
+// alert.
 static void override_pins(struct command_held *held, const struct command_retain *order) {
     const struct slice owner = slice_from_string(order->owner);
     for (uint32_t i = held->pin_count; i > 0 && owner.size > 0; i--) {
@@ -135,8 +136,8 @@ static void override_pins(struct command_held *held, const struct command_retain
     }
 }
 
-static void move_frontier(struct apply_shard *shard, const struct log_entry *entry,
-                          struct hlc_ts want) {
+static void advance_gc(struct apply_shard *shard, const struct log_entry *entry,
+                       struct hlc_ts want) {
     const struct hlc_ts gc =
         below_pins(&shard->held, hlc_smaller(want, entry->closed), entry->timestamp);
     if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
@@ -240,9 +241,9 @@ static void drop_inherited_if_followed(struct command_held *held) {
     if (worst.saved.v != 0) { remove_backup(held, COMMAND_BACKUP_INHERITED); }
 }
 
-// An entry never lowers the frontier, nor raises it past its closed timestamp or a pin.
-static void check_frontier(const struct command_held *held, struct hlc_ts before,
-                           const struct log_entry *entry) {
+// An entry never lowers the GC threshold, nor raises it past its closed timestamp or a pin.
+static void check_gc(const struct command_held *held, struct hlc_ts before,
+                     const struct log_entry *entry) {
     if (hlc_equal(held->gc, before)) { return; }
     ASSERT(hlc_before(before, held->gc));
     ASSERT(!hlc_before(entry->closed, held->gc));
@@ -270,7 +271,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     }
     if (order.action == COMMAND_RETAIN_FRONTIER) {
         override_pins(held, &order);
-        move_frontier(shard, entry, order.at);
+        advance_gc(shard, entry, order.at);
     }
     if (order.action == COMMAND_RETAIN_PIN) {
         out->status = set_pin(held, &order, entry->timestamp);
@@ -280,7 +281,7 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
     }
     if (order.action == COMMAND_RETAIN_UNPIN) { remove_backup(held, order.id); }
     drop_inherited_if_followed(held);
-    check_frontier(held, before, entry);
+    check_gc(held, before, entry);
     apply__journal_follow_pins(self, shard, entry->timestamp);
     apply__held_store(self, shard, entry->timestamp);
 }
@@ -337,7 +338,7 @@ static uint64_t step_us(uint64_t retention_us) {
     return step < least ? least : step > STEP_US_MAX ? STEP_US_MAX : step;
 }
 
-// Returns how far the frontier has to go to leave expired keys behind; zero while none are due.
+// Returns how far the GC threshold must advance to pass the expired keys; zero while none are due.
 static struct hlc_ts expiry_wanted(const struct apply_shard *shard, struct hlc_ts horizon,
                                    struct hlc_ts now) {
     const struct apply_garbage *garbage = &shard->garbage;
@@ -347,7 +348,7 @@ static struct hlc_ts expiry_wanted(const struct apply_shard *shard, struct hlc_t
     return due ? want : HLC_ZERO;
 }
 
-// The frontier never has to pass the newest write or the last expiry. So a silent shard still
+// The GC threshold never has to pass the newest write or the last expiry. So a silent shard still
 // answers at the old timestamp at which it stands.
 bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us,
                         uint64_t retention_us, struct hlc_ts *out_want) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The size of a shard, by the store's estimates.
 //
-// An estimate reads the index of each file at the shard's borders. After a compaction or a split
+// An estimate reads the index of each file at the shard's boundaries. After a compaction or a split
 // those blocks are not cached, and on a busy disk all shards together take seconds. So callers that
 // ask again and again get the figure of the last job. One job runs at a time, for all shards that
 // were asked for since the one before began.
@@ -29,7 +29,7 @@ uint64_t apply__size_between(struct engine *engine, struct slice low, struct sli
            engine_approximate_size(engine, ENGINE_EFFECT, low, high);
 }
 
-// Returns NULL for a shard that has not been told its range.
+// Returns NULL if the shard's range has not been set.
 static const struct snapshot_span *versions_of(const struct apply_shard *shard,
                                                struct apply__spans *spans) {
     apply__spans(shard, spans);

@@ -50,7 +50,7 @@ static enum status get_next(struct apply *self, const struct apply_shard *shard,
     return STATUS_NOT_FOUND;
 }
 
-// Goes on from the first closed space that has the id, whose value is in `out`.
+// Continues from the first closed space that has the id, whose value is in `out`.
 static enum status get_by_lineage(struct apply *self, const struct apply_shard *shard,
                                   struct apply__lookup *lookup, struct buf *out) {
     struct apply_stored *stored = mem_alloc_array(shard->closed_count, sizeof(*stored));

@@ -2,8 +2,8 @@
 // A shard is swept when its horizon has passed something written: at most four times in one
 // retention, and once more behind its last write. The same holds for outcomes and their day.
 //
-// A sweep also notes the expiries that lie ahead of its frontier. They make further sweeps due, as
-// seldom, and keep the frontier of a silent shard moving (apply_frontier_due).
+// A sweep also notes the expiries that lie ahead of its GC threshold. They schedule further sweeps,
+// just as rarely, and keep the GC threshold of an idle shard advancing (apply_frontier_due).
 #include "txn/apply/apply_sweep.h"
 
 #include "dataplane/base/array.h"
@@ -17,7 +17,7 @@
 
 enum {
     SWEEPS_PER_PERIOD = 4,
-    STRETCH_SIZE = 64 << 20,
+    SEGMENT_SIZE = 64 << 20,
     // A compaction rewrites whole files. Less garbage waits for the store's own ones.
     DEAD_COUNT_MIN = 4096,
     DEAD_SIZE_MIN = 1 << 20,
@@ -37,7 +37,7 @@ struct apply_sweep {
     uint32_t span;
     struct bytes *next;  // NULL = the start of the span
     struct buf row;      // the latest version's key, without its timestamp
-    bool row_expired;    // that version had expired at the frontier
+    bool row_expired;    // that version had expired at the GC threshold
     struct hlc_ts expiry_first;
     struct hlc_ts expiry_last;
     struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
@@ -207,14 +207,14 @@ void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
     if (sweep->failed) { schedule_retry(self, sweep, &shard->garbage); }
-    const bool whole = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
-    if (whole && shard->range_end == sweep->age.end) {
+    const bool complete = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
+    if (complete && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
         keep_expiries(sweep, &shard->garbage);
-    } else if (whole && sweep->expiry_last.v != 0) {
+    } else if (complete && sweep->expiry_last.v != 0) {
         share_expiries(self, sweep);
     }
-    if (whole && sweep->life == apply_life(self, shard->id) &&
+    if (complete && sweep->life == apply_life(self, shard->id) &&
         !hlc_equal(sweep->expiry_bound, HLC_MAX)) {
         shard->expiry_bound = hlc_larger(shard->expiry_bound, sweep->expiry_bound);
         shard->has_shares |= sweep->has_shares;
@@ -231,9 +231,9 @@ void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     mem_free(sweep);
 }
 
-// --- One stretch ---
+// --- One segment ---
 
-struct stretch {
+struct segment {
     uint64_t size;
     uint64_t dead_size;
     uint64_t dead_count;
@@ -247,7 +247,7 @@ static void keep_key(struct buf *out, struct slice key) {
     (void)!buf_append(out, key);  // no record has a longer key
 }
 
-static bool version_counts(struct apply_sweep *self, struct stretch *stretch, struct slice key,
+static bool version_counts(struct apply_sweep *self, struct segment *segment, struct slice key,
                            struct slice value) {
     struct mvcc_version version = {0};
     if (key.size <= ENGINE_VERSION_SUFFIX_SIZE) { return true; }
@@ -265,7 +265,7 @@ static bool version_counts(struct apply_sweep *self, struct stretch *stretch, st
     }
     if (!mvcc_sieve_counts(&self->sieve, key, value)) {
         // An expired version that hides no other goes in the first pass.
-        stretch->has_delete = stretch->has_delete || deletes || self->row_expired;
+        segment->has_delete = segment->has_delete || deletes || self->row_expired;
         self->row_expired = has_passed(self->sieve.gc, version.expires);
         return false;
     }
@@ -291,7 +291,7 @@ static bool record_counts(struct apply_sweep *self, struct slice key, struct sli
     return true;
 }
 
-static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct stretch *out) {
+static void walk(struct apply_sweep *self, const struct snapshot_span *span, struct segment *out) {
     ASSERT(span->family != ENGINE_EFFECT);  // outbox messages never age out
     struct engine_cursor *cursor =
         engine_cursor_create_below(self->engine, span->family, span->end);
@@ -303,7 +303,7 @@ static void walk(struct apply_sweep *self, const struct snapshot_span *span, str
         const struct slice key = engine_cursor_key(cursor);
         const struct slice value = engine_cursor_value(cursor);
         if (slice_compare(key, span->end) >= 0) { break; }
-        if (out->size >= STRETCH_SIZE) {
+        if (out->size >= SEGMENT_SIZE) {
             self->next = bytes_copy(key);
             break;
         }
@@ -320,9 +320,9 @@ static void walk(struct apply_sweep *self, const struct snapshot_span *span, str
     engine_cursor_destroy(cursor);
 }
 
-static bool is_dead(const struct stretch *stretch) {
-    return (stretch->dead_count >= DEAD_COUNT_MIN || stretch->dead_size >= DEAD_SIZE_MIN) &&
-           stretch->dead_size >= stretch->size / DEAD_SHARE;
+static bool is_dead(const struct segment *segment) {
+    return (segment->dead_count >= DEAD_COUNT_MIN || segment->dead_size >= DEAD_SIZE_MIN) &&
+           segment->dead_size >= segment->size / DEAD_SHARE;
 }
 
 // Live messages count uncompressed, so this may underestimate the garbage.
@@ -343,9 +343,9 @@ static bool is_mostly_removed(const struct apply_sweep *self, const struct snaps
     return live_size < stored_size / 2;
 }
 
-// Returns whether the stretch is worth a compaction.
+// Returns whether the segment is worth a compaction.
 static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
-                    struct stretch *out) {
+                    struct segment *out) {
     if (span->family == ENGINE_EFFECT) {  // a cursor does not show removed messages
         keep_key(&out->first, span->start);
         keep_key(&out->last, span->end);
@@ -357,21 +357,21 @@ static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
                             out->dead_size > out->size / URGENT_DEAD_SHARE);
 }
 
-struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
+struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
-    struct stretch stretch = {0};
-    buf_init(&stretch.first, MVCC_KEY_SIZE_MAX);
-    buf_init(&stretch.last, MVCC_KEY_SIZE_MAX);
+    struct segment segment = {0};
+    buf_init(&segment.first, MVCC_KEY_SIZE_MAX);
+    buf_init(&segment.last, MVCC_KEY_SIZE_MAX);
     bool failed = false;
-    if (sweep->wanted[sweep->span] && examine(sweep, span, &stretch)) {
+    if (sweep->wanted[sweep->span] && examine(sweep, span, &segment)) {
         struct engine_pressure before;
         struct engine_pressure after;
         engine_pressure(sweep->engine, &before);
         // Deletes go in a second pass, behind the versions that they hide.
-        for (int pass = stretch.has_delete ? 2 : 1; pass > 0; pass--) {
-            engine_compact(sweep->engine, span->family, buf_slice(&stretch.first),
-                           buf_slice(&stretch.last));
+        for (int pass = segment.has_delete ? 2 : 1; pass > 0; pass--) {
+            engine_compact(sweep->engine, span->family, buf_slice(&segment.first),
+                           buf_slice(&segment.last));
         }
         engine_pressure(sweep->engine, &after);
         // The errors may be those of other compactions, which keep failing on a full disk.
@@ -379,15 +379,15 @@ struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep) {
         sweep->failed |= has_errors;
         failed = has_errors && after.files_size >= before.files_size;
     } else if (span->family == ENGINE_VERSION) {
-        sweep->census.dead += stretch.dead_size;
+        sweep->census.dead += segment.dead_size;
     }
     if (sweep->next == NULL) { sweep->span++; }
-    buf_deinit(&stretch.first);
-    buf_deinit(&stretch.last);
-    return (struct apply_sweep_stretch){
-        .size = stretch.size,
+    buf_deinit(&segment.first);
+    buf_deinit(&segment.last);
+    return (struct apply_sweep_segment){
+        .size = segment.size,
         .failed = failed,
-        .is_behind = is_dead(&stretch) && stretch.dead_size >= stretch.size / BEHIND_SHARE,
+        .is_behind = is_dead(&segment) && segment.dead_size >= segment.size / BEHIND_SHARE,
     };
 }
 

@@ -7,10 +7,10 @@
 #include "txn/apply/apply.h"
 
 // --- Background sweeps ---
-// Finds the dead stretches of a shard and has them compacted. The store compacts only where it is
-// written to, so a queue or a silent shard would keep its garbage.
-// Invariants: the store's filter judges each record. Read validation relies on the expiry bound
-//             that a complete sweep finds.
+// Finds the key ranges of a shard that hold much garbage, and compacts them. The store compacts
+// only where it is written to, so a queue or a silent shard would keep its garbage.
+// Invariants: the compaction filter decides which records to drop. Read validation relies on the
+//             expiry bound that a complete sweep finds.
 // Ownership:  the caller owns a sweep from apply_sweep_begin to apply_sweep_end; one at a time.
 // Thread:     the shard loop; apply_sweep_step on any, while the loop leaves the sweep alone.
 
@@ -30,7 +30,7 @@ struct apply_unforgotten_sink {
 // apply_sweep_end and apply_collect report those that they find. `report` must not use `self`.
 void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink);
 
-struct apply_sweep_stretch {
+struct apply_sweep_segment {
     uint64_t size;   // bytes that were walked
     bool is_behind;  // so much of it was dead that sweeps are not keeping up
     bool failed;     // to free any space; the shard will be swept again
@@ -46,8 +46,8 @@ void apply_sweep_set_full(struct apply *self, bool is_full);
 bool apply_sweep_needs_flush(struct apply *self);
 // Returns NULL when no shard waits for one.
 struct apply_sweep *apply_sweep_begin(struct apply *self);
-// Walks one stretch, and compacts it if enough of it is dead. Blocks as long as that takes.
-struct apply_sweep_stretch apply_sweep_step(struct apply_sweep *sweep);
+// Scans one segment, and compacts it if enough of it is garbage. Blocks as long as that takes.
+struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep);
 bool apply_sweep_is_over(const struct apply_sweep *sweep);
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep);
 

@@ -59,7 +59,7 @@ static void freeze_forgotten(struct apply_record *record, struct slice start, st
     record->anchor = SLICE_EMPTY;
 }
 
-// The halves of a split have the same rivals.
+// The halves of a split have the same duplicate commits.
 static void add_rivals(struct codec_writer *w, struct slice rivals) {
     for (size_t at = 0; at < rivals.size; at += APPLY_RIVAL_SIZE) {
         const struct slice rival = slice_make(rivals.data + at, APPLY_RIVAL_SIZE);

@@ -90,7 +90,7 @@ void apply_warm_destroy(struct apply_warm *self) {
     mem_free(self);
 }
 
-// A writer that runs out of room takes nothing more.
+// A full writer ignores further input.
 static void gather(struct codec_writer *w, struct slice commit) {
     struct command_commit_reader reader;
     if (command_commit_open(&reader, commit) != STATUS_OK) { return; }

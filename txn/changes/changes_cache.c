@@ -190,7 +190,7 @@ void changes__cache_release(struct changes_handle *handle) {
     handle->misses = 0;
 }
 
-// Tells whether the reader has used half of an index that ends in the future.
+// Returns whether the reader has used half of an index that ends in the future.
 static bool runs_low(const struct changes_entry *entry, struct command_place after) {
     const struct changes_index *index = &entry->index;
     return hlc_before(entry->shard->closed, index->to->ts) && !hlc_equal(index->to->ts, HLC_MAX) &&

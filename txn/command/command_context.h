@@ -12,7 +12,7 @@
 
 // --- Provenance ---
 // Who made a commit: the stamp in front of it, and the writers of its versions.
-// Invariants: a stamp is no part of the request: it affects neither the hashes of a commit nor its
+// Invariants: a stamp is not part of the request: it affects neither the hashes of a commit nor its
 //             size limit. A list of writers is complete, or ends with the unknown writer.
 // Ownership:  views point into their input.
 
@@ -69,7 +69,7 @@ struct slice command_writers_get(struct codec_reader *r);
 
 // --- Tracing ---
 // The W3C trace context of a call, as it travels in front of an encoded commit.
-// Invariants: a trace is no part of the request: neither hash of a commit depends on it, and it
+// Invariants: a trace is not part of the request: neither hash of a commit depends on it, and it
 //             makes no commit fail. It is logged from cluster version 5 on.
 // Ownership:  plain values; views point into their input.
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // An expiry follows its put: u8 MARK + kind | varint. No mutation begins with such a byte, so a
-// node of an older release calls the commit corrupt and never keeps the key for ever. Cut off, it
+// node of an older release calls the commit corrupt and never keeps the key forever. Cut off, it
 // leaves the bytes of the plain put.
 #include "txn/command/command_expiry.h"
 

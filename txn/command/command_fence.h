@@ -51,7 +51,7 @@ struct command_fence_order {
     struct command_restore restore;
     struct hlc_ts at;
     enum command_fence_decision decision;
-    uint64_t version;  // SEAL, UNSEAL: of the keyspace in the catalogue
+    uint64_t version;  // SEAL, UNSEAL: of the keyspace in the catalog
     struct command_note note;
 };
 bool command_is_fence_order(struct slice encoded);

@@ -10,7 +10,7 @@
 
 // --- Shards ---
 // Where a request lies among the shards: its routing key, and whether it fits one.
-// Invariants: router and participant judge a request by the same functions.
+// Invariants: the router and the participant use the same functions.
 // Ownership:  results are views into the arguments.
 
 // Returns whether every key of the commit lies in the descriptor's range, and every range as a

@@ -50,7 +50,7 @@ struct slice command_fact_key(const struct command_fact *self,
 // Returns the value of an outcome. That of an effect is its record in the outbox.
 struct slice command_fact_value(const struct command_fact *self,
                                 uint8_t out[COMMAND_FACT_VALUE_SIZE_MAX]);
-// Tells whether a shard with these user keys needs it. An empty end is unbounded.
+// Returns whether a shard with these user keys needs it. An empty end is unbounded.
 bool command_fact_overlaps(const struct command_fact *self, struct slice start, struct slice end);
 
 // --- Export

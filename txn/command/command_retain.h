@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// command_retain.h - orders that move or hold a shard's frontier `gc`, and what the shard keeps.
+// command_retain.h - commands that advance or pin a shard's GC threshold, and the state that they
+// change.
 // Invariants: an order's encoding is its log entry; a LOOK enters no log.
 // Ownership:  values.
 // Thread:     pure.
@@ -74,7 +75,7 @@ struct command_gaps {
     struct hlc_ts due;  // when the older gaps are dropped, and the newer ones replace them
 };
 
-// The frontier and the pins of a shard: the same on all replicas at one index.
+// The GC threshold and the pins of a shard: the same on all replicas at one index.
 struct command_held {
     struct hlc_ts gc;
     struct command_fence fence;
@@ -94,7 +95,7 @@ void command_held_deinit(struct command_held *self);
 
 // What a sweep of a replica's versions has left, in bytes before compression.
 struct command_census {
-    struct hlc_ts gc;  // that it went by; zero = there has been none
+    struct hlc_ts gc;  // the threshold that it used; zero = there has been none
     uint64_t alive;    // the newest version of each key that has a value
     uint64_t history;  // other versions that count
     uint64_t dead;     // those that do not, and were too few for a compaction
@@ -115,7 +116,7 @@ void command_space_encode(struct codec_writer *w, const struct command_space *se
 NODISCARD enum status command_space_decode(struct slice encoded, struct command_space *out);
 
 // --- Backup status ---
-// What the backup alert makes of a shard's backup statuses and pins.
+// How the backup alert interprets a shard's backup statuses and pins.
 // Invariants: the id of a continuous backup is its pin's, a random odd number. A status that a swap
 //             has inherited has an even id.
 
@@ -131,7 +132,7 @@ static inline bool command_backup_is_inherited(uint64_t id) {
 }
 
 // Returns the id under which a swap copies the status of a follower. It names the replaced keyspace
-// and most of the pin's id, so a later follower can tell whether its store has that log.
+// and most of the pin's id, so a later continuous backup can tell whether its store has that log.
 static inline uint64_t command_backup_inherited_id(uint32_t keyspace, uint64_t pin) {
     return (uint64_t)keyspace << 32 | (pin & (UINT32_MAX - 1));
 }

@@ -10,11 +10,11 @@
 #include "dataplane/shard/shard_range.h"
 
 struct command_split {
-    // Request: an id that the catalogue has given out. Answer: the shard that begins at the key.
+    // Request: an id that the catalog has allocated. Answer: the shard that begins at the key.
     struct shard_id right;
     struct slice key;  // request: empty = the key that halves the shard's size
-    // Answer: from the first prepare held back to the entry applied. 0 = the key was a border
-    // before.
+    // Answer: from the first prepare held back to the entry applied. 0 = the key was already a
+    // boundary.
     uint64_t paused_us;
 };
 void command_split_encode(struct codec_writer *w, const struct command_split *self);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// command_tick.h - the payload of COMMAND_TICK, which raises and returns a strict keyspace's mark.
+// command_tick.h - the payload of COMMAND_TICK, which raises and returns a strict keyspace's
+// watermark.
 // Invariants: each tick has one encoding.
 // Ownership:  values.
 // Thread:     pure.
@@ -12,7 +13,7 @@ enum { COMMAND_TICK_SIZE = 17 };
 
 struct command_tick {
     struct hlc_ts publish;
-    struct hlc_ts oldest;  // a mark below this is raised to the present
+    struct hlc_ts oldest;  // a watermark below this is raised to the present
     bool read_index;
 };
 

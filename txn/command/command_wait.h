@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // command_wait.h - what a request waited for, and how long.
-// Invariants: waits explain and decide nothing; causes are appended only, since they travel.
+// Invariants: waits are only diagnostic; causes are sent to peers, so add new ones at the end.
 // Ownership:  plain values.
 // Thread:     pure.
 // See:        docs/reference/logs.md "Slow calls"; tests/unit/txn/router/router_story_test.c

@@ -148,7 +148,8 @@ static enum status check_rights(const struct crdt *self, const struct crdt_write
     return merge->home_op == COMMAND_HOME_STOCK ? STATUS_ABORTED_RETRY : STATUS_CONDITION_FAILED;
 }
 
-// A stock is negative if a restored home has brought sales of a share that was deleted or resold.
+// A stock is negative if a restored home has brought decrements of a share that was deleted or
+// spent again.
 static bool may_be_sold(const struct crdt *self, const struct crdt_write *write) {
     ASSERT_IF(write->frozen != 0, write->kind == COMMAND_DELETE);
     const int64_t sum = crdt_sum(self, CRDT_STOCK);

@@ -18,11 +18,11 @@
 enum { CALLS_MAX = 256, RUN_RANDOM_BITS = 32 };
 
 // --- Comparing fences after an unsafe recovery ---
-// The first shard speaks for all only while no log loses entries. An unsafe recovery cuts each log
+// The first shard represents all only while no log loses entries. An unsafe recovery cuts each log
 // at a different point, so then every shard has to show the steps that were taken before it.
 // A restore that began after the latest recovery is never refused.
 
-struct fence_survey {
+struct fence_summary {
     uint32_t count;
     struct command_fence ahead;   // of the shard that has seen the most
     struct command_fence behind;  // and the least
@@ -36,7 +36,7 @@ static uint64_t progress(const struct command_fence *fence) {
     return (uint64_t)fence->restore.id * 3 + (fence->frozen.v != 0) + is_decided(fence);
 }
 
-static void fence_survey_add(struct fence_survey *self, const struct command_fence *fence) {
+static void summary_add(struct fence_summary *self, const struct command_fence *fence) {
     if (progress(fence) > progress(&self->ahead)) { self->ahead = *fence; }
     if (self->count++ == 0 || progress(fence) < progress(&self->behind)) { self->behind = *fence; }
 }
@@ -56,7 +56,7 @@ static struct hlc_ts recovered_at(const struct shard_map *map, uint32_t keyspace
     return latest;
 }
 
-static bool is_torn(const struct fence_survey *self, const struct command_fence *first,
+static bool is_torn(const struct fence_summary *self, const struct command_fence *first,
                     struct hlc_ts recovered) {
     const struct command_fence *ahead = &self->ahead;
     if (is_decided(ahead) && hlc_before(ahead->reopened, recovered)) {
@@ -78,9 +78,8 @@ static bool decides_to_finish(const struct fence_config *config,
 
 // Call it once all shards are added. FAILED_PRECONDITION, also in result->err: the job could expose
 // a partial restore.
-static enum status fence_survey_check(const struct fence_survey *self,
-                                      const struct fence_config *config,
-                                      struct fence_result *result) {
+static enum status summary_check(const struct fence_summary *self,
+                                 const struct fence_config *config, struct fence_result *result) {
     const uint32_t restore = config->order.restore.id;
     const uint32_t latest = self->ahead.restore.id;
     // A staging keyspace is fenced under its own id, and has no clients.
@@ -106,7 +105,7 @@ static enum status fence_survey_check(const struct fence_survey *self,
 // --- Rounds ---
 
 enum round {
-    ROUND_LOOK,  // nothing is fenced unless all shards answer
+    ROUND_INSPECT,  // nothing is fenced unless all shards answer
     ROUND_RAISE_FIRST,
     ROUND_RAISE_ALL,
     ROUND_FREEZE_FIRST,
@@ -124,10 +123,10 @@ static const struct {
     enum round first;
     enum round last;
 } ROUNDS[] = {
-    [FENCE_LOOK] = {ROUND_LOOK, ROUND_LOOK},
-    [FENCE_RAISE] = {ROUND_LOOK, ROUND_FREEZE_ALL},
-    [FENCE_DECIDE] = {ROUND_LOOK, ROUND_DECIDE},
-    [FENCE_LIFT] = {ROUND_LOOK, ROUND_LIFT_FIRST},
+    [FENCE_LOOK] = {ROUND_INSPECT, ROUND_INSPECT},
+    [FENCE_RAISE] = {ROUND_INSPECT, ROUND_FREEZE_ALL},
+    [FENCE_DECIDE] = {ROUND_INSPECT, ROUND_DECIDE},
+    [FENCE_LIFT] = {ROUND_INSPECT, ROUND_LIFT_FIRST},
     [FENCE_FLOOR] = {ROUND_CLOCKS, ROUND_FLOOR},
     [FENCE_BROADCAST] = {ROUND_BROADCAST, ROUND_BROADCAST},
     [FENCE_ALERT] = {ROUND_ALERT, ROUND_ALERT},
@@ -147,7 +146,7 @@ struct fence_job {
     struct fence_result result;
     enum round round;
     struct buf payload;
-    struct fence_survey survey;
+    struct fence_summary summary;
     struct part *parts;
     uint32_t part_count;
     uint32_t calling;
@@ -211,7 +210,7 @@ static void encode_order(const struct fence_job *self, struct codec_writer *w) {
     const struct command_fence *first = &self->result.first;
     struct command_fence_order order = self->config.order;
     switch (self->round) {
-    case ROUND_LOOK:
+    case ROUND_INSPECT:
         command_retain_encode(w, &(struct command_retain){.action = COMMAND_RETAIN_LOOK});
         return;
     case ROUND_CLOCKS:
@@ -323,7 +322,7 @@ static void take_space(struct part *part, const struct command_space *space) {
     }
     self->result.raised = self->result.raised || space->held.fence.raised;
     self->result.open = self->result.open || !space->held.fence.raised;
-    if (self->round == ROUND_LOOK) { fence_survey_add(&self->survey, &space->held.fence); }
+    if (self->round == ROUND_INSPECT) { summary_add(&self->summary, &space->held.fence); }
     if (self->round == ROUND_DECIDE) { extend_first_part(self, space->end); }
     check_obstacles(self, &space->held);
     if (hlc_before(space->held.gc, self->result.floor)) { return; }  // not closed yet: ask again
@@ -409,8 +408,8 @@ const struct fence_result *fence_step(struct fence_job *self) {
     ASSERT(self->calling == 0);
     while (self->result.err.status == STATUS_OK) {
         if (start_calls(self)) { return NULL; }
-        if (self->round == ROUND_LOOK &&
-            fence_survey_check(&self->survey, &self->config, &self->result) != STATUS_OK) {
+        if (self->round == ROUND_INSPECT &&
+            summary_check(&self->summary, &self->config, &self->result) != STATUS_OK) {
             break;
         }
         if (self->round == ROUNDS[self->config.goal].last) { break; }

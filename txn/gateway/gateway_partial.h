@@ -21,7 +21,7 @@ struct gateway_gap {
 
 // Takes the next gap of a list. Returns false at its end, or after failing the reader.
 bool gateway_gap_next(struct codec_reader *r, struct gateway_gap *out);
-// Tells whether a list from a client is well formed, with valid ranges of that keyspace.
+// Returns whether a list from a client is well formed, with valid ranges of that keyspace.
 bool gateway_gaps_are_valid(struct slice gaps, uint32_t keyspace);
 // Finds the first gap that the scan would meet, clipped to its range. Gaps may overlap, and may be
 // in any order.
@@ -30,7 +30,7 @@ bool gateway_gaps_first(struct slice gaps, const struct command_scan *scan,
 
 // Returns the deadline for one round of requests to shards, which leaves time for further rounds.
 uint64_t gateway_partial_deadline_ns(uint64_t now_ns, uint64_t deadline_ns, uint32_t partial_ms);
-// Tells whether an error concerns one shard, rather than the request or the whole keyspace.
+// Returns whether an error concerns one shard, rather than the request or the whole keyspace.
 bool gateway_partial_tolerates(const struct router_result *result);
 // Appends the gap for a SCAN that failed with such an error: its range within the failed shard.
 // Returns false if the map has no such shard.

@@ -26,6 +26,6 @@ void gateway__part_put_gap(const struct gateway_read_part *part, struct slice st
 
 // gateway_partial.c
 void gateway__gap_encode(struct codec_writer *w, const struct gateway_gap *gap);
-// `lock_us` is the time that the story had spent on locks before the call.
+// `lock_us` is the time that the read had waited for locks before the call.
 void gateway__describe_failure(const struct router_call *call, uint32_t lock_us,
                                const struct router_result *result, char out[GATEWAY_TEXT_SIZE]);

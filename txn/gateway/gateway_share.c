@@ -4,8 +4,8 @@
 //
 //   WAITING --> IN_WINDOW --> OVERDUE      a call can end in any state
 //
-// Latency tells overload. A busy loop would not: it misses a saturated disk, and is half idle as
-// soon as the windows work.
+// Latency indicates overload. A busy loop would not: it misses a saturated disk, and is half idle
+// as soon as the windows work.
 //
 // Answers arrive in callbacks of the router, which must not start calls, so a timer starts waiters.
 #include "txn/gateway/gateway_share.h"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// A sale is a commit that changes stocks. If its home lacks the rights, it alternates between
-// reading the stocks and asking other homes, until the rights arrive or its patience ends.
+// Runs a commit that changes stocks (struct gateway_sale). If its home lacks the rights, it
+// alternates between reading the stocks and asking other homes, until the rights arrive or its
+// patience ends.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -12,18 +13,18 @@
 #include "txn/gateway/gateway_internal.h"
 
 enum { POLL_NS = 20000000, ASK_AGAIN_NS = 100000000, PATIENCE_NS = 1000000000, ROUND_TRIPS = 3 };
-enum { STOCKS_MAX = 256 };  // that a sale borrows for at once
+enum { STOCKS_MAX = 256 };  // that a commit borrows for at once
 
 // A withdrawal; the key is in the client's payload.
-struct sale_item {
+struct decrement {
     struct slice key;
     int64_t wanted;
 };
 
-enum sale_step {
-    SALE_COMMIT,
-    SALE_BORROW,  // reads the stocks that it takes from
-    SALE_REPORT,  // reads the stock whose bound has failed
+enum stock_step {
+    STOCK_COMMIT,
+    STOCK_BORROW,  // reads the stocks that it takes from
+    STOCK_REPORT,  // reads the stock whose bound has failed
 };
 
 struct gateway_sale {
@@ -33,18 +34,18 @@ struct gateway_sale {
     struct gateway_sale *prev, *next;
     struct timer timer;
     struct buf payload;
-    enum sale_step step;
+    enum stock_step step;
     bool is_calling;
     bool is_canceled;
     bool is_final;
-    struct sale_item *items;  // that the step reads
+    struct decrement *items;  // that the step reads
     uint32_t item_count;
     uint32_t item_capacity;
     uint64_t short_ns;  // since when it has lacked rights; 0 = never
     uint64_t ask_ns;
     uint64_t round_trip_ns;  // to the farthest lender
     struct command_certificate certificate;
-    struct bytes *outcome;  // SALE_REPORT
+    struct bytes *outcome;  // STOCK_REPORT
 };
 
 static void finish(struct gateway_sale *self, const struct router_result *result) {
@@ -67,14 +68,14 @@ static void report(struct gateway_sale *self, int64_t elsewhere) {
 
 // A delayed copy of an earlier attempt may still find the rights.
 static void give_up(struct gateway_sale *self) {
-    if (self->step == SALE_REPORT) {
+    if (self->step == STOCK_REPORT) {
         report(self, 0);
     } else {
         finish(self, &(struct router_result){.status = STATUS_UNKNOWN_OUTCOME});
     }
 }
 
-static void schedule(struct gateway_sale *self, enum sale_step step, uint64_t wait_ns) {
+static void schedule(struct gateway_sale *self, enum stock_step step, uint64_t wait_ns) {
     self->step = step;
     if (self->is_canceled) {
         give_up(self);
@@ -93,7 +94,7 @@ static void add_item(struct gateway_sale *self, const struct command_mutation *m
     if (command_merge_of(mutation, &merge) && merge.has_min && merge.amount < 0 &&
         merge.amount >= -CRDT_AMOUNT_MAX && self->item_count < STOCKS_MAX) {
         ARRAY_RESERVE(self->items, self->item_count, self->item_capacity, 1);
-        self->items[self->item_count++] = (struct sale_item){mutation->key, -merge.amount};
+        self->items[self->item_count++] = (struct decrement){mutation->key, -merge.amount};
     }
 }
 
@@ -175,7 +176,7 @@ static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
     // Loans to a home that has an heir would go to the heir.
     self->is_final = is_out_of_time(self) || shard_home_has_heir(&homes, own);
     for (uint32_t i = 0; i < self->item_count && !self->is_final; i++) {
-        const struct sale_item *item = &self->items[i];
+        const struct decrement *item = &self->items[i];
         struct crdt stock;
         const bool is_known = next_stock(self, rows, &stock);
         const int64_t needed = item->wanted - crdt_rights(&stock, own, homes.inherited[own]);
@@ -188,11 +189,11 @@ static void borrow(struct gateway_sale *self, struct codec_reader *rows) {
         crdt_deinit(&stock);
     }
     if (waits && !self->is_final) {
-        schedule(self, SALE_BORROW, POLL_NS);
+        schedule(self, STOCK_BORROW, POLL_NS);
         return;
     }
     if (self->item_count == STOCKS_MAX) { self->short_ns = now_ns; }  // more may follow
-    schedule(self, SALE_COMMIT, 0);
+    schedule(self, STOCK_COMMIT, 0);
 }
 
 static void on_read(struct router_call *call, const struct router_result *result) {
@@ -200,7 +201,7 @@ static void on_read(struct router_call *call, const struct router_result *result
     struct codec_reader rows;
     self->is_calling = false;
     codec_reader_init(&rows, result->status == STATUS_OK ? result->payload : SLICE_EMPTY);
-    if (self->step == SALE_BORROW) {
+    if (self->step == STOCK_BORROW) {
         borrow(self, &rows);
         return;
     }
@@ -243,13 +244,13 @@ static void on_committed(struct router_call *call, const struct router_result *r
         answer.reason == COMMAND_REASON_READ && answer.timestamp.v == 0) {
         MARK("gateway.lacks_rights");
         if (self->short_ns == 0) { self->short_ns = gateway__now(self->gateway); }
-        schedule(self, select_all(self, answer.key) ? SALE_BORROW : SALE_COMMIT, 0);
+        schedule(self, select_all(self, answer.key) ? STOCK_BORROW : STOCK_COMMIT, 0);
     } else if (result->status == STATUS_CONDITION_FAILED &&
                command_outcome_decode(&r, &outcome) == STATUS_OK &&
                select_failed(self, outcome.failed_condition)) {
         self->certificate = result->certificate;
         self->outcome = bytes_copy(result->payload);
-        schedule(self, SALE_REPORT, 0);
+        schedule(self, STOCK_REPORT, 0);
     } else {
         finish(self, result);
     }
@@ -321,7 +322,7 @@ static void start_commit(struct gateway_sale *self) {
 
 static void on_timer(void *ctx) {
     struct gateway_sale *self = ctx;
-    if (self->step == SALE_COMMIT) {
+    if (self->step == STOCK_COMMIT) {
         start_commit(self);
     } else {
         start_read(self);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // gateway_strict.h - floors and publication in strict keyspaces. The leader of the first shard
-// keeps the mark: the highest published timestamp. gateway_start uses it on its own; these
+// keeps the watermark: the highest published timestamp. gateway_start uses it on its own; these
 // functions are for callers that choose snapshots or deliver commits themselves.
 // Invariants: a floor comes from a request that was sent after gateway_floor was called, so it is
-//             at least every timestamp that was published before. The known mark never decreases.
+//             at least every timestamp that was published before. The known watermark never
+//             decreases.
 // Ownership:  the caller owns a gateway_tick, which must not move while it waits.
 // Thread:     the shard loop; any function may be called from any callback.
 // See:        docs/internals/protocols/strict-keyspaces.md
@@ -38,12 +39,13 @@ struct gateway_tick {
 
 // Takes a floor. It is at most half the retention period old, and not before the end of a restore.
 void gateway_floor(struct gateway *self, struct gateway_tick *tick);
-// Raises the mark to `timestamp`, retrying until the deadline. It always asks the first shard, so
-// check gateway_mark first. The resulting mark is also a floor.
+// Raises the watermark to `timestamp`, retrying until the deadline. It always asks the first shard,
+// so check gateway_mark first. The resulting watermark is also a floor.
 void gateway_publish(struct gateway *self, struct gateway_tick *tick, struct hlc_ts timestamp);
 // Ends the wait without calling `done`. Does nothing if the tick is not waiting.
 void gateway_tick_cancel(struct gateway_tick *tick);
-// Returns the highest mark that this gateway has seen, or zero. It is published, but is no floor.
+// Returns the highest watermark that this gateway has seen, or zero. It is published, but is no
+// floor.
 struct hlc_ts gateway_mark(const struct gateway *self, uint32_t keyspace);
 
 static inline bool gateway_tick_is_waiting(const struct gateway_tick *tick) {

@@ -46,10 +46,10 @@ struct gateway_ticker {
     bool read_index;
     bool privileged;    // the next request is
     uint64_t sent;      // the sequence of the latest request
-    uint64_t answered;  // the highest that has returned a mark
+    uint64_t answered;  // the highest that has returned a watermark
     uint64_t failed;    // the highest that has not
     uint64_t retry_ns;
-    uint32_t failure_count;  // since the last mark
+    uint32_t failure_count;  // since the last watermark
     enum status refusal;     // which the floors up to `failed` have yet to hear of
     char cause[CAUSE_SIZE];
 };
@@ -170,8 +170,8 @@ static void on_response(struct router_call *call, const struct router_result *re
     wake(ticker, TIMER_AT_ONCE);
 }
 
-// The mark rests while nobody writes, but it must stay readable. This also publishes an abandoned
-// delete before garbage collection hides its timestamp from readers.
+// The watermark stands still while nobody writes, but it must stay readable. This also publishes an
+// abandoned delete before garbage collection hides its timestamp from readers.
 static struct hlc_ts oldest_mark(const struct gateway_ticker *ticker) {
     const struct gateway_config *config = &ticker->gateway->config;
     const uint64_t half_us = config->retention_us != NULL
@@ -185,7 +185,7 @@ static struct hlc_ts oldest_mark(const struct gateway_ticker *ticker) {
 static void send_request(struct gateway_ticker *ticker, uint64_t now_ns) {
     const struct gateway_keyspace *keyspace = ticker->keyspace;
     struct request *request = mem_alloc(sizeof(*request));
-    // The known mark is news to the leader only after an unsafe recovery.
+    // The known watermark is ahead of the leader's only after an unsafe recovery.
     const struct command_tick tick = {.publish = hlc_larger(keyspace->wanted, keyspace->mark),
                                       .oldest = oldest_mark(ticker),
                                       .read_index = ticker->read_index};

@@ -75,8 +75,8 @@ struct homes *homes_create(const struct homes_config *config);
 void homes_destroy(struct homes *self);
 // Returns the first broken invariant, or NULL.
 const char *homes_violation(const struct homes *self);
-// Starts the home's receiver if this node should run it. It stops by itself.
-void homes_tend(struct homes *self, uint32_t keyspace);
+// Starts the home's receiver if this node should run it. It stops automatically.
+void homes_ensure_receiver(struct homes *self, uint32_t keyspace);
 // Takes a PEER_HOMES. STATUS_CORRUPT.
 NODISCARD enum status homes_on_message(struct homes *self, struct node_id from, struct slice body);
 // As `borrow` in gateway_config.

@@ -80,7 +80,8 @@ bool homes_row_next(struct codec_reader *rows, struct homes_row *out);
 
 // --- Batches ---
 // The latest state of each key in a series of changes.
-// Invariants: a key's news cover all of its changes; iteration follows the order of first arrival.
+// Invariants: a key's `news` vector covers all of its changes; iteration follows the order of first
+//             arrival.
 // Ownership:  copies keys and states.
 
 struct homes_change {
@@ -256,7 +257,7 @@ void homes__stream_close(struct homes_stream *self);
 
 // --- Receivers ---
 // Joins the pages of all other homes into one home, one transaction at a time.
-// Invariants: `progress` is the stored one at `version`, advanced by pages that had no news.
+// Invariants: `progress` is the stored one at `version`, advanced by pages that had no new writes.
 // Ownership:  it frees itself when the node no longer leads the home's first shard.
 
 struct homes_queued {
@@ -319,7 +320,7 @@ void homes__receiver_destroy(struct homes_receiver *self);
 
 // homes_link.c
 // Opens, renews and replaces sessions. It leaves the link of the current join intact.
-void homes__links_tend(struct homes_receiver *self);
+void homes__links_maintain(struct homes_receiver *self);
 void homes__link_on_reply(struct homes_receiver *self, const struct homes_message *message,
                           struct bytes *owner);
 // Drops the first page, which has been joined.

@@ -165,7 +165,7 @@ static void subscribe(struct homes_receiver *self, struct homes_link *link) {
     homes__send(self->homes, link->node, &message);
 }
 
-void homes__links_tend(struct homes_receiver *self) {
+void homes__links_maintain(struct homes_receiver *self) {
     const struct homes_config *config = &self->homes->config;
     const struct shard_homes homes = config->homes_of(config->ctx, self->keyspace);
     uint32_t sources[SHARD_HOME_NUMBERS] = {0};

@@ -167,7 +167,7 @@ static void on_timer(void *ctx) {
         self->retry_ns = now_ns + HOMES_PAUSE_NS;
     }
     if (self->call.state == HOMES_CALL_IDLE) { start_call(self, now_ns); }
-    if (self->phase != HOMES_LOADING) { homes__links_tend(self); }
+    if (self->phase != HOMES_LOADING) { homes__links_maintain(self); }
 }
 
 // --- Entry points ---
@@ -178,7 +178,7 @@ static struct homes_receiver *find(const struct homes *homes, uint32_t keyspace)
     return self;
 }
 
-void homes_tend(struct homes *self, uint32_t keyspace) {
+void homes_ensure_receiver(struct homes *self, uint32_t keyspace) {
     if (find(self, keyspace) != NULL || !should_run(self, keyspace)) { return; }
     struct homes_receiver *receiver = mem_alloc(sizeof(*receiver));
     *receiver = (struct homes_receiver){self, .timer = {.fire = on_timer, .ctx = receiver},

@@ -58,8 +58,8 @@ struct participant_config {
     uint64_t attempt_ns;          // as in router_config: such a request waits for half of it
     // A prepared transaction of a shard led here is silent or in a request's way (may be NULL).
     void (*recover)(void *ctx, struct shard_id shard, const struct lock_holder *holder);
-    // Judges a split by what the catalogue says (may be NULL), and may set for how long prepares
-    // are held back. UNAVAILABLE: ask again soon.
+    // Validates a split against the catalog (may be NULL), and may set how long prepares are
+    // paused. UNAVAILABLE: ask again soon.
     enum status (*may_split)(void *ctx, const struct shard_descriptor *shard, struct shard_id right,
                              uint64_t *out_pause_ns, struct err *err);
     // The same for a merge into the left neighbor. NULL = shards do not merge.
@@ -156,7 +156,7 @@ struct participant_exec {
     struct hlc_ts contact;             // of reads over several shards: this leader's first
     struct hlc_ts uncertain;
     bool met_expired;  // a row had expired by `begin`: the snapshot has to be at least that
-    struct hlc_ts gc;  // the shard's frontier when the read ran
+    struct hlc_ts gc;  // the shard's GC threshold when the read ran
     struct participant_job *job;
     uint64_t life;  // of the shard when the job began (apply_life)
     struct replica_read read;
@@ -170,11 +170,11 @@ struct participant_exec {
 NODISCARD bool participant_execute(struct participant_exec *self,
                                    const struct command_request *request,
                                    struct command_response *out);
-// Gives back what an execution has, after its answer was used. It must not be pending.
+// Releases an execution's resources once its result has been used. It must not be pending.
 void participant_finish(struct participant_exec *self);
-// Parts an execution from its call, whose payload and story are about to end. One that is pending
-// still reports to `done`. Returns the rows of one that is not: an answer may lie in them, and the
-// caller passes them to participant_recycle when it has used that.
+// Detaches an execution from its call, whose `payload` and `story` are about to be freed. One that
+// is pending still reports to `done`. Returns the rows of one that is not: an answer may lie in
+// them, and the caller passes them to participant_recycle when it has used that.
 struct buf participant_release(struct participant_exec *self);
 void participant_recycle(struct participant *self, struct buf *rows);
 
@@ -203,7 +203,7 @@ void participant_limit_aborts(struct participant *self, bool is_limited);
 
 struct participant_stats {
     uint64_t served;      // requests of other nodes now
-    uint64_t overloaded;  // of those, refused for want of room
+    uint64_t overloaded;  // of those, rejected for lack of space
     uint64_t duplicates;  // copies of requests not processed again
     uint64_t locks_size;  // bytes of prepared transactions and claims
     struct waitroom_stats locks;

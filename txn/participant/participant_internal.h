@@ -112,7 +112,7 @@ struct participant_walk {
     struct buf rows;
     struct hlc_ts uncertain;
     struct hlc_ts soonest;  // the first expiry among the rows; zero = none
-    uint64_t resume;        // the place at which a scan goes on; 0 = it has ended
+    uint64_t resume;        // where a scan resumes; 0 = it has ended
     enum status status;     // not OK: the request is refused with `detail`
     const char *detail;
 };
@@ -247,7 +247,7 @@ struct buf participant__buf_take(struct participant *self);
 // Takes the report of the table of replicas. Returns false when the participant is closing: the
 // execution has ended then, and may be freed.
 NODISCARD bool participant__reported(struct participant_exec *self);
-// Names the cause of a pending execution's wait in its story.
+// Records why a pending execution waits, for the latency breakdown.
 void participant__note_pending(const struct participant_exec *self);
 
 // --- participant_abort_limit.c ---
@@ -345,7 +345,7 @@ NODISCARD bool participant__exec_read(struct participant_exec *self, struct repl
 NODISCARD bool participant__exec_tick(struct participant_exec *self, struct replica *replica,
                                       struct command_response *out);
 
-// Goes on with a read whose job has made the walk, and may take its rows. Returns as above.
+// Resumes a read whose job has finished scanning, and may take its rows. Returns as above.
 NODISCARD bool participant__read_returned(struct participant_exec *self,
                                           struct participant_walk *walk,
                                           struct command_response *out);
@@ -356,7 +356,7 @@ NODISCARD bool participant__read_returned(struct participant_exec *self,
 // jobs, it says STATUS_NOT_CACHED before it waits for the disk or walks far.
 struct mvcc_reader *participant__loop_reader(struct participant *self);
 void participant__loop_reader_end(struct participant *self);
-// Tells whether a scan begins where a page of a long job has ended lately, and forgets that.
+// Returns whether a scan starts where a long job's page recently ended, and forgets that position.
 bool participant__continues_long_scan(struct participant_exec *self);
 // Has a job make the walk, and gives it the walk's rows. True when there is no room for one: *out
 // says so.
@@ -391,11 +391,11 @@ NODISCARD bool participant__park_for(struct participant_exec *self, uint64_t aft
 // wait.
 NODISCARD bool participant__park_in_line(struct participant_exec *self, enum waitroom_line line,
                                          struct txn_id name, uint64_t again_ns);
-// Nothing happened, and this node still leads: the gateway comes again. `line` tells what was in
-// the way.
+// Nothing happened, and this node still leads: the gateway comes again. `line` identifies what
+// blocked it.
 void participant__answer_later(const struct participant_exec *self, enum waitroom_line line,
                                struct command_response *out);
-// Ends a wait and gives back what it held.
+// Ends a wait and releases what it held.
 void participant__park_end(struct participant_exec *self);
 // Copies a payload that would go with this turn. False when there is no room for it.
 NODISCARD bool participant__keep(struct participant_exec *self);

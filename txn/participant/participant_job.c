@@ -4,7 +4,7 @@
 //   on the loop, cache alone --not cached--> short job --allowance spent--> long job
 //               '-------------------allowance spent--------------------------^
 //
-// Each stage begins anew, which wastes one allowance at most. Only short jobs fill the cache, so a
+// Each stage starts over, which wastes one allowance at most. Only short jobs fill the cache, so a
 // page that begins where a long job has ended is a long job at once. Keys are never a long job: a
 // request bounds them. Their first stage may run in a batch instead (participant_batch.c).
 //

@@ -17,7 +17,7 @@ enum { REWRITE_SIZE_MAX = 8 << 20 };
 
 // The merges of one key by other transactions. An id commits at most once, so its other attempts
 // never take effect together with this one.
-struct rivals {
+struct contenders {
     struct txn_id own;
     struct lock_escrow escrow;
     struct participant_blocker youngest;  // of the undecided; a zero id = there is none
@@ -26,7 +26,7 @@ struct rivals {
     uint64_t set_count;     // the largest of any that may commit late, including this one
 };
 
-static void add_undecided(struct rivals *self, struct txn_id txn, struct hlc_ts begin,
+static void add_undecided(struct contenders *self, struct txn_id txn, struct hlc_ts begin,
                           const struct lock_escrow_share *share) {
     if (txn_id_equal(txn, self->own)) { return; }
     lock_escrow_add(&self->escrow, share, true);
@@ -43,24 +43,24 @@ static void add_holder(void *ctx, const struct lock_holder *holder, struct slice
     const enum status st = command_merge_decode(encoded, &merge);
     ASSERT(st == STATUS_OK);
     const struct lock_escrow_share share = lock_escrow_share_of(&merge);
-    struct rivals *self = ctx;
+    struct contenders *self = ctx;
     add_undecided(self, holder->txn, holder->begin, &share);
     self->rewrite_size = max_u64(self->rewrite_size, holder->rewrite_size);
     self->set_count = max_u64(self->set_count, holder->set_count);
 }
 
 static void find_undecided(const struct participant_exec *self, struct slice key,
-                           struct rivals *rivals) {
+                           struct contenders *contenders) {
     const struct lock_table *locks = participant__locks(self);
-    lock_table_each_merge(locks, key, add_holder, rivals);
+    lock_table_each_merge(locks, key, add_holder, contenders);
     const struct participant_write *write =
         participant_inflight_first(&self->participant->inflight, PARTICIPANT_MERGE_OF_PREPARE, key);
     for (; write != NULL; write = participant_inflight_next(write)) {
         // A wait is for an id, so the age of the attempt that holds its locks counts.
         const struct lock_holder *holder = lock_table_find(locks, write->proposed->txn);
-        add_undecided(rivals, write->proposed->txn,
+        add_undecided(contenders, write->proposed->txn,
                       holder != NULL ? holder->begin : write->proposed->begin, &write->share);
-        rivals->set_count = max_u64(rivals->set_count, write->proposed->set_count);
+        contenders->set_count = max_u64(contenders->set_count, write->proposed->set_count);
     }
 }
 
@@ -82,34 +82,37 @@ static bool may_exceed_home(struct slice key, const struct command_merge *merge,
 }
 
 // A merge that commits late rewrites all newer versions in one batch, which must stay small. Each
-// rival may add another version, and as many may be pending on the transaction's other sets.
-static bool overtakes_too_much(const struct rivals *rivals, const struct command_merge *merge,
+// concurrent writer may add another version, and as many may be pending on the transaction's other
+// sets.
+static bool overtakes_too_much(const struct contenders *contenders,
+                               const struct command_merge *merge,
                                const struct mvcc_version *newest) {
     if (merge->type == COMMAND_MERGE_REGISTER) { return false; }
     uint64_t size =
         newest->value.size + newest->meta.size + newest->writers.size + LOCK_VERSION_OVERHEAD;
     if (!command_merge_is_counter(merge)) {
-        size += min_u64((uint64_t)rivals->escrow.up, SHARD_VALUE_SIZE_MAX);
-        size *= max_u64(rivals->set_count, 1);
+        size += min_u64((uint64_t)contenders->escrow.up, SHARD_VALUE_SIZE_MAX);
+        size *= max_u64(contenders->set_count, 1);
     }
-    return rivals->rewrite_size + rivals->count * size > REWRITE_SIZE_MAX;
+    return contenders->rewrite_size + contenders->count * size > REWRITE_SIZE_MAX;
 }
 
 static enum lock_escrow_verdict decide(const struct participant *self, struct slice key,
-                                       const struct command_merge *merge, struct rivals *rivals) {
-    struct lock_escrow *escrow = &rivals->escrow;
+                                       const struct command_merge *merge,
+                                       struct contenders *contenders) {
+    struct lock_escrow *escrow = &contenders->escrow;
     if (participant_inflight_overwrites(&self->inflight, key)) { return LOCK_ESCROW_DEPENDS; }
     const struct participant_write *write =
         participant_inflight_first(&self->inflight, PARTICIPANT_MERGE_OF_COMMIT, key);
     for (; write != NULL; write = participant_inflight_next(write)) {
         lock_escrow_add(escrow, &write->share, false);
-        rivals->count++;
+        contenders->count++;
     }
     struct mvcc_version newest;
     const enum status st = apply_try_read(self->config.apply, key, HLC_MAX, &newest);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return LOCK_ESCROW_DEPENDS; }
     if (may_exceed_home(key, merge, &newest, escrow) ||
-        overtakes_too_much(rivals, merge, &newest)) {
+        overtakes_too_much(contenders, merge, &newest)) {
         return LOCK_ESCROW_DEPENDS;
     }
     const enum lock_escrow_verdict if_absent =
@@ -141,17 +144,17 @@ enum participant_merges participant__check_merges(const struct participant_exec 
         if (set_count == 0 && self->kind == COMMAND_PREPARE && lock_changes_set(&mutation)) {
             set_count = lock_set_count(commit);
         }
-        struct rivals rivals = {
+        struct contenders contenders = {
             .own = reader.txn, .youngest.key = mutation.key, .set_count = set_count};
-        lock_escrow_init(&rivals.escrow);
-        find_undecided(self, mutation.key, &rivals);
-        if (txn_id_is_zero(rivals.youngest.txn)) { continue; }
+        lock_escrow_init(&contenders.escrow);
+        find_undecided(self, mutation.key, &contenders);
+        if (txn_id_is_zero(contenders.youngest.txn)) { continue; }
         const enum lock_escrow_verdict verdict =
-            decide(self->participant, mutation.key, &merge, &rivals);
+            decide(self->participant, mutation.key, &merge, &contenders);
         // The log stops at the first mutation that fails, too.
         if (verdict == LOCK_ESCROW_FAILS) { return PARTICIPANT_MERGES_NO_EFFECT; }
         if (verdict == LOCK_ESCROW_DEPENDS) {
-            *out = rivals.youngest;
+            *out = contenders.youngest;
             return PARTICIPANT_MERGES_DEPEND;
         }
         result = PARTICIPANT_MERGES_SAFE;

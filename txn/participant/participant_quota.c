@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Each part of a transaction is judged alone. One refused part aborts them all.
+// Each part of a transaction is checked separately. One refused part aborts them all.
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_meta.h"

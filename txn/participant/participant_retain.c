@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Pins go through the log. Every answer tells what the shard holds, and where it ends: a caller
+// Pins go through the log. Every answer reports what the shard holds, and where it ends: a caller
 // goes through a keyspace from key to key, and the halves of a split take the pins with them.
 #include "txn/participant/participant_internal.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A split at its leader: prepares are held back until nothing is prepared, then the SPLIT is
-// proposed. The request looks again every millisecond, and begins anew each time; the pause keeps
+// proposed. The request is retried from the start every millisecond; the pause keeps
 // what has to last.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A story has one open wait, so the usual call costs no reading of the clock of its own: causes
-// change where the time is known anyway, and the caller closes the last wait.
+// Only one wait is open at a time, so a typical call needs no extra clock reads: the cause changes
+// where the time is already known, and the caller closes the last wait.
 //
 // The gateway sees only silence while another node works. That node's answer says what it waited
 // for, also when it comes after the attempt was given up; meanwhile the gateway has asked others

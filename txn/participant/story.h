@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// story.h - where the time of one call went.
+// story.h - a request's latency breakdown.
 // Invariants: the time from the beginning to since_ns is in `waits`, each moment under one cause;
-//             a story decides nothing.
+//             it is only diagnostic.
 // Ownership:  the caller's, until its call is done. Every function takes NULL, and does nothing.
 // Thread:     the shard loop.
 // See:        docs/reference/logs.md "Slow calls"; tests/unit/txn/router/router_story_test.c
@@ -15,7 +15,7 @@ struct story_place {
     struct node_id node;    // 0 = none was asked
 };
 
-// A story begins with since_ns set and all else zero.
+// Initialize with since_ns set and all else zero.
 struct story {
     uint64_t since_ns;
     enum command_wait cause;  // of the time from since_ns on
@@ -28,19 +28,20 @@ struct story {
 
 // Ends the present wait, and begins one for `next`.
 void story_turn(struct story *self, uint64_t now_ns, enum command_wait next);
-// Gives the present wait another cause, without a look at the clock.
+// Changes the cause of the current wait, without reading the clock.
 static inline void story_blame(struct story *self, enum command_wait cause) {
     if (self != NULL) { self->cause = cause; }
 }
 static inline void story_holder(struct story *self, struct txn_id holder) {
     if (self != NULL) { self->waits.holder = holder; }
 }
-// Takes what another node says of the time in which the call waited for it.
+// Attributes the time spent waiting for a peer to the causes that it reports.
 void story_explain(struct story *self, uint64_t now_ns, const struct command_waits *there);
 // The silent nodes were replaced: the time spent on them was a wait for a leader.
 void story_superseded(struct story *self);
 
-// Begins the story of a part of a call as a copy of the whole. Returns it, or NULL without one.
+// Starts the breakdown of a subrequest as a copy of its parent's. Returns it, or NULL without one.
 struct story *story_fork(const struct story *self, struct story *out_part);
-// Makes the story of a part that of the whole. The part that ends last explains the call.
+// Replaces the parent's breakdown with that of a subrequest. The part that ends last explains the
+// call.
 void story_join(struct story *self, const struct story *part);

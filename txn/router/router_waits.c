@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What the answers of replicas add to the story of a call (story.h).
+// Adds the waits that replicas report to a call's latency breakdown (story.h).
 #include "txn/router/router_internal.h"
 
 void router__note_attempt(struct router_slot *slot, uint64_t now_ns) {

@@ -34,9 +34,10 @@ static uint64_t visibility_ns(const struct subscription *self) {
     return (uint64_t)settings(self).visibility_ms * MS;
 }
 
-// --- Acts ---
+// --- Consumer responses ---
 
-// Adapts an act to the cluster version. Returns false if that has no such act.
+// Adapts a consumer's response to the cluster version. Returns false if that version does not
+// support it.
 static bool address(const struct subscription *self, struct command_act *act) {
     if (env_has_version(self->table->env, CLUSTER_VERSION_RETRIES)) {
         act->delivery.gateway = act->kind == COMMAND_DONE ? 0 : self->table->self.v;

@@ -34,20 +34,20 @@ bool watch_batch_add(struct watch_batch *self, struct hlc_ts version) {
     return true;
 }
 
-static bool is_whole(const struct watch_batch *self, struct hlc_ts resolved) {
+static bool is_complete(const struct watch_batch *self, struct hlc_ts resolved) {
     return resolved.v != 0 && !hlc_before(resolved, self->latest);
 }
 
 bool watch_batch_should_end(const struct watch_batch *self, struct hlc_ts resolved,
                             struct hlc_ts taken, size_t size) {
-    if (!is_whole(self, resolved)) { return false; }
+    if (!is_complete(self, resolved)) { return false; }
     // The commits before a restore must not wait for its end.
     const bool precedes_restore = size > 0 && hlc_before(resolved, taken);
     return self->is_open || precedes_restore || size >= COMMAND_WATCH_PAGE_SIZE / 2;
 }
 
 bool watch_batch_end_message(struct watch_batch *self, struct hlc_ts resolved) {
-    const bool completes = is_whole(self, resolved);
+    const bool completes = is_complete(self, resolved);
     self->is_open = !completes && resolved.v != 0;
     return completes;
 }

@@ -320,7 +320,7 @@ static void check(void *ctx) {
     for (uint32_t i = 0; i < catalog_keyspace_count(host->catalog); i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(host->catalog, i);
         if (!shard_is_home(home->id)) { continue; }
-        homes_tend(host->homes->replication, home->id);
+        homes_ensure_receiver(host->homes->replication, home->id);
         if (catalog_home_is_initializing(home) && leads(self, home->id)) {
             opening_advance(&host->homes->openings, self, home);
         }

@@ -173,8 +173,8 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
-    name = "replica_brake_test",
-    srcs = ["replica_brake_test.c"],
+    name = "replica_throttle_test",
+    srcs = ["replica_throttle_test.c"],
     deps = ["//dataplane/replica"],
 )
 

@@ -460,9 +460,9 @@ static uint64_t sweep_all(void) {
     for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(f.apply)) != NULL;
          apply_sweep_end(f.apply, sweep)) {
         while (!apply_sweep_is_over(sweep)) {
-            const struct apply_sweep_stretch stretch = apply_sweep_step(sweep);
-            size += stretch.size;
-            stretches_behind += stretch.is_behind;
+            const struct apply_sweep_segment segment = apply_sweep_step(sweep);
+            size += segment.size;
+            stretches_behind += segment.is_behind;
         }
     }
     return size;

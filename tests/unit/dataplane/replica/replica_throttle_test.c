@@ -14,26 +14,27 @@ enum { LARGE = 256 << 10, SMALL = 200, CLIENTS = 16, SECONDS = 600, WARM_SECONDS
 
 static const struct replica_brake_limits LIMITS = {500, 900};
 
-static uint32_t admit(struct replica_brake *brake, uint64_t size, uint32_t debt, uint64_t ms) {
-    return replica_brake_admit(brake, LIMITS, (struct replica_brake_write){size, debt, false},
-                               ms * MS);
+static uint32_t admit(struct replica_throttle *throttle, uint64_t size, uint32_t debt,
+                      uint64_t ms) {
+    return replica_throttle_admit(throttle, LIMITS,
+                                  (struct replica_throttle_write){size, debt, false}, ms * MS);
 }
 
 // Returns a brake that has admitted 40 MiB/s until second 20.
-static struct replica_brake warm(void) {
-    struct replica_brake brake = {0};
+static struct replica_throttle warm(void) {
+    struct replica_throttle throttle = {0};
     for (uint64_t ms = 0; ms < 20000; ms += 25) {
-        assert_int_equal(admit(&brake, MIB, 499, ms), 0);
+        assert_int_equal(admit(&throttle, MIB, 499, ms), 0);
     }
-    return brake;
+    return throttle;
 }
 
 // Returns the bytes admitted in second 20 to a writer that tries all the time.
 static uint64_t greedy(uint64_t size, uint32_t debt) {
-    struct replica_brake brake = warm();
+    struct replica_throttle throttle = warm();
     uint64_t sum = 0;
     for (uint64_t ms = 20000; ms < 21000; ms++) {
-        while (admit(&brake, size, debt, ms) == 0) {
+        while (admit(&throttle, size, debt, ms) == 0) {
             sum += size;
         }
     }
@@ -41,47 +42,47 @@ static uint64_t greedy(uint64_t size, uint32_t debt) {
 }
 
 // The upper bounds hold the burst of a tenth of a second.
-static void test_replica_brake_rate_falls_with_debt(void **state) {
+static void test_replica_throttle_rate_falls_with_debt(void **state) {
     (void)state;
     assert_in_range(greedy(LARGE, 500), 50 * MIB, 56 * MIB);
     assert_in_range(greedy(LARGE, 650), 40 * MIB, 45 * MIB);
     assert_in_range(greedy(LARGE, 800), 30 * MIB, 34 * MIB);
     assert_in_range(greedy(LARGE, 880), 6 * MIB, 7 * MIB);
     assert_int_equal(greedy(LARGE, 900), 0);
-    assert_in_range(greedy(REPLICA_BRAKE_SMALL_SIZE, 5000), MIB, MIB * 9 / 8);
+    assert_in_range(greedy(REPLICA_THROTTLE_SMALL_SIZE, 5000), MIB, MIB * 9 / 8);
 }
 
-static void test_replica_brake_tells_times_one_behind_the_other(void **state) {
+static void test_replica_throttle_tells_times_one_behind_the_other(void **state) {
     (void)state;
-    struct replica_brake brake = warm();
+    struct replica_throttle throttle = warm();
     uint32_t first = 0;
     while (first == 0) {
-        first = admit(&brake, LARGE, 880, 20000);
+        first = admit(&throttle, LARGE, 880, 20000);
     }
-    const uint32_t second = admit(&brake, LARGE, 880, 20000);
+    const uint32_t second = admit(&throttle, LARGE, 880, 20000);
     assert_in_range(second - first, 41, 42);  // 256 KiB at 6 MiB/s
     for (int i = 0; i < 1000; i++) {
-        assert_in_range(admit(&brake, LARGE, 880, 20000), second, 1000);
+        assert_in_range(admit(&throttle, LARGE, 880, 20000), second, 1000);
     }
-    assert_int_not_equal(admit(&brake, LARGE, 880, 20000 + first - 1), 0);
-    assert_int_equal(admit(&brake, LARGE, 880, 20000 + first), 0);
+    assert_int_not_equal(admit(&throttle, LARGE, 880, 20000 + first - 1), 0);
+    assert_int_equal(admit(&throttle, LARGE, 880, 20000 + first), 0);
 }
 
-static void test_replica_brake_admits_the_parts_of_a_transaction_together(void **state) {
+static void test_replica_throttle_admits_the_parts_of_a_transaction_together(void **state) {
     (void)state;
-    struct replica_brake brake = warm();
-    const struct replica_brake_write part = {2 * MIB, 700, .is_part = true};
+    struct replica_throttle throttle = warm();
+    const struct replica_throttle_write part = {2 * MIB, 700, .is_part = true};
     for (int i = 0; i < 8; i++) {
-        assert_int_equal(replica_brake_admit(&brake, LIMITS, part, 20000 * MS), 0);
+        assert_int_equal(replica_throttle_admit(&throttle, LIMITS, part, 20000 * MS), 0);
     }
-    assert_int_not_equal(admit(&brake, LARGE, 700, 20000), 0);
+    assert_int_not_equal(admit(&throttle, LARGE, 700, 20000), 0);
 }
 
-static void test_replica_brake_forgets_the_pace_of_long_ago(void **state) {
+static void test_replica_throttle_forgets_the_pace_of_long_ago(void **state) {
     (void)state;
-    struct replica_brake brake = warm();
-    assert_int_equal(admit(&brake, MIB, 800, 90000), 0);
-    assert_in_range(admit(&brake, LARGE, 800, 90000), 233, 234);  // at 3 MiB/s, less the burst
+    struct replica_throttle throttle = warm();
+    assert_int_equal(admit(&throttle, MIB, 800, 90000), 0);
+    assert_in_range(admit(&throttle, LARGE, 800, 90000), 233, 234);  // at 3 MiB/s, less the burst
 }
 
 // Each 64 MiB become a file. A compaction takes all files, from four on, together with 256 MiB of
@@ -108,17 +109,17 @@ static uint32_t store_debt(struct store *self, uint64_t ms) {
 // Unbraked, the clients would write 50 MiB/s. A small write goes beside them every 2 ms.
 static void import_into(uint64_t rate) {
     struct store store = {.rate = rate};
-    struct replica_brake brake = {0};
+    struct replica_throttle throttle = {0};
     uint64_t due_ms[CLIENTS] = {0};
     uint64_t moved[SECONDS] = {0};
     uint64_t refusals = 0;
     for (uint64_t ms = 0; ms < UINT64_C(1000) * SECONDS; ms++) {
         const uint32_t debt = store_debt(&store, ms);
         assert_true(debt < 1000);
-        if (ms % 2 == 0) { assert_int_equal(admit(&brake, SMALL, debt, ms), 0); }
+        if (ms % 2 == 0) { assert_int_equal(admit(&throttle, SMALL, debt, ms), 0); }
         for (uint32_t i = 0; i < CLIENTS; i++) {
             if (ms < due_ms[i]) { continue; }
-            const uint32_t after_ms = admit(&brake, LARGE, debt, ms);
+            const uint32_t after_ms = admit(&throttle, LARGE, debt, ms);
             due_ms[i] = ms + (after_ms != 0 ? after_ms : 80);
             refusals += after_ms != 0;
             store.memtable += after_ms != 0 ? 0 : LARGE;
@@ -139,7 +140,7 @@ static void import_into(uint64_t rate) {
     assert_true(least >= mean / 3);
 }
 
-static void test_replica_brake_slows_an_import_evenly(void **state) {
+static void test_replica_throttle_slows_an_import_evenly(void **state) {
     (void)state;
     for (uint64_t rate = 60; rate >= 20; rate -= 10) {
         import_into(rate * MIB);
@@ -149,18 +150,18 @@ static void test_replica_brake_slows_an_import_evenly(void **state) {
 // Sends 25 MiB/s round eight shards on three nodes, each commit after the one before. The debt
 // rests where the share is 1. In second 70, node 2 gets five of the shards, from two.
 // Regression: a node that gained leaders kept its low admission rate and slowed an import.
-static void test_replica_brake_keeps_the_rate_when_leaders_move(void **state) {
+static void test_replica_throttle_keeps_the_rate_when_leaders_move(void **state) {
     (void)state;
     static const uint32_t leaders[2][8] = {{0, 1, 2, 0, 1, 2, 0, 1}, {2, 1, 2, 0, 2, 2, 0, 2}};
-    struct replica_brake brakes[3] = {0};
+    struct replica_throttle brakes[3] = {0};
     uint64_t moved[100] = {0};
     uint32_t shard = 0;
     for (uint64_t ms = 0; ms < 100000;) {
         const uint32_t leader = leaders[ms >= 70000][shard];
         const uint32_t after_ms = admit(&brakes[leader], LARGE, ms < 60000 ? 0 : 650, ms);
         if (after_ms == 0) {
-            replica_brake_follow(&brakes[(leader + 1) % 3], LARGE, ms * MS);
-            replica_brake_follow(&brakes[(leader + 2) % 3], LARGE, ms * MS);
+            replica_throttle_follow(&brakes[(leader + 1) % 3], LARGE, ms * MS);
+            replica_throttle_follow(&brakes[(leader + 2) % 3], LARGE, ms * MS);
             moved[ms / 1000] += LARGE;
             shard = (shard + 1) % 8;
         }
@@ -173,12 +174,12 @@ static void test_replica_brake_keeps_the_rate_when_leaders_move(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_replica_brake_rate_falls_with_debt),
-        cmocka_unit_test(test_replica_brake_tells_times_one_behind_the_other),
-        cmocka_unit_test(test_replica_brake_admits_the_parts_of_a_transaction_together),
-        cmocka_unit_test(test_replica_brake_forgets_the_pace_of_long_ago),
-        cmocka_unit_test(test_replica_brake_slows_an_import_evenly),
-        cmocka_unit_test(test_replica_brake_keeps_the_rate_when_leaders_move),
+        cmocka_unit_test(test_replica_throttle_rate_falls_with_debt),
+        cmocka_unit_test(test_replica_throttle_tells_times_one_behind_the_other),
+        cmocka_unit_test(test_replica_throttle_admits_the_parts_of_a_transaction_together),
+        cmocka_unit_test(test_replica_throttle_forgets_the_pace_of_long_ago),
+        cmocka_unit_test(test_replica_throttle_slows_an_import_evenly),
+        cmocka_unit_test(test_replica_throttle_keeps_the_rate_when_leaders_move),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
