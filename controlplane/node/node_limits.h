@@ -4,6 +4,7 @@
 #pragma once
 
 #include "controlplane/node/node_core.h"
+#include "controlplane/operations/operations.h"
 
 // --- Memory
 // Derives the budgets of a node core from the memory limit, and reports their use.
@@ -35,8 +36,6 @@ const char *node_core__quota_refusal(void *ctx, const struct replica *replica, s
 // rate limits.
 // Invariants: distances and activity are hints, which affect only how long commits wait.
 // See:        txn/gateway/gateway_share.h
-
-struct operations;
 
 // Turns fair sharing on. `window_size` is as in gateway_share_config.
 void node_core_share_fairly(struct node_core *self, uint64_t window_size);

@@ -3,10 +3,8 @@
 // Thread:     the shard loop, unless a section says otherwise.
 #pragma once
 
-#include "controlplane/catalog/catalog.h"
 #include "controlplane/node/host/node_host.h"
 #include "txn/apply/apply_sweep.h"
-#include "txn/router/router.h"
 
 // --- Purging deleted data
 // Brings a node's replicas and Raft logs past the data that a purge is to remove.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_homes.h - a node's part in active-active keyspaces.
-// Thread:     the shard loop, unless a section says otherwise.
+// Thread:     the shard loop.
 #pragma once
 
 #include "controlplane/catalog/catalog_homes.h"
