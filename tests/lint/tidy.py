@@ -469,7 +469,7 @@ class Tidy:
         name = os.path.relpath(path, directory)
         text = re.sub(r"(?m)#.*$", "", self.read(directory + "/BUILD"))
         stem = os.path.splitext(name)[0]
-        globbed = any(fnmatch.fnmatch(name, pattern) and ("**" in pattern or pattern.count("/") == name.count("/"))
+        globbed = any(fnmatch.fnmatch(name, pattern.replace("**/", "*")) and ("**" in pattern or pattern.count("/") == name.count("/"))
                       for pattern in re.findall(r'"([\w/]*\*[\w/*]*\.[ch])"', text))
         if not globbed and '"%s"' % name not in text and '"%s"' % stem not in text:
             self.report(path, 1, "build", "no target of %s/BUILD names it" % directory)

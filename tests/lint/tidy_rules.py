@@ -232,7 +232,7 @@ BAD = [
 GOOD = [
     ("clean_tree", {}),
     ("header_with_one_paragraph", {RAFT_H: header("raft.h", "", ("Ownership: b.",))}),
-    ("globbed", {"dataplane/raft/BUILD": 'glob(["*.c", "*.h"])'}),
+    ("globbed", {"dataplane/raft/BUILD": 'glob(["*.c", "**/*.h"])'}),
     ("named_gate", added("int gates[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_SPLITS};")),
     ("numbered_gate_in_an_older_file", {**added("int gate = CLUSTER_VERSION_6;"), "tests/lint/older.txt": RAFT_C + "\n"}),
     ("function_of_70_lines", added(long_function(70))),
