@@ -140,7 +140,7 @@ static void fake_remove(void *ctx, struct shard_id id, uint64_t incarnation) {
 }
 
 void fake_log_init(struct fake_log *self) {
-    *self = (struct fake_log){0};
+    memset(self, 0, sizeof(*self));  // unoptimized, a compound literal overflows the stack
     self->port = (struct log_store){.ctx = self,
                                     .submit = fake_submit,
                                     .bounds = fake_bounds,
