@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The jobs `steps`, `watch`, `idle`, `consume` and `own` of tests/clients/libraries/library_jobs.py, on
-// liblightcone.
+// The jobs `steps`, `watch`, `idle`, `consume` and `own` of
+// tests/clients/libraries/library_jobs.py, on liblightcone.
 //
 // usage: jobs URL TIMEOUT JOB [ARGUMENT...]
 //

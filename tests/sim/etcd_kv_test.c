@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The KV service under races, faults and large ranges. tests/cluster/etcd/differential_test.py covers what
-// each field means.
+// The KV service under races, faults and large ranges. tests/cluster/etcd/differential_test.py
+// covers what each field means.
 #include "dataplane/obs/log.h"
 #include "tests/sim/etcd_fixture.h"
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Locks and elections on a fleet. tests/cluster/etcd/lease_test.py compares the ordinary paths with etcd.
+// Locks and elections on a fleet. tests/cluster/etcd/lease_test.py compares the ordinary paths with
+// etcd.
 #include "api/etcd/core/etcd.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/etcd_lease_fixture.h"

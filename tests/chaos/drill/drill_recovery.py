@@ -133,7 +133,7 @@ class Operator:
             del ledger.homes[region]
         self.lost_homes += regions
 
-    # --- restore.md, restore-active-active.md and point-in-time-recovery.md
+    # --- restore.md
 
     def until(self) -> list[str]:
         if self.damage.rewind is not None:
