@@ -186,6 +186,7 @@ lightcone_cc_library(
         "homes_audit.c",
         "invariants.c",
         "lasting.c",
+        "liveness.c",
         "log_disk.c",
         "losses.c",
         "net.c",
@@ -248,6 +249,7 @@ lightcone_cc_library(
         "homes.h",
         "invariants.h",
         "lasting.h",
+        "liveness.h",
         "log_disk.h",
         "losses.h",
         "net.h",
@@ -351,6 +353,12 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "lasting_test",
     srcs = ["lasting_test.c"],
+    deps = [":world"],
+)
+
+lightcone_cc_test(
+    name = "liveness_test",
+    srcs = ["liveness_test.c"],
     deps = [":world"],
 )
 

@@ -13,7 +13,6 @@
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
 enum { DELIVERIES_MAX = 3, MAILS_BEFORE_DELETION = 40 };
 enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
-#define DRAIN_NS   UINT64_C(200000000000)
 #define RESOLVE_NS UINT64_C(5000000000)
 
 static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
@@ -408,9 +407,7 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;
     if (load->keeper_step > STEP_DELETE && !deleter->call.active) { sim_actor_start(deleter); }
-    if (!sim_world_until(world, DRAIN_NS, is_drained)) {
-        sim_fail(world, "deliveries: effects wait for ever");
-    }
+    (void)sim_await(world, is_drained, "outbox drained");
     (void)sim_world_until(world, RESOLVE_NS, is_resolved);
     load->keeper.outlasts = false;
     deleter->outlasts = false;

@@ -9,7 +9,6 @@
 
 enum { MS = 1000000, IDLE_US = 2000000 };
 #define INTERVAL_NS UINT64_C(8000000000)
-#define FINISH_NS   UINT64_C(200000000000)
 
 static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
     return hash64(row->value, hash64_u64(seed + row->found + row->expires.v) + row->version.v);
@@ -234,8 +233,6 @@ void sim_watches_finish(struct sim_world *world) {
         const struct hlc_ts wall = hlc_from_wall(node_core_wall_us(world->nodes[i].core));
         world->watches.goal = hlc_larger(world->watches.goal, hlc_add_us(wall, IDLE_US));
     }
-    if (!sim_world_until(world, FINISH_NS, have_all)) {
-        sim_fail(world, "watch: changes never come");
-    }
+    (void)sim_await(world, have_all, "watches caught up");
     judge(world);
 }

@@ -22,9 +22,10 @@ struct sim_homes {
     uint32_t changes;            // of the homes, requested at random
     uint32_t leaving;            // the home to remove in favor of `heir`; 0 = none
     uint32_t heir;
-    bool thaws;       // frozen stock is to get an heir
-    bool is_settled;  // the operator has nothing to do
-    bool deletes;     // the keyspace is to be deleted
+    struct hlc_ts goal;  // that replication must reach in the audit
+    bool thaws;          // frozen stock is to get an heir
+    bool is_settled;     // the operator has nothing to do
+    bool deletes;        // the keyspace is to be deleted
 };
 
 void sim_homes_init(struct sim_world *world);
@@ -33,8 +34,6 @@ void sim_homes_deinit(struct sim_world *world);
 void sim_homes_start(struct sim_world *world);
 // Isolates all regions once more, and checks the end state. The cluster must be healed.
 void sim_homes_audit(struct sim_world *world);
-// Counts the keys that the running nodes have received from other homes.
-uint64_t sim_homes_joined_keys(const struct sim_world *world);
 
 // Draws a node of the region that takes calls; NULL if there is none.
 struct sim_node *sim_homes_gateway(struct sim_world *world, uint32_t region, struct prng *prng);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define SECOND UINT64_C(1000000000)
-enum { ISOLATED_TXNS = 64, ISOLATED_COMMITS = 2, ATTEMPTS_MAX = 8, CATCH_UP_S = 120, SELLOUTS = 2 };
+enum { ISOLATED_TXNS = 64, ISOLATED_COMMITS = 2, ATTEMPTS_MAX = 8, SELLOUTS = 2 };
 
 struct audit {
     struct sim_call call;  // first
@@ -65,10 +65,10 @@ static void isolate(struct sim_world *world) {
         sim_world_put(world, &node->restart, world->now_ns + prng_below(prng, SECOND));
     }
     sim_home_load_start(world, ISOLATED_TXNS, true);
-    (void)sim_world_within(world, 40, all_have_committed, "commits in every isolated home");
+    (void)sim_await(world, all_have_committed, "commits in every isolated home");
     memset(world->home_load.allowance, 0, sizeof(world->home_load.allowance));
     sim_faults_heal(&world->faults);
-    (void)sim_world_within(world, 30, is_ready, "regions reconnected");
+    (void)sim_await(world, is_ready, "regions reconnected");
 }
 
 // --- Replication ---
@@ -85,12 +85,12 @@ static bool has_reached(const struct sim_node *node, uint32_t keyspace, struct h
     return !status.catching_up && reached == node->world->homes.current.count;
 }
 
-static bool all_have_reached(const struct sim_world *world, struct hlc_ts goal) {
+static bool all_have_reached(struct sim_world *world) {
     const struct shard_homes *homes = &world->homes.current;
     for (uint32_t h = 0; h < homes->count && homes->count > 1; h++) {
         bool reached = false;
         for (uint32_t i = 0; i < world->plan.node_count; i++) {
-            reached |= has_reached(&world->nodes[i], homes->keyspaces[h], goal);
+            reached |= has_reached(&world->nodes[i], homes->keyspaces[h], world->homes.goal);
         }
         if (!reached) { return false; }
     }
@@ -103,15 +103,11 @@ static void await_replication(struct sim_world *world) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         goal = hlc_larger(goal, (struct hlc_ts){world->nodes[i].last_hlc});
     }
-    SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "homes catch up", goal.v, 0, 0);
-    const uint64_t end_ns = world->now_ns + CATCH_UP_S * SECOND;
-    while (!world->failed && !all_have_reached(world, goal)) {
-        (void)sim_world_until(world, SECOND / 10, never);
-        if (world->now_ns > end_ns) { sim_fail(world, "homes: replication does not catch up"); }
-    }
+    world->homes.goal = goal;
+    (void)sim_await(world, all_have_reached, "homes catch up");
 }
 
-uint64_t sim_homes_joined_keys(const struct sim_world *world) {
+static uint64_t joined_keys(const struct sim_world *world) {
     uint64_t keys = 0;
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (world->nodes[i].up) { keys += homes_stats(node_core_homes(world->nodes[i].core)).keys; }
@@ -249,7 +245,7 @@ static void remove_with_heir(struct audit *self) {
     homes->leaving = homes->current.keyspaces[0];
     homes->heir = homes->current.keyspaces[1];
     homes->is_settled = false;
-    (void)sim_world_within(self->world, 30, is_ready, "a home removed");
+    (void)sim_await(self->world, is_ready, "a home removed");
     find_regions(self);
 }
 
@@ -259,7 +255,7 @@ static bool may_sell_all(struct sim_world *world) {
     if (world->plan.id < SIM_PLAN_V12 || world->failed) { return homes->removed == 0; }
     homes->thaws = true;
     homes->is_settled = false;
-    return sim_world_within(world, 30, is_ready, "an heir named");
+    return sim_await(world, is_ready, "an heir named");
 }
 
 static void check_end(struct audit *self) {
@@ -267,14 +263,12 @@ static void check_end(struct audit *self) {
     // The first round delivers the deletes, and the second the removals of their dead shares.
     await_replication(world);
     await_replication(world);
-    const uint64_t keys = sim_homes_joined_keys(world);
+    const uint64_t keys = joined_keys(world);
     for (uint32_t group = 0; group < SIM_HOME_GROUPS; group++) {
         if (world->home_load.groups[group].history.count > 0) { compare_group(self, group); }
     }
     await_replication(world);
-    if (sim_homes_joined_keys(world) > keys) {
-        sim_fail(world, "homes: joins go on without writes");
-    }
+    if (joined_keys(world) > keys) { sim_fail(world, "homes: joins go on without writes"); }
     self->may_oversell = world->homes.operator.has_named_heir;
     if (!may_sell_all(world)) { return; }
     while (world->homes.current.count > 1 && !world->failed &&
@@ -292,9 +286,7 @@ static void check_end(struct audit *self) {
 void sim_homes_audit(struct sim_world *world) {
     // A replayed commit or loan request would be a write between two reads of the audit.
     world->net.expired_ns = world->now_ns - SECOND;
-    if (!sim_world_within(world, CATCH_UP_S, is_ready, "homes open and known everywhere")) {
-        return;
-    }
+    if (!sim_await(world, is_ready, "homes open and known everywhere")) { return; }
     if (world->plan.isolates_homes) { isolate(world); }
     if (world->failed) { return; }
     struct audit self = {.world = world};

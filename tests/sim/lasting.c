@@ -8,7 +8,6 @@
 #include "tests/sim/world.h"
 
 // A blocked merge is canceled after 60 s.
-enum { OPERATIONS_S = 90 };
 #define DETECTION_NS UINT64_C(1200000000)
 
 static bool has_detours(const struct sim_world *world) {
@@ -130,5 +129,5 @@ bool sim_lasting_await_operations(struct sim_world *world) {
     // Only link reports reveal that a node which still sends heartbeats receives nothing.
     const bool undetected = !has_detours(world) && has_send_only_node(world);
     return world->broken == 0 || world->plan.id < SIM_PLAN_V12 || undetected ||
-           sim_world_within(world, OPERATIONS_S, operations_have_ended, "operations ended");
+           sim_await(world, operations_have_ended, "operations ended");
 }

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #define CHANGE_NS_MAX UINT64_C(5000000000)
-enum { SETTLE_S = 60 };
 
 static void draw_regions(struct sim_actor *actor, char out[CATALOG_REGIONS_SIZE]) {
     const uint32_t homes = actor->call.world->plan.region_count;
@@ -93,5 +92,5 @@ static bool follows_policy(struct sim_world *world) {
 
 void sim_read_policy_settle(struct sim_world *world) {
     if (!world->plan.read_regions) { return; }
-    (void)sim_world_within(world, SETTLE_S, follows_policy, "read replicas placed by policy");
+    (void)sim_await(world, follows_policy, "read replicas placed by policy");
 }

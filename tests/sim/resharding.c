@@ -10,7 +10,7 @@
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/world.h"
 
-enum { POLL_NS = 100000000, SIZE_MAX_MB = 1, SETTLE_S = 120 };
+enum { POLL_NS = 100000000, SIZE_MAX_MB = 1 };
 
 // The checkers track a limited number of shards.
 static bool may_split(const struct sim_world *world) {
@@ -119,10 +119,8 @@ static bool all_have_merged(struct sim_world *world) {
 }
 
 void sim_resharding_settle(struct sim_world *world) {
-    if (!sim_world_within(world, SETTLE_S, all_have_split, "oversized shards split")) { return; }
+    if (!sim_await(world, all_have_split, "oversized shards split")) { return; }
     world->scenarios.resharding.outlasts = false;
     inflate_sizes(world);
-    if (world->plan.cold_ms != 0) {
-        (void)sim_world_within(world, SETTLE_S, all_have_merged, "cold shards merged");
-    }
+    if (world->plan.cold_ms != 0) { (void)sim_await(world, all_have_merged, "cold shards merged"); }
 }

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 #define MS UINT64_C(1000000)
-enum { FIRST_ID = 1000, POLL_MS = 5, FINISH_S = 90, RESTORED = 'U' };
+enum { FIRST_ID = 1000, POLL_MS = 5, RESTORED = 'U' };
 
 struct slice sim_restored_key(const struct sim_world *world, uint32_t shard,
                               uint8_t out[SIM_KEY_SIZE]) {
@@ -125,7 +125,7 @@ static bool is_idle(struct sim_world *world) {
 }
 
 bool sim_restores_finish(struct sim_world *world) {
-    return is_idle(world) || sim_world_within(world, FINISH_S, is_idle, "restore finished");
+    return is_idle(world) || sim_await(world, is_idle, "restore finished");
 }
 
 static bool is_within_restore(const struct sim_restores *self, struct hlc_ts ts) {

@@ -15,7 +15,7 @@
 #define MS    UINT64_C(1000000)
 #define NAME  "swapped"
 #define TOPIC SLICE_LITERAL("jobs")
-enum { POLL_MS = 5, CATALOG_WAIT_MS = 5000, FINISH_S = 120, REFUSALS = 7, SHARDS = 2 };
+enum { POLL_MS = 5, CATALOG_WAIT_MS = 5000, REFUSALS = 7, SHARDS = 2 };
 enum { KEY_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 2, FILLED = 'f', WRITTEN = 'w' };
 
 static struct slice key_of(uint32_t keyspace, uint32_t shard, char letter, uint8_t out[KEY_SIZE]) {
@@ -381,7 +381,7 @@ static bool is_idle(struct sim_world *world) {
 
 void sim_swaps_settle(struct sim_world *world) {
     if (is_idle(world)) { return; }
-    (void)sim_world_within(world, FINISH_S, is_idle, "swap finished, and its keyspace writable");
+    (void)sim_await(world, is_idle, "swap finished, and its keyspace writable");
 }
 
 bool sim_swaps_are_placing(const struct sim_world *world) {

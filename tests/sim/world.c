@@ -2,8 +2,7 @@
 // A run has phases: the members bootstrap the catalogue, every node registers, a keyspace is made
 // by a real catalogue command; clients run alone, then with faults; everything heals, and what is
 // outstanding must end, every key must be readable and every shard writable, all replicas must
-// become equal; then the history is audited. Each wait is bounded in virtual time: to be late is to
-// have failed.
+// become equal; then the history is audited. Each wait fails when progress stops (liveness.h).
 #include "tests/sim/world.h"
 
 #include "dataplane/base/assert.h"
@@ -368,14 +367,6 @@ static void create_keyspace(struct sim_world *self, struct sim_call *call) {
     sim_call_begin(call, &self->nodes[self->plan.node_count - 1], 0);
 }
 
-bool sim_world_within(struct sim_world *self, uint64_t seconds,
-                      bool (*condition)(struct sim_world *self), const char *what) {
-    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, what, 0, 0, 0);
-    if (sim_world_until(self, seconds * SECOND, condition)) { return true; }
-    sim_fail(self, "within %" PRIu64 " s of virtual time: not %s", seconds, what);
-    return false;
-}
-
 static void bootstrap(struct sim_world *self) {
     struct sim_call *call = &self->setup;
     self->net.calm = true;
@@ -384,14 +375,14 @@ static void bootstrap(struct sim_world *self) {
     }
     for (uint32_t i = self->plan.member_count; i < self->plan.node_count; i++) {
         join(self, &self->nodes[i], call);
-        if (!sim_world_within(self, 20, calls_ended, "joined")) { break; }
+        if (!sim_await(self, calls_ended, "joined")) { break; }
     }
-    if (sim_world_within(self, 20, all_registered, "all registered")) {
+    if (sim_await(self, all_registered, "all registered")) {
         create_keyspace(self, call);
-        if (sim_world_within(self, 10, keyspace_made, "keyspace known everywhere")) {
-            (void)sim_world_within(self, 10, shards_led, "every shard led");
+        if (sim_await(self, keyspace_made, "keyspace known everywhere")) {
+            (void)sim_await(self, shards_led, "every shard led");
         }
-        (void)sim_world_within(self, 11, calls_ended, "call ended");
+        (void)sim_await(self, calls_ended, "call ended");
     }
     self->net.calm = false;
 }
@@ -557,16 +548,14 @@ static bool settle_majority(struct sim_world *self) {
         (void)sim_world_until(self, self->plan.degraded_ns, never);
     }
     self->actors_go_on = false;
-    if (self->plan.disasters &&
-        !sim_world_within(self, 40, sim_losses_are_recovered, "shards recovered")) {
+    if (self->plan.disasters && !sim_await(self, sim_losses_are_recovered, "shards recovered")) {
         return false;
     }
-    if (!sim_world_within(self, 15, clients_idle, "all calls ended")) { return false; }
+    if (!sim_await(self, clients_idle, "all calls ended")) { return false; }
     if (!sim_restores_finish(self)) { return false; }
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
-    uint64_t longest = self->plan.clock_hours ? 100 : 40;
-    return sim_world_within(self, longest, clients_idle, "a write and a read on every shard") &&
+    return sim_await(self, clients_idle, "a write and a read on every shard") &&
            sim_lasting_await_operations(self);
 }
 
@@ -579,18 +568,8 @@ static bool is_at_rest(struct sim_world *self) {
            sim_effects_are_resolved(self);
 }
 
-// Every shard may have to move. A move takes about ten round trips and up to two flushes, and two
-// run at a time.
 static bool await_rest(struct sim_world *self) {
-    const struct catalog *catalog = sim_newest_catalog(self);
-    const uint64_t shards = catalog != NULL ? catalog_shard_count(catalog) : 0;
-    const uint64_t moves_ns = shards * (10 * self->plan.far_ns_max + self->plan.flush_slow_ns);
-    const uint64_t seconds = 20 + moves_ns / SECOND, joined = sim_homes_joined_keys(self);
-    SIM_NOTE(self, NULL, SIM_TRACE_PHASE, "all replicas equal", 0, 0, 0);
-    if (sim_world_until(self, seconds * SECOND, is_at_rest)) { return true; }
-    // A home that lags is still writing, so it gets as long again.
-    const bool has_lagged = sim_homes_joined_keys(self) > joined;
-    return sim_world_within(self, has_lagged ? seconds : 0, is_at_rest, "all replicas equal");
+    return sim_await(self, is_at_rest, "all replicas equal");
 }
 
 // A move to a disk that is always slow rightly waits, unless the disk goes idle.
@@ -611,8 +590,7 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     replace_slow_disks(self);
-    if (self->plan.completes_upgrade &&
-        !sim_world_within(self, 40, sim_upgrade_is_complete, "upgraded")) {
+    if (self->plan.completes_upgrade && !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
         return;
     }
     start_newer_workloads(self);
@@ -622,9 +600,8 @@ static void settle(struct sim_world *self) {
         sim_homes_audit(self);
         if (!await_rest(self)) { return; }
     }
-    if (self->plan.grants &&
-        (!sim_world_within(self, 20, sim_grants_are_equal, "equal grants on all nodes") ||
-         !await_rest(self))) {
+    if (self->plan.grants && (!sim_await(self, sim_grants_are_equal, "equal grants on all nodes") ||
+                              !await_rest(self))) {
         return;
     }
     if (self->plan.streams) { sim_deliveries_finish(self); }

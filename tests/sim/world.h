@@ -26,6 +26,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/history.h"
 #include "tests/sim/homes.h"
+#include "tests/sim/liveness.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
@@ -66,6 +67,7 @@ struct sim_world {
     struct sim_upgrade upgrade;
     struct sim_checks checks;
     struct sim_waits waits;
+    struct sim_liveness liveness;
     struct sim_history history;
     struct sim_client clients[SIM_CLIENTS_MAX + 1];  // the last one does the final check
     struct sim_txn_load txns;
@@ -150,9 +152,6 @@ void sim_world_cancel(struct sim_world *self, struct sim_event *event);
 // Runs until the condition holds or the time is over; false when it is over or the world failed.
 bool sim_world_until(struct sim_world *self, uint64_t for_ns,
                      bool (*condition)(struct sim_world *self));
-// The same as a phase of the run, which fails if the time runs out.
-bool sim_world_within(struct sim_world *self, uint64_t seconds,
-                      bool (*condition)(struct sim_world *self), const char *what);
 // The first failure counts; the run ends after the present event.
 void sim_fail(struct sim_world *self, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+// The wait must outlast slow progress, and must fail on a stall even if that would end by itself.
+#include "tests/sim/liveness.h"
+
+#include "tests/sim/runner.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define SECOND UINT64_C(1000000000)
+enum { TICKS_PER_S = 100, DATA_SHARD = 16 };
+
+// One replica applies an entry at regular intervals, and the condition holds from `done_s` on.
+struct script {
+    struct shard_id shard;
+    enum log_entry_kind kind;
+    uint64_t every_s;
+    uint64_t done_s;
+    bool restarts;  // it applies the same two entries again and again
+};
+
+static struct script script;
+static struct sim_world world;
+
+static void on_tick(struct sim_world *self, struct sim_event *event) {
+    struct sim_shard_record *record = &self->checks.shards[0];
+    const uint64_t step = self->now_ns / SECOND / script.every_s;
+    record->count = record->last_change = step + 1;
+    record->entries[step].kind = script.kind;
+    record->walked[0] = (script.restarts ? step % 2 : step) + 1;
+    sim_world_put(self, event, self->now_ns + SECOND / TICKS_PER_S);
+}
+
+static bool is_done(struct sim_world *self) {
+    return self->now_ns >= script.done_s * SECOND;
+}
+
+// `failure` is NULL if the wait must succeed.
+static void expect(struct script wanted, const char *failure, uint64_t end_s) {
+    static struct log_entry entries[SIM_LIVELOCK_S + 1];
+    struct sim_event tick = {.fire = on_tick};
+    script = wanted;
+    memset(&world, 0, sizeof(world));
+    world.plan.node_count = world.checks.shard_count = 1;
+    world.checks.shards[0].id = script.shard;
+    world.checks.shards[0].entries = entries;
+    heap_init(&world.heap);
+    sim_trace_init(&world.trace, false);
+    sim_world_put(&world, &tick, 0);
+    assert_int_equal(sim_await(&world, is_done, "the script"), failure == NULL);
+    assert_true(failure == NULL ? !world.failed : strstr(world.failure, failure) != NULL);
+    assert_int_equal(world.now_ns / SECOND, end_s);
+    sim_world_cancel(&world, &tick);
+    heap_deinit(&world.heap);
+}
+
+static void test_slow_progress_passes(void **state) {
+    (void)state;
+    expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, SIM_STALL_S - 1, 100, false}, NULL,
+           100);
+}
+
+static void test_a_temporary_stall_fails(void **state) {
+    (void)state;
+    expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, SIM_STALL_S + 1, 100, false},
+           "no progress", SIM_STALL_S);
+}
+
+static void test_elections_and_reports_are_not_progress(void **state) {
+    (void)state;
+    expect((struct script){{DATA_SHARD}, LOG_ENTRY_EMPTY, 1, 100, false}, "no progress",
+           SIM_STALL_S);
+    expect((struct script){SHARD_CATALOG, LOG_ENTRY_COMMAND, 1, 100, false}, "no progress",
+           SIM_STALL_S);
+}
+
+static void test_repeated_work_is_not_progress(void **state) {
+    (void)state;
+    expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, 100, true}, "no progress",
+           SIM_STALL_S + 1);
+}
+
+static void test_endless_work_is_a_livelock(void **state) {
+    (void)state;
+    expect((struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, SIM_LIVELOCK_S + 1, false},
+           "livelock", SIM_LIVELOCK_S);
+}
+
+// Real nodes keep campaigning, but no message arrives in time.
+static void test_a_cluster_without_a_quorum_stalls(void **state) {
+    (void)state;
+    struct sim_plan plan;
+    struct sim_run_report report;
+    sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
+    sim_plan_ordinary(&plan);
+    plan.delay_ns_min = plan.delay_ns_max = SIM_LIVELOCK_S * SECOND;
+    sim_runner_run(&(struct sim_runner){.silent = true}, &plan, &report);
+    assert_false(report.passed);
+    assert_non_null(strstr(report.result.failure, "no progress"));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_slow_progress_passes),
+        cmocka_unit_test(test_a_temporary_stall_fails),
+        cmocka_unit_test(test_elections_and_reports_are_not_progress),
+        cmocka_unit_test(test_repeated_work_is_not_progress),
+        cmocka_unit_test(test_endless_work_is_a_livelock),
+        cmocka_unit_test(test_a_cluster_without_a_quorum_stalls),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
