@@ -444,6 +444,7 @@ lightcone_cc_test(
         ":fleet",
         "//controlplane/node:node_core",
         "//controlplane/catalog",
+        "//dataplane/hlc",
         "//dataplane/obs",
     ],
 )
@@ -612,6 +613,7 @@ lightcone_cc_test(
     ],
 ) for name in [
     "last_copy_test",
+    "restart_test",
     "survivors_test",
 ]]
 

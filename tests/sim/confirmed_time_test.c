@@ -3,6 +3,7 @@
 // wrong clocks.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/node_clock.h"
+#include "dataplane/hlc/hlc_time.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
 
@@ -259,9 +260,21 @@ static void test_a_voter_that_is_marked_dead_has_a_clock(void **state) {
     assert_true_time(1);
 }
 
+// Regression: after a step back, the time followed a fast monotonic clock through a long pause.
+static void test_unconfirmed_time_stays_near_a_steady_wall_clock(void **state) {
+    (void)state;
+    const uint64_t hour_us = UINT64_C(3600000000), start_us = 1000 * hour_us, step_us = 1000000;
+    struct hlc_time time;
+    hlc_time_init(&time, 0, start_us, start_us);
+    assert_true(hlc_time_read(&time, 0, start_us - step_us));
+    assert_false(hlc_time_read(&time, hour_us * 1090, start_us - step_us + hour_us));
+    assert_int_equal(time.time_us, start_us + hour_us);
+}
+
 int main(void) {
 #define CLOCK_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_unconfirmed_time_stays_near_a_steady_wall_clock),
         CLOCK_TEST(test_a_clock_that_is_ahead_at_boot_reaches_no_timestamp),
         CLOCK_TEST(test_the_confirmed_one_of_two_nodes_leads),
         CLOCK_TEST(test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted),

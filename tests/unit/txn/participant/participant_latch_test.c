@@ -196,6 +196,28 @@ static void test_latch_goes_with_the_leadership(void **state) {
     abort_it(&old);
 }
 
+// Regression: a prepare waited for an older transaction, because its retry looked younger.
+static void test_latch_of_a_retry_keeps_the_age_of_its_locks(void **state) {
+    (void)state;
+    const struct world_part old = part_of(30);
+    const struct world_part rival = part_of(40);
+    struct world_part retry = part_of(50);
+    retry.id = old.id;
+    struct world_call calls[3];
+    prepare(&calls[0], &old);
+    world_run(world, 20);
+    assert_int_equal(state_of(&calls[0]), COMMAND_TXN_PREPARED);
+    prepare(&calls[1], &retry);
+    prepare(&calls[2], &rival);
+    assert_int_equal(waiting(), 0);
+    world_run(world, 20);
+    assert_int_equal(state_of(&calls[2]), COMMAND_TXN_ABORTED);
+    abort_it(&old);
+    for (size_t i = 0; i < 3; i++) {
+        world_call_deinit(&calls[i]);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
@@ -206,6 +228,7 @@ int main(void) {
         TEST(test_latch_one_alone_waits_whatever_its_age),
         TEST(test_latch_one_alone_waits_at_another_node),
         TEST(test_latch_goes_with_the_leadership),
+        TEST(test_latch_of_a_retry_keeps_the_age_of_its_locks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
