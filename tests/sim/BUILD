@@ -385,12 +385,12 @@ lightcone_cc_test(
         ],
     )
     for name, args, shard_count, tags in [
-        ("regressions_test", "regressions $(location regressions.txt)", None, []),
-        ("current_seeds_test", "pairs 1..100", None, []),
-        ("seeds_test", "frozen $(location regressions.txt)", 9, ["full", "qualify"]),
-        ("more_seeds_test", "current 1001..1150", None, ["full"]),
+        ("fixed_seeds_test", "fixed 1..20", 2, []),
+        ("regressions_test", "regressions $(location regressions.txt)", None, ["ci"]),
+        ("current_seeds_test", "pairs 21..100", None, ["ci"]),
+        ("more_seeds_test", "fixed 1001..1150", None, ["full"]),
         ("fresh_seeds_test", "fresh 2001..2020", None, ["manual"]),
-        ("sanitized_seeds_test", "current 1..8 10 20 30 40", None, ["manual"]),
+        ("sanitized_seeds_test", "fixed 1..8 10 20 30 40", None, ["manual"]),
     ]
 ]
 
@@ -398,7 +398,7 @@ lightcone_cc_test(
     name = "mutants_test",
     size = "large",
     srcs = ["mutants_test.c"],
-    tags = ["sim"],
+    tags = ["ci", "sim"],
     deps = [":world"],
 )
 

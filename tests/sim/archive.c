@@ -281,11 +281,10 @@ static bool never(struct sim_world *world) {
     return false;
 }
 
-// Where clocks were hours ahead, the versions are as far in the future.
 void sim_archive_finish(struct sim_archive *self) {
     struct sim_world *world = self->world;
     if (self->store == NULL) { return; }
-    const bool collects = world->past.has_retention && !world->plan.clock_hours;
+    const bool collects = world->past.has_retention;
     for (uint64_t ms = 0; collects && !world->failed && !is_clean(self); ms += 1000) {
         if (ms == SILENCE_MS) {
             sim_fail(world, "silent shards keep versions that no read can show");

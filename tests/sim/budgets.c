@@ -33,7 +33,6 @@ void sim_budgets_configure(struct sim_node *node, struct node_core_config *confi
     struct sim_budgets *self = &node->budgets;
     struct prng prng;
     *self = (struct sim_budgets){0};
-    if (plan->id < SIM_PLAN_V12) { return; }
     prng_init(&prng, hash64(slice_from_string("budgets"), plan->seed));
     self->sync_ns_per_byte = draw(&prng, 8);
     if (prng_chance(&prng, 1, 2)) { return; }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // budgets.h - gives nodes budgets small enough to be reached, and checks that they hold.
-// Invariants: plans before v12 keep the default budgets, and syncs whose time ignores their size.
 // Ownership:  embedded in the node.
 // Thread:     one.
 // See:        docs/internals/protocols/admission.md

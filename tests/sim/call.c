@@ -95,10 +95,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     self->call.key_high = buf_slice(&self->key_high);
     self->call.payload = buf_slice(&self->payload);
     sim_writers_begin(self);
-    // Without splits, older plans send the expiry workload's cross-shard calls to one shard.
-    const bool may_span = world->plan.id >= SIM_PLAN_V12_STRICT ||
-                          world->plan.split_every_ns != 0 || shard_key_is_in_home(self->call.key);
-    if (may_span && self->key_high.size == 0) { span_keys(&self->call); }
+    if (self->key_high.size == 0) { span_keys(&self->call); }
     self->call.deadline_ns = sim_node_mono_ns(node) + self->budget_ns;
     self->call.done = on_done;
     if (is_strict(self)) {

@@ -11,63 +11,14 @@
 struct convergence {
     struct sim_checks *checks;
     const struct catalog *catalog;  // the newest
-    // Where the catalogue cannot be told (find_unreported): what the leader goes by instead.
-    const struct raft_membership *unreported[SIM_CHECK_SHARDS_MAX];
     uint64_t applied[SIM_CHECK_SHARDS_MAX];
     uint32_t replicas[SIM_CHECK_SHARDS_MAX];
     bool equal;
 };
 
-static const struct replica *leader_of(const struct sim_checks *self, struct shard_id shard,
-                                       struct sim_node **out_node) {
-    for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
-        struct sim_node *node = &self->world->nodes[i];
-        if (!node->up) { continue; }
-        const struct replica *replica = replica_table_find(node_core_table(node->core), shard);
-        if (replica == NULL || !replica_is_leader(replica)) { continue; }
-        *out_node = node;
-        return replica;
-    }
-    return NULL;
-}
-
-// LIMIT: a node whose clock was hours ahead for a moment is refused as a gateway (CLOCK_AHEAD), and
-// with it the reports of the shards that it leads, until the time has come. Their leader's members
-// are then held against the replicas, in the place of the catalogue's.
-static void find_unreported(struct convergence *self) {
-    struct sim_node *told = NULL;
-    if (!self->checks->world->plan.clock_hours) { return; }
-    if (leader_of(self->checks, SHARD_CATALOG, &told) == NULL) { return; }
-    for (uint32_t i = 0; i < self->checks->shard_count; i++) {
-        struct sim_node *tells = NULL;
-        const struct replica *leader = leader_of(self->checks, self->checks->shards[i].id, &tells);
-        if (leader == NULL || tells == told) { continue; }
-        struct hlc_clock clock = *node_core_hlc(told->core);
-        enum status st =
-            hlc_observe(&clock, node_core_hlc(tells->core)->last, sim_node_wall_us(told));
-        if (st == STATUS_CLOCK_AHEAD) { self->unreported[i] = replica_members(leader); }
-    }
-}
-
 static void convergence_init(struct convergence *self, struct sim_checks *checks) {
     *self = (struct convergence){
         .checks = checks, .catalog = sim_newest_catalog(checks->world), .equal = true};
-    find_unreported(self);
-}
-
-// Before CLUSTER_VERSION_ORPHANS, a replica stays if its addition was rolled back.
-static bool is_left_over(const struct convergence *self, const struct replica *replica,
-                         const struct replica_frontiers *f) {
-    const struct shard_descriptor *at = catalog_shard(self->catalog, replica_shard(replica));
-    const struct sim_shard_record *record = sim_checks_record(self->checks, replica_shard(replica));
-    const struct raft_membership *members = self->unreported[record - self->checks->shards];
-    if (members != NULL) {
-        const struct raft_member *member = raft_membership_find(members, self->checks->node->id);
-        return member == NULL || member->incarnation != f->incarnation;
-    }
-    return self->checks->world->plan.id < SIM_PLAN_V12 && at != NULL &&
-           f->incarnation > at->config_epoch &&
-           !shard_descriptor_has_node(at, self->checks->node->id);
 }
 
 bool sim_checks_is_renewal(const struct sim_shard_record *record, const struct log_entry *entry) {
@@ -102,7 +53,6 @@ static void compare_applied(void *ctx, struct replica *replica) {
     struct sim_shard_record *record = sim_checks_record(self->checks, replica_shard(replica));
     struct replica_frontiers f;
     replica_frontiers(replica, &f);
-    if (is_left_over(self, replica, &f)) { return; }
     uint64_t *applied = &self->applied[record - self->checks->shards];
     uint32_t before = self->replicas[record - self->checks->shards]++;
     // The first may be one that holds nothing yet: it has nothing in common with the others.
@@ -132,12 +82,6 @@ bool sim_checks_match_catalog(const struct sim_checks *self, const struct catalo
 // Each shard is where the newest catalogue places it, and nowhere else; nothing is on its way.
 static bool all_placed(const struct convergence *self) {
     for (uint32_t i = 0; i < self->checks->shard_count; i++) {
-        const struct raft_membership *members = self->unreported[i];
-        if (members != NULL) {
-            bool done = members->count == self->replicas[i] && !raft_membership_is_joint(members);
-            if (!done) { return false; }
-            continue;
-        }
         const struct shard_descriptor *at =
             catalog_shard(self->catalog, self->checks->shards[i].id);
         if (self->replicas[i] == 0 &&
@@ -191,11 +135,6 @@ static void look_at_digest(void *ctx, struct replica *replica) {
     struct sim_checks *self = ctx;
     struct sim_shard_record *record = sim_checks_record(self, replica_shard(replica));
     if (shard_id_equal(record->id, SHARD_CATALOG)) { return; }
-    struct replica_frontiers f;
-    replica_frontiers(replica, &f);
-    struct convergence at_end;
-    convergence_init(&at_end, self);
-    if (is_left_over(&at_end, replica, &f)) { return; }
     check_digest(self, replica, &record->last_digest);
 }
 
@@ -207,8 +146,6 @@ void sim_checks_equality(struct sim_checks *self) {
 }
 
 struct sim_node *sim_checks_holder(struct sim_checks *self, struct shard_id shard) {
-    struct convergence at_end;
-    convergence_init(&at_end, self);
     struct sim_node *holder = NULL;
     for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
         self->node = &self->world->nodes[i];
@@ -217,7 +154,6 @@ struct sim_node *sim_checks_holder(struct sim_checks *self, struct shard_id shar
         if (replica == NULL) { continue; }
         struct replica_frontiers f;
         replica_frontiers(replica, &f);
-        if (is_left_over(&at_end, replica, &f)) { continue; }
         // The driver may have just added a replica, which holds nothing yet.
         if (f.applied > 0) { return self->node; }
         holder = self->node;

@@ -82,15 +82,12 @@ static void encode_read(struct sim_client *self, const struct sim_op *op, struct
 static void encode_scan(struct sim_client *self, const struct sim_op *op, struct sim_call *call) {
     uint8_t start[SIM_KEY_SIZE];
     uint8_t end[SIM_KEY_SIZE];
-    struct command_scan scan = {.snapshot = {.consistency = COMMAND_STRONG},
-                                .start = sim_shard_start(self->world, op->shard, start),
-                                .end = sim_shard_start(self->world, op->shard + 1, end),
-                                .row_limit = (uint32_t)prng_between(&self->prng, 1, 8),
-                                .reverse = self->reverse};
-    // The keys of clients_past.h lie behind these.
-    if (self->world->plan.retention_ms != 0 || self->world->plan.narrow_ranges) {
-        scan.end = key_of(self->world, op->shard, self->world->plan.keys_per_shard, end);
-    }
+    struct command_scan scan = {
+        .snapshot = {.consistency = COMMAND_STRONG},
+        .start = sim_shard_start(self->world, op->shard, start),
+        .end = key_of(self->world, op->shard, self->world->plan.keys_per_shard, end),
+        .row_limit = (uint32_t)prng_between(&self->prng, 1, 8),
+        .reverse = self->reverse};
     struct codec_writer w;
     codec_writer_init(&w, &call->payload);
     command_scan_encode(&w, &scan);
@@ -127,9 +124,7 @@ static struct command_condition draw_condition(struct sim_client *self, const st
 // The checkers of the other workloads must know every delete of their keys.
 static struct slice range_end(const struct sim_world *world, uint32_t shard,
                               uint8_t out[SIM_KEY_SIZE]) {
-    if (world->plan.narrow_ranges) { return sim_load_key(world, shard, '@', 0, out); }
-    return world->plan.expiry ? sim_load_key(world, shard, 'X', 0, out)
-                              : sim_shard_start(world, shard + 1, out);
+    return sim_load_key(world, shard, '@', 0, out);
 }
 
 static void encode_commit(struct sim_client *self, const struct sim_op *op, struct txn_id id,
@@ -357,7 +352,7 @@ static struct sim_node *draw_gateway(struct sim_client *self) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[(first + i) % world->plan.node_count];
         // A few draws of a decommissioned node would use up the time of the final check.
-        if (self->final && world->plan.avoids_outcasts && sim_losses_is_outcast(node)) { continue; }
+        if (self->final && sim_losses_is_outcast(node)) { continue; }
         if (!sim_node_is_paused(node) && serves(self, node)) { return node; }
     }
     return NULL;
@@ -369,7 +364,7 @@ static void prepare(struct sim_client *self, struct sim_call *call, const struct
     enum status st = buf_append(&call->key, sim_key(self->world, op->items[0].key, space));
     ASSERT(st == STATUS_OK);
     buf_reset(&call->payload);
-    call->budget_ns = sim_plan_final_budget_ns(&self->world->plan);
+    call->budget_ns = SIM_FINAL_BUDGET_NS;
     if (!self->final) {
         uint64_t most = self->world->plan.deadline_ns_max;
         call->budget_ns = prng_between(&self->prng, most / 8, most);
@@ -471,15 +466,9 @@ static void all_keys(const struct sim_client *self, struct sim_op *op) {
     }
 }
 
-// A scan or a range would meet the keys of other loads.
-static bool may_use_ranges(const struct sim_plan *plan) {
-    if (plan->narrow_ranges) { return true; }
-    return plan->txn_client_count == 0 && !plan->ids && !plan->counts && !plan->effects;
-}
-
 static void draw_read(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_READ;
-    self->scanning = prng_chance(&self->prng, 1, 4) && may_use_ranges(&self->world->plan);
+    self->scanning = prng_chance(&self->prng, 1, 4);
     self->reverse = prng_chance(&self->prng, 1, 2);
     if (!self->scanning) {
         draw_keys(self, op, 3);
@@ -490,7 +479,7 @@ static void draw_read(struct sim_client *self, struct sim_op *op) {
 
 static void draw_commit(struct sim_client *self, struct sim_op *op) {
     op->kind = SIM_OP_COMMIT;
-    self->range = prng_chance(&self->prng, 1, 40) && may_use_ranges(&self->world->plan);
+    self->range = prng_chance(&self->prng, 1, 40);
     if (self->range) {
         all_keys(self, op);
         return;
@@ -564,15 +553,13 @@ static void random_step(struct sim_client *self) {
 // others have caught up (docs/internals/protocols/clocks.md): then another one must do. And a
 // node whose disk hung leads nothing until it has done well for a while. And a gateway may still be
 // full (these have 64 places) of calls whose clients are gone, until their leader knows that it is
-// none (v5 seed 104732): it says that the call did not happen, and every client comes again then. A
-// clock that strobed goes on by its monotonic one until a majority agrees, and may be ahead by then
-// (v5 seed 6675).
+// none: it says that the call did not happen, and every client comes again then. A clock that
+// strobed goes on by its monotonic one until a majority agrees, and may be ahead by then.
 static bool final_retry(struct sim_client *self) {
     if (self->found_full && sim_full_disk_is_recent(self->world)) { return true; }
     if (sim_wall_clocks_trust(self->world)) { return true; }
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
-    bool again = self->world->plan.clock_hours || hangs || self->turned_away ||
-                 sim_losses_has_outcast(self->world) ||
+    bool again = hangs || self->turned_away || sim_losses_has_outcast(self->world) ||
                  sim_faults_is_throttling(&self->world->faults);
     return again && self->final_tries++ < FINAL_TRIES_MAX;
 }

@@ -32,9 +32,7 @@ static struct command_act act_on(const struct sim_world *world, const struct sim
 
 // Before an upgrade, answers name no delivery, so a duplicate may count.
 static bool may_be_dead(const struct sim_world *world, const struct sim_mail *mail) {
-    return mail->refusals > 0 ||
-           (world->plan.newest_version >= CLUSTER_VERSION_RETRIES &&
-            (mail->deliveries >= DELIVERIES_MAX || world->plan.old_version != 0));
+    return mail->refusals > 0 || mail->deliveries >= DELIVERIES_MAX || world->plan.old_version != 0;
 }
 
 // --- Producers and the keeper ---
@@ -208,7 +206,7 @@ static void told_worker(struct sim_actor *actor, const struct router_result *res
 // Returns whether the acknowledgment waits for the worker. Otherwise the two may race.
 static bool offer_to_worker(struct sim_world *world, const struct sim_copy *copy) {
     struct sim_deliveries *load = &world->deliveries;
-    if (world->plan.id < SIM_PLAN_V13 || world->clients_stop || load->accepted.mail != NULL ||
+    if (world->clients_stop || load->accepted.mail != NULL ||
         !prng_chance(&load->worker.prng, copy->tries > 1 ? 3 : 1, 4)) {
         return false;
     }
@@ -258,12 +256,11 @@ static void on_copy(struct sim_world *world, struct sim_event *event) {
     if (act.kind == COMMAND_WORKING) { travel(world, copy); }
     if (act.kind == COMMAND_DONE && offer_to_worker(world, copy)) { return; }
     if (!sim_stream_is_open(&consumer->stream)) { return; }
-    const bool retries = world->plan.newest_version >= CLUSTER_VERSION_RETRIES;
-    if (retries && act.kind == COMMAND_LATER && prng_chance(&consumer->stream.prng, 1, 3)) {
+    if (act.kind == COMMAND_LATER && prng_chance(&consumer->stream.prng, 1, 3)) {
         act.kind = COMMAND_UNSTARTED;
     }
     subscription_answer(consumer->subscription, &act);
-    if (retries && prng_chance(&consumer->stream.prng, 1, 4)) {
+    if (prng_chance(&consumer->stream.prng, 1, 4)) {
         subscription_answer(consumer->subscription, &act);
     }
     sim_node_touch(consumer->stream.node);
@@ -401,8 +398,7 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
     // The plan's deadline may be shorter than a strict read over a detour.
-    load->keeper.budget_ns =
-        max_u64(sim_plan_final_budget_ns(&world->plan), world->plan.deadline_ns_max);
+    load->keeper.budget_ns = max_u64(SIM_FINAL_BUDGET_NS, world->plan.deadline_ns_max);
     if (!load->keeper.call.active) { sim_actor_start(&load->keeper); }
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;

@@ -141,7 +141,7 @@ static void add_condition(struct sim_expiry_client *self, const struct expiry_ro
     if (it.test == EXPIRY_VERSION) { it.operand = row->ts; }
     if (it.test == EXPIRY_AT_MOST) { it.operand = self->read->at; }
     struct prng *prng = &self->actor.prng;
-    if (world_of(self)->plan.id >= SIM_PLAN_V11_COUNTERS && prng_chance(prng, 1, 4)) {
+    if (prng_chance(prng, 1, 4)) {
         it.test = EXPIRY_BEFORE;
         it.operand = world_of(self)->expiry.latest.v + prng_below(prng, span_of(draw_ms(prng)));
     }
@@ -319,8 +319,7 @@ static void told_commit(struct sim_expiry_client *self, const struct router_resu
     } else if (st != STATUS_UNKNOWN_OUTCOME && !self->repeats) {
         self->call->told = EXPIRY_REFUSED;
     }
-    self->repeats = st == STATUS_UNKNOWN_OUTCOME && sim_plan_retries(&world->plan) &&
-                    prng_chance(&self->actor.prng, 1, 2);
+    self->repeats = st == STATUS_UNKNOWN_OUTCOME && prng_chance(&self->actor.prng, 1, 2);
     if (st != STATUS_OK || self->call->writes[0].ttl == 0) { return; }
     for (const struct sim_node *node = world->nodes; node < world->nodes + world->plan.node_count;
          node++) {

@@ -327,9 +327,7 @@ static void told(struct sim_actor *actor, const struct router_result *result) {
     actor->rest_ns = 0;
     if (actor->call.call.kind == COMMAND_COMMIT) {
         if (result != NULL) { take_outcome(client, result); }
-        if (sim_plan_retries(&world->plan) && prng_chance(&actor->prng, 1, ok ? 8 : 2)) {
-            client->next = SIM_HOME_RETRIES;
-        }
+        if (prng_chance(&actor->prng, 1, ok ? 8 : 2)) { client->next = SIM_HOME_RETRIES; }
         // Spreads the transactions over the time with faults.
         if (!actor->outlasts) {
             actor->rest_ns = prng_below(&actor->prng, world->plan.fault_ns / 20);

@@ -72,7 +72,7 @@ static bool ask(struct sim_actor *actor) {
     const uint16_t key = number / MERGE_HISTORY_OPS_MAX;
     struct merge_history *history = &self->keys[key];
     client->op = &history->ops[history->count++];
-    const bool increments = world->plan.id >= SIM_PLAN_V11_COUNTERS && key % 2 == 0;
+    const bool increments = key % 2 == 0;
     *client->op = increments ? draw_increment(&actor->prng, history->count == 1)
                              : draw(&actor->prng, (enum scenario)(key % SCENARIO_COUNT));
     client->op->begin_ns = world->now_ns;

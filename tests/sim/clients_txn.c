@@ -50,7 +50,7 @@ static struct sim_node *draw_gateway(struct sim_txn_client *self) {
 
 static uint64_t draw_budget(struct sim_txn_client *self) {
     const struct sim_plan *plan = &self->world->plan;
-    if (self->final) { return sim_plan_final_budget_ns(plan); }
+    if (self->final) { return SIM_FINAL_BUDGET_NS; }
     return prng_between(&self->prng, plan->deadline_ns_max / 8, plan->deadline_ns_max);
 }
 
@@ -365,8 +365,7 @@ static void read_failed(struct sim_txn_client *self, const struct router_result 
     bool hangs = (self->world->plan.faults >> SIM_FAULT_DISK_STALL & 1) != 0;
     bool full = result != NULL &&
                 (result->status == STATUS_OVERLOADED || result->status == STATUS_CLOCK_AHEAD);
-    bool again = self->world->plan.clock_hours || hangs || full ||
-                 sim_faults_is_throttling(&self->world->faults);
+    bool again = hangs || full || sim_faults_is_throttling(&self->world->faults);
     // Peers ignore a decommissioned node. A real one exits, but here it runs until this client is
     // done, and it may have been decommissioned during the read.
     const struct sim_node *gateway = self->calls[0].call.node;
@@ -615,18 +614,15 @@ void sim_txn_read_through(struct sim_txn_load *self, struct sim_node *gateway) {
 }
 
 // Lists of every generation, as many at a time as fit; their number.
-// LIMIT: where clocks were hours ahead, one at a time: what spans shards may be refused until the
-// walls have caught up (CLOCK_AHEAD), since a snapshot above one leader's clock leads its wall.
 static uint32_t final_lists(struct sim_txn_client *self) {
     const struct sim_txn_load *load = load_of(self);
-    uint32_t most = self->world->plan.clock_hours ? 1 : SIM_TXN_KEYS_MAX;
     uint32_t lists = 0;
     self->kind = SIM_TXN_LISTS;
     self->wild = false;
     self->item_count = 0;
     for (uint32_t slot = 0; slot < SIM_TXN_SLOTS; slot++) {
         for (uint32_t g = 0; g <= load->generations[slot]; g++, lists++) {
-            if (lists < self->final_at || self->item_count == most) { continue; }
+            if (lists < self->final_at || self->item_count == SIM_TXN_KEYS_MAX) { continue; }
             self->items[self->item_count++] =
                 (struct sim_txn_item){.key = g * SIM_TXN_SLOTS + slot};
         }
@@ -655,8 +651,7 @@ static void final_step(struct sim_txn_client *self, struct sim_node *gateway) {
     uint32_t before = final_lists(self);
     if (self->final_at >= before) {
         before += final_range(self, self->final_at - before);
-        uint32_t accounts = self->world->plan.clock_hours ? 0 : SIM_TXN_ACCOUNTS;
-        if (self->final_at >= before + accounts) { return; }
+        if (self->final_at >= before + SIM_TXN_ACCOUNTS) { return; }
         if (self->final_at >= before) { all_accounts(self); }
     }
     self->snapshot = (struct command_snapshot){.consistency = COMMAND_STRONG};

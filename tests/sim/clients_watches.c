@@ -53,7 +53,7 @@ static void begin_anew(struct sim_watcher *self) {
 // than the clients write, so the pool grows once they stop.
 static void resize_pools(const struct sim_stream *stream) {
     const struct sim_plan *plan = &stream->world->plan;
-    if (plan->id < SIM_PLAN_V12 || plan->seed % 4 != 1) { return; }
+    if (plan->seed % 4 != 1) { return; }
     struct watches *table = node_core_watches(stream->node->core);
     table->prefetched.capacity =
         stream->world->clients_stop ? UINT32_MAX : UINT64_C(1) << (hash64_u64(plan->seed) % 10);
@@ -228,8 +228,8 @@ static bool have_all(struct sim_world *world) {
 
 void sim_watches_finish(struct sim_world *world) {
     judge(world);
-    // Idle shards have to close more than their last entries allow. Clocks hours ahead stand still.
-    for (uint32_t i = 0; i < world->plan.node_count && !world->plan.clock_hours; i++) {
+    // Idle shards have to close more than their last entries allow.
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
         const struct hlc_ts wall = hlc_from_wall(node_core_wall_us(world->nodes[i].core));
         world->watches.goal = hlc_larger(world->watches.goal, hlc_add_us(wall, IDLE_US));
     }

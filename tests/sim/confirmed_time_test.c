@@ -117,7 +117,7 @@ static void test_two_clocks_in_doubt_refuse_commits_until_one_is_trusted(void **
     assert_true_time(1);
 }
 
-// Regression (v11-shard-merges seed 1612): the node in doubt left 16 elections to a voter that
+// Regression: the node in doubt left 16 elections to a voter that
 // could not win them.
 static void test_a_node_in_doubt_campaigns_if_its_log_is_needed(void **state) {
     (void)state;

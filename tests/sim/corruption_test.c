@@ -81,7 +81,7 @@ static void corrupt_last_entry(struct node_core_config *config) {
     corrupt(config->self.id.v, bounds.last_index);
 }
 
-// Regression: opening a replica read its last entry again, and gave up (v12 seed 703636).
+// Regression: opening a replica read its last entry again, and gave up.
 static void test_a_replica_opens_if_an_entry_goes_bad_after_recovery(void **state) {
     (void)state;
     create(1);

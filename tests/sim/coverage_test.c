@@ -63,10 +63,11 @@ static void test_coverage_counts_only_what_happened(void **state) {
     (void)state;
     struct sim_plan plan;
     struct sim_run_report report;
-    sim_plan_draw(&plan, SIM_PLAN_V6_SPLITS, 1, 0);
+    sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
     plan.faults = UINT64_C(1) << SIM_FAULT_PAUSE | UINT64_C(1) << SIM_FAULT_WIPE;
     plan.member_count = plan.node_count;  // founders are not wiped without the driver
-    plan.rotates_faults = true;
+    plan.operates = plan.disasters = plan.read_regions = plan.store_rebuilds = false;
+    plan.request_cost_ns = plan.merge_every_ns = plan.size_shift = plan.cold_ms = 0;
     plan.fault_ns = 4 * plan.fault_every_ns;
     plan.split_every_ns = UINT64_MAX / 2;
     sim_runner_run(&(struct sim_runner){0}, &plan, &report);

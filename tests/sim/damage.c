@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The budget is in quorums.c. Plans before v12 go by the catalog alone, and so allow no loss while
-// any shard moves.
+// The budget is in quorums.c.
 #include "tests/sim/damage.h"
 
 #include "dataplane/base/assert.h"
@@ -53,36 +52,11 @@ void sim_damage_update(struct sim_world *world, const struct catalog *catalog) {
     }
 }
 
-// Counting this node as lost, does a majority of the voters stay?
-static bool shard_spares(const struct sim_world *world, const struct shard_descriptor *at,
-                         const struct sim_node *node) {
-    uint32_t voters = 0;
-    uint32_t lost = 0;
-    for (uint32_t i = 0; i < at->replica_count; i++) {
-        if (at->replicas[i].role != SHARD_VOTER) { continue; }
-        const struct sim_node *there = sim_world_node(world, at->replicas[i].node);
-        voters++;
-        lost += there == NULL || there->damaged || there == node;
-    }
-    // The driver may hand a shard of one voter to its learner, which must not be lost just then.
-    return lost <= (voters - 1) / 2 && (voters > 1 || !world->plan.operates);
-}
-
 bool sim_damage_allowed(struct sim_world *world, struct sim_node *node) {
     const struct catalog *catalog = sim_newest_catalog(world);
-    if (catalog == NULL || node->id.v == 0 || sim_homes_are_placing(world)) { return false; }
+    if (catalog == NULL || node->id.v == 0) { return false; }
     sim_damage_update(world, catalog);
-    if (world->plan.id >= SIM_PLAN_V12) {
-        return sim_quorums_survive(world, catalog, 1U << node->position);
-    }
-    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
-        const struct shard_descriptor *at = catalog_shard_at(catalog, i);
-        if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
-        if (shard_descriptor_has_node(at, node->id) && !shard_spares(world, at, node)) {
-            return false;
-        }
-    }
-    return true;
+    return sim_quorums_survive(world, catalog, 1U << node->position);
 }
 
 void sim_damage_note(struct sim_world *world, struct sim_node *node) {
@@ -184,7 +158,7 @@ static void rot(struct sim_node *node, struct prng *prng) {
     bool unreadable = prng_chance(prng, 1, 3) && is_inside(cursor, position);
     struct slice key = key_at(cursor, position);
     enum status st = STATUS_OK;
-    // For frozen plans and the RocksDB log, which holds its metadata only once; see sectors.c.
+    // For the RocksDB log, which holds its metadata only once; see sectors.c.
     if (key.size != ENTRY_KEY_SIZE ||
         (node->segments != NULL && engine_cursor_value(cursor).size == 0)) {
         engine_cursor_destroy(cursor);

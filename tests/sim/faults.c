@@ -279,11 +279,8 @@ static void clock_jump(struct sim_faults *self) {
         break_clock(self, node);
         return;
     }
-    // Beyond the lead that nodes refuse (1 s, less the ceiling's 400 ms) only in worlds of hours.
+    // Below the lead that nodes refuse (1 s, less the ceiling's 400 ms).
     uint64_t most_us = prng_between(&self->prng, 1000, 400000);
-    if (self->world->plan.clock_hours && prng_chance(&self->prng, 1, 3)) {
-        most_us = UINT64_C(5) * 3600 * 1000000;
-    }
     node->wall_offset_us = (int64_t)prng_between(&self->prng, 0, 2 * most_us) - (int64_t)most_us;
     self->world->seen.faults[SIM_FAULT_CLOCK_JUMP] = true;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "clock_jump", node->wall_offset_us, 0, 0);
@@ -315,7 +312,7 @@ static void strobe(struct sim_faults *self) {
 static void break_disk(struct sim_faults *self, enum sim_disk_trouble trouble) {
     struct sim_node *node = &self->world->nodes[draw_node(self)];
     uint64_t down = draw_duration(self);
-    if (trouble == SIM_DISK_FULL && self->world->plan.id >= SIM_PLAN_V12) {
+    if (trouble == SIM_DISK_FULL) {
         sim_full_disk_begin(node, down, &self->prng);
         return;
     }
@@ -323,12 +320,6 @@ static void break_disk(struct sim_faults *self, enum sim_disk_trouble trouble) {
     node->trouble = trouble;
     node->trouble_down_ns = down;
     SIM_NOTE(self->world, node, SIM_TRACE_FAULT, "disk", (uint64_t)trouble, 0, 0);
-    // Or the other store has no room: the node stops itself over its next apply.
-    if (trouble == SIM_DISK_FULL && (down & 1) != 0) {
-        node->trouble = SIM_DISK_WELL;
-        node->data_full = true;
-        sim_engine_set_full(node->data_engine, true);
-    }
 }
 
 static void stall_disk(struct sim_faults *self) {
@@ -382,11 +373,10 @@ static void slow_disk(struct sim_faults *self) {
 
 static void transfer(struct sim_faults *self) {
     struct sim_world *world = self->world;
-    struct sim_node *node = &world->nodes[some_leader(self)];
     struct node_id target = world->nodes[draw_node(self)].id;
     const struct sim_shard_record *shard =
         &world->checks.shards[prng_below(&self->prng, world->checks.shard_count)];
-    if (world->plan.rotates_faults) { node = &world->nodes[leader_of(self, shard)]; }
+    struct sim_node *node = &world->nodes[leader_of(self, shard)];
     if (!node->up || sim_node_is_paused(node)) { return; }
     struct replica *replica = replica_table_find(node_core_table(node->core), shard->id);
     if (replica == NULL) { return; }
@@ -521,8 +511,7 @@ static uint64_t kinds_due(struct sim_faults *self) {
     for (uint32_t i = 0; i < SIM_FAULT_COUNT; i++) {
         if ((plan->faults >> i & 1) == 0 || is_standing((enum sim_fault)i)) { continue; }
         // A kind that has had no effect yet gets more turns.
-        const uint64_t turns = self->counts[i] / (self->world->seen.faults[i] ? 1 : 3);
-        const uint64_t count = plan->rotates_faults ? turns : 0;
+        const uint64_t count = self->counts[i] / (self->world->seen.faults[i] ? 1 : 3);
         if (count < fewest) {
             fewest = count;
             due = 0;
@@ -579,8 +568,6 @@ static void heal_node(struct sim_node *node) {
     node->slow_disk_until_ns = 0;
     node->trouble = SIM_DISK_WELL;
     node->stall_ns = 0;
-    if (node->data_full) { sim_engine_set_full(node->data_engine, false); }
-    node->data_full = false;
     if (sim_full_disk_level(node) != SIM_FULL_NOT) {
         node->full_disk.until_ns = node->world->now_ns;
     }

@@ -42,7 +42,7 @@ bool sim_full_disk_is_recent(const struct sim_world *world) {
 void sim_full_disk_turn(struct sim_node *node) {
     struct sim_world *world = node->world;
     const enum sim_fullness level = sim_full_disk_level(node);
-    if (world->plan.id < SIM_PLAN_V12 || world->now_ns < node->full_disk.report_ns) { return; }
+    if (world->now_ns < node->full_disk.report_ns) { return; }
     world->seen.faults[SIM_FAULT_FULL_DISK] |= level != SIM_FULL_NOT;
     if (!world->seen.faults[SIM_FAULT_FULL_DISK]) { return; }
     node->full_disk.report_ns = world->now_ns + REPORT_NS;

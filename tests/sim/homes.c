@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides how the homes change, and reads each outcome from the catalog. Plans before v12 send a
-// bare SET_HOMES. Later ones run the product's phases in home_operator.c.
+// Decides how the homes change, and reads each outcome from the catalog. home_operator.c runs
+// the product's phases.
 #include "tests/sim/homes.h"
 
 #include "controlplane/catalog/catalog_homes.h"
@@ -55,15 +55,10 @@ uint32_t sim_shard_keyspace(const struct shard_descriptor *shard) {
     return start.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(start) : 0;
 }
 
-bool sim_homes_are_placing(const struct sim_world *world) {
-    return world->plan.id < SIM_PLAN_V12 && world->plan.region_count > 0 &&
-           (world->homes.numbers == 0 || world->homes.call.active);
-}
-
 uint32_t sim_homes_irreplaceable(const struct sim_world *world, const struct catalog *catalog,
                                  const struct shard_descriptor *shard) {
     const uint32_t region = sim_homes_region(catalog, sim_shard_keyspace(shard));
-    if (world->plan.id < SIM_PLAN_V12 || region == SIM_REGIONS_MAX) { return 0; }
+    if (region == SIM_REGIONS_MAX) { return 0; }
     uint32_t machines = 0;
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         machines += world->plan.regions[i] == region;
@@ -138,32 +133,15 @@ static void write_creation(struct sim_world *world, const struct catalog *catalo
     command.split_count = prng_chance(&world->homes.prng, 2, 3);
     command.shard_count = command.split_count + 1;
     list_regions(&world->plan, UINT32_MAX, command.homes);
-    if (world->plan.id >= SIM_PLAN_V12) {
-        command.unfit_count = list_lost(world, catalog, command.unfit);
-    }
+    command.unfit_count = list_lost(world, catalog, command.unfit);
     catalog_create_keyspace_encode(w, &command);
-}
-
-// Before CLUSTER_VERSION_HOME_QUORUM, a new home could get most of its voters on lost nodes.
-static uint32_t overcounted_regions(const struct catalog *catalog) {
-    uint32_t counts[SIM_REGIONS_MAX] = {0};
-    uint32_t regions = 0;
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct catalog_node *node = catalog_node_at(catalog, i);
-        const uint32_t region = (uint32_t)(node->region[1] - '0');
-        if (node->state == CATALOG_NODE_DECOMMISSIONED || region >= SIM_REGIONS_MAX) { continue; }
-        if (++counts[region] == 3) { regions |= 1U << region; }
-    }
-    return regions;
 }
 
 // Toggles a region at random, and drops those whose home has lost a shard.
 static uint32_t wanted_regions(struct sim_world *world, const struct catalog *catalog,
                                uint32_t regions) {
     struct sim_homes *self = &world->homes;
-    const uint32_t barred =
-        world->plan.id >= SIM_PLAN_V12 ? 0 : ~regions & overcounted_regions(catalog);
-    const uint32_t missing = ~regions & ~barred & ((1U << world->plan.region_count) - 1);
+    const uint32_t missing = ~regions & ((1U << world->plan.region_count) - 1);
     const uint64_t one_of = world->plan.fault_ns / (STEP_MS * MS) / (missing != 0 ? 8 : 2) + 1;
     if (world->plan.changes_homes && !world->clients_stop && self->changes < CHANGES_MAX &&
         prng_below(&self->prng, one_of) == 0) {
@@ -177,7 +155,7 @@ static uint32_t wanted_regions(struct sim_world *world, const struct catalog *ca
             regions &= ~(1U << sim_homes_region(catalog, sim_shard_keyspace(shard)));
         }
     }
-    return regions & ~barred & ~(1U << sim_homes_region(catalog, self->leaving));
+    return regions & ~(1U << sim_homes_region(catalog, self->leaving));
 }
 
 static uint32_t current_regions(const struct sim_world *world, const struct catalog *catalog) {
@@ -188,23 +166,6 @@ static uint32_t current_regions(const struct sim_world *world, const struct cata
     }
     return regions;
 }
-
-static void write_change(struct sim_world *world, const struct catalog *catalog,
-                         struct codec_writer *w) {
-    const struct shard_homes *homes = &world->homes.current;
-    const uint32_t regions = current_regions(world, catalog);
-    const uint32_t wanted = wanted_regions(world, catalog, regions);
-    if (wanted == regions) { return; }
-    struct catalog_set_homes command = {
-        homes->keyspaces[0], .version = catalog_siblings_version(catalog, homes->keyspaces[0])};
-    command.unfit_count = list_lost(world, catalog, command.unfit);
-    command.heirs[shard_home_number(world->homes.leaving)] = world->homes.heir;
-    list_regions(&world->plan, wanted, command.regions);
-    SIM_NOTE(world, NULL, SIM_TRACE_FAULT, "set homes", regions, wanted, 0);
-    catalog_set_homes_encode(w, &command);
-}
-
-// --- The operator, from plan v12 on ---
 
 static bool has_lost_shard(const struct sim_world *world, const struct catalog *catalog,
                            uint32_t home) {
@@ -334,10 +295,8 @@ static bool write_command(struct sim_world *world, const struct catalog *catalog
         catalog_alter_keyspace_encode(
             w, &(struct catalog_alter_keyspace){home->id, CATALOG_ALTER_RETENTION,
                                                 .retention_ms = retention_ms});
-    } else if (world->plan.id >= SIM_PLAN_V12) {
-        return operate(world, catalog, gateway, w);
     } else {
-        write_change(world, catalog, w);
+        return operate(world, catalog, gateway, w);
     }
     return true;
 }

@@ -14,18 +14,17 @@ struct sim_homes {
     struct sim_event step;
     struct sim_event cut;
     struct sim_call call;
-    struct sim_home_operator operator;  // from plan v12 on
+    struct sim_home_operator operator;
     struct prng prng;
     struct shard_homes current;  // by the newest catalog at the latest step
     uint32_t numbers;            // a bit for each home there ever was
     uint32_t removed;            // and for those given up
     uint32_t changes;            // of the homes, requested at random
-    uint32_t leaving;            // the home to remove in favor of `heir`; 0 = none
-    uint32_t heir;
-    struct hlc_ts goal;  // that replication must reach in the audit
-    bool thaws;          // frozen stock is to get an heir
-    bool is_settled;     // the operator has nothing to do
-    bool deletes;        // the keyspace is to be deleted
+    uint32_t leaving;            // the home to remove in favor of an heir; 0 = none
+    struct hlc_ts goal;          // that replication must reach in the audit
+    bool thaws;                  // frozen stock is to get an heir
+    bool is_settled;             // the operator has nothing to do
+    bool deletes;                // the keyspace is to be deleted
 };
 
 void sim_homes_init(struct sim_world *world);
@@ -42,8 +41,6 @@ uint32_t sim_homes_of_node(const struct sim_node *node);
 // Returns SIM_REGIONS_MAX unless the keyspace is a home.
 uint32_t sim_homes_region(const struct catalog *catalog, uint32_t keyspace);
 uint32_t sim_shard_keyspace(const struct shard_descriptor *shard);
-// Returns whether a plan before v12 is about to place a home, and so may lose no node.
-bool sim_homes_are_placing(const struct sim_world *world);
 
 enum sim_cut { SIM_CUT_ALL, SIM_CUT_ONE, SIM_CUT_ONE_WAY, SIM_CUT_CHAIN, SIM_CUT_COUNT };
 void sim_homes_cut(struct sim_world *world, enum sim_cut kind, uint64_t for_ns);

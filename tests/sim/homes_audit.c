@@ -239,11 +239,9 @@ static void find_regions(struct audit *self) {
     }
 }
 
-// Plans before v12 rely on the fact that nobody writes, so the heir has all commits without a seal.
 static void remove_with_heir(struct audit *self) {
     struct sim_homes *homes = &self->world->homes;
     homes->leaving = homes->current.keyspaces[0];
-    homes->heir = homes->current.keyspaces[1];
     homes->is_settled = false;
     (void)sim_await(self->world, is_ready, "a home removed");
     find_regions(self);
@@ -252,7 +250,7 @@ static void remove_with_heir(struct audit *self) {
 // A home that was removed by force has taken its rights with it, until an heir is named.
 static bool may_sell_all(struct sim_world *world) {
     struct sim_homes *homes = &world->homes;
-    if (world->plan.id < SIM_PLAN_V12 || world->failed) { return homes->removed == 0; }
+    if (world->failed) { return homes->removed == 0; }
     homes->thaws = true;
     homes->is_settled = false;
     return sim_await(world, is_ready, "an heir named");

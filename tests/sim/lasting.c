@@ -11,8 +11,7 @@
 #define DETECTION_NS UINT64_C(1200000000)
 
 static bool has_detours(const struct sim_world *world) {
-    return world->plan.id >= SIM_PLAN_V12 &&
-           sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
+    return sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
 }
 
 static bool has_failed(struct sim_world *world) {
@@ -128,6 +127,6 @@ static bool has_send_only_node(const struct sim_world *world) {
 bool sim_lasting_await_operations(struct sim_world *world) {
     // Only link reports reveal that a node which still sends heartbeats receives nothing.
     const bool undetected = !has_detours(world) && has_send_only_node(world);
-    return world->broken == 0 || world->plan.id < SIM_PLAN_V12 || undetected ||
+    return world->broken == 0 || undetected ||
            sim_await(world, operations_have_ended, "operations ended");
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // lasting.h - faults that never heal, and the progress that is required in spite of them.
-// Invariants: the working nodes stay connected; plans before v12 are unaffected.
+// Invariants: the working nodes stay connected.
 // Ownership:  keeps nothing.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md "Phases of a run"

@@ -106,9 +106,7 @@ static bool outlives(const struct sim_world *world, const struct shard_descripto
             replica_table_find(node_core_table(world->nodes[i].core), shard->id);
         if (replica == NULL) { continue; }
         // Its node may lack committed entries of the absorbed shard (seed 2030).
-        if (world->plan.id >= SIM_PLAN_V11_HOMES && replica_has_merge_ahead(replica)) {
-            return false;
-        }
+        if (replica_has_merge_ahead(replica)) { return false; }
         replica_frontiers(replica, &all[i]);
         last_terms[i] = replica_last_term(replica);
         if (all[i].config_epoch != shard->config_epoch || all[i].health != RAFT_WHOLE ||
@@ -172,7 +170,6 @@ static bool may_lose(const struct sim_world *world, const struct catalog *catalo
 static void strike(struct sim_losses *self, const struct catalog *catalog) {
     struct sim_node *const nodes[] = {some_node(self), some_node(self)};
     if (nodes[0] == nodes[1] || sim_swaps_are_placing(self->world) ||
-        sim_homes_are_placing(self->world) ||
         !may_lose(self->world, catalog, 1U << nodes[0]->position | 1U << nodes[1]->position)) {
         return;
     }
@@ -218,8 +215,7 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
 
 // Earlier plans keep the planner that they were written with.
 static void start_plan(struct sim_losses *self, struct node_core *core) {
-    if (self->world->plan.id < SIM_PLAN_V12 ||
-        catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
+    if (catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
         node_core_plan_recovery(core, &self->plan);
         return;
     }
@@ -232,7 +228,7 @@ static void start_plan(struct sim_losses *self, struct node_core *core) {
 // The planner also waits for a member that only the logs name, since it may have the longest one.
 static bool is_member(const struct sim_world *world, const struct shard_descriptor *shard,
                       struct node_id member) {
-    for (uint32_t i = 0; i < world->plan.node_count && world->plan.id >= SIM_PLAN_V12; i++) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
         const struct sim_node *node = &world->nodes[i];
         const struct replica *replica =
             node->up ? replica_table_find(node_core_table(node->core), shard->id) : NULL;

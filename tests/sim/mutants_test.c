@@ -17,19 +17,36 @@ static const struct mutant_case cases[] = {
     {SIM_MUTANT_UNKNOWN_FAILED, 60, 0},
     {SIM_MUTANT_NEW_ID, 40, 0},
     {SIM_MUTANT_STALE_READ, 20, 0},
-    {SIM_MUTANT_EAGER_NODE, 60, 0},
+    {SIM_MUTANT_EAGER_NODE, 60, 1 << SIM_FAULT_CRASH_ALL},
     {SIM_MUTANT_SAME_BOOT, 300, 1 << SIM_FAULT_ORPHAN},
     {SIM_MUTANT_WILD_CLOCK, 300, 1 << SIM_FAULT_ISOLATE},
 };
 
+// The register workload detects these bugs. The others only take time.
+static void keep_registers_only(struct sim_plan *plan) {
+    plan->ids = plan->counts = plan->merges = plan->effects = plan->traces = false;
+    plan->streams = plan->grants = plan->expiry = plan->backup_log = plan->disasters = false;
+    plan->region_count = plan->restore_every_ms = plan->swap_every_ms = 0;
+    plan->read_regions = plan->strict = false;
+}
+
 // The seed that caught it; 0 = none did.
 static uint64_t hunt(const struct mutant_case *self, char failure[], size_t size) {
     const struct sim_runner runner = {.silent = true};
+    // An upgraded node starts with a stored catalog, so it can be eager only before the upgrade.
+    const bool upgrades = self->mutant == SIM_MUTANT_EAGER_NODE;
     for (uint64_t seed = 1; seed <= self->seeds_max; seed++) {
         struct sim_plan plan;
         struct sim_run_report report;
-        sim_plan_draw(&plan, SIM_PLAN_V5, seed, self->faults == 0 ? SIM_FAULTS_ALL : self->faults);
+        sim_plan_draw(&plan, upgrades ? SIM_PLAN_UPGRADE : SIM_PLAN_CURRENT, seed,
+                      self->faults == 0 ? SIM_FAULTS_ALL : self->faults);
         if (self->faults != 0 && plan.faults == 0) { continue; }
+        keep_registers_only(&plan);
+        if (upgrades) {
+            plan.old_version = CLUSTER_VERSION_1;
+            plan.upgrade_after_ns = plan.fault_ns;
+            plan.node_count = SIM_NODES_MAX;
+        }
         plan.mutant = self->mutant;
         sim_runner_run(&runner, &plan, &report);
         if (report.passed) { continue; }
@@ -47,10 +64,10 @@ int main(void) {
         uint64_t seed = hunt(&cases[i], failure, sizeof(failure));
         *(seed != 0 ? &passed : &failed) += 1;
         if (seed != 0) {
-            (void)printf("%-16s caught by v5 seed %" PRIu64 ": %s\n",
-                         sim_mutant_name(cases[i].mutant), seed, failure);
+            (void)printf("%-16s caught by seed %" PRIu64 ": %s\n", sim_mutant_name(cases[i].mutant),
+                         seed, failure);
         } else {
-            (void)printf("FAILED %-16s not caught by v5 seeds 1..%" PRIu32 "\n",
+            (void)printf("FAILED %-16s not caught by seeds 1..%" PRIu32 "\n",
                          sim_mutant_name(cases[i].mutant), cases[i].seeds_max);
         }
     }

@@ -158,7 +158,7 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     uint32_t link = self->from->position;
     bool old = to->boot != self->to_boot && world->plan.mutant != SIM_MUTANT_OLD_BOOT;
     // The successor of a wiped node counts its boots from 1 again.
-    old |= world->plan.id >= SIM_PLAN_V12 && !node_id_equal(to->id, self->to_id);
+    old |= !node_id_equal(to->id, self->to_id);
     bool lost = !to->up || old || self->sent_ns < world->net.expired_ns ||
                 world->net.blocked[link][to->position] > 0 ||
                 !sim_upgrade_may_talk(self->from, to, self->type);

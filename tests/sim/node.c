@@ -81,8 +81,8 @@ static void env_post(void *ctx, struct node_id peer, enum peer_message_type type
 // Nothing waits to be sent, and every link looks connected, so the router probes after a timeout.
 static struct env_queue env_send_queue(void *ctx, struct node_id peer, bool direct) {
     (void)direct;
-    const struct sim_node *self = ctx;
-    return (struct env_queue){.hop = {self->world->plan.id >= SIM_PLAN_V12_RENEWALS ? peer.v : 0}};
+    (void)ctx;
+    return (struct env_queue){.hop = {peer.v}};
 }
 
 static bool env_is_crowded(void *ctx, struct node_id peer) {
@@ -115,8 +115,8 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
     self->group = group;
     self->sync_begun_ns = self->world->now_ns;
     if (self->core != NULL) { node_core_on_sync_started(self->core); }
-    // A full disk takes nothing of it; after a sync that failed any part of it may be there.
-    if (self->trouble != SIM_DISK_FULL) { sim_log_disk_write(self, group); }
+    // After a sync that failed any part of it may be there.
+    sim_log_disk_write(self, group);
     if (self->full_disk.log_blocked) {
         if (self->core != NULL) { node_core_on_sync_finished(self->core); }
         sim_world_put(self->world, &self->sync_done, self->world->now_ns + SPACE_RETRY_NS);
@@ -127,8 +127,7 @@ static void writer_start(void *ctx, struct raftlog_group *group) {
         self->sync_hole = true;  // recovery ends at the hole
     }
     if (self->trouble != SIM_DISK_WELL) {
-        const bool full = self->trouble == SIM_DISK_FULL;
-        self->world->seen.faults[full ? SIM_FAULT_FULL_DISK : SIM_FAULT_SYNC_ERROR] = true;
+        self->world->seen.faults[SIM_FAULT_SYNC_ERROR] = true;
         sim_world_put(self->world, &self->stop, self->world->now_ns);
         return;
     }
@@ -369,8 +368,6 @@ static void lose_memory(struct sim_node *self) {
     self->recording_ns = 0;
     sim_checks_lost(&self->world->checks, self, sim_engine_sequence(self->log_engine));
     self->sync_hole = false;
-    if (self->data_full) { sim_engine_set_full(self->data_engine, false); }
-    self->data_full = false;
     SIM_NOTE(self->world, self, SIM_TRACE_CRASH, "lost log, data", log_lost, data_lost, self->boot);
 }
 
@@ -414,7 +411,6 @@ void sim_node_fell(struct sim_node *self) {
     }
     self->up = false;
     cancel_events(self);
-    world->seen.faults[SIM_FAULT_FULL_DISK] |= self->data_full;
     sim_archive_lost(&world->archive, self, true);
     sim_workers_stop(self, true);
     self->core = NULL;
@@ -510,19 +506,15 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                                                  .fail_ns = 16 * plan->disk_slow_ns,
                                                  .recover_ns = 8 * plan->disk_slow_ns};
     // A detour takes two hops.
-    const uint64_t delay_us = plan->id >= SIM_PLAN_V12_SWAPS ? 2 * plan->far_ns_max / 1000 : 0;
+    const uint64_t delay_us = 2 * plan->far_ns_max / 1000;
     if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max + delay_us; }
     config->operates = plan->operates;
     config->homes.page_keys = plan->home_page_keys;
     config->homes.join_keys = plan->home_join_keys;
     config->homes.window = plan->home_window;
-    config->samples_heat = plan->id >= SIM_PLAN_V11_LOAD;
-    if (plan->id < SIM_PLAN_V11_QUEUE) { config->queue_max = 0; }
-    if (plan->id >= SIM_PLAN_V12_RENEWALS) {
-        config->recovery_hold_us = 1000000;
-        // As with the daemon's minute, renewals are many round trips apart.
-        config->renewal_retention_us_min = 1000000 + 80 * plan->far_ns_max / 1000;
-    }
+    config->recovery_hold_us = 1000000;
+    // As with the daemon's minute, renewals are many round trips apart.
+    config->renewal_retention_us_min = 1000000 + 80 * plan->far_ns_max / 1000;
     config->calls_max = 64;  // a few clients
     config->served_max = 256;
 }
@@ -566,15 +558,11 @@ void sim_node_start(struct sim_node *self) {
     }
     apply_set_kept(node_core_apply(self->core), sim_outcomes_kept_us(&world->plan));
     // The workloads have few rows. Each node caches differently, and all must still agree.
-    if (world->plan.id >= SIM_PLAN_V12_SWAPS) {
-        const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
-        spans_set_limits(apply_store(node_core_apply(self->core)), limits);
-    }
+    const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
+    spans_set_limits(apply_store(node_core_apply(self->core)), limits);
     // With so few clients, only a tiny window fills. Not every run has a second keyspace.
-    if (world->plan.id >= SIM_PLAN_V12_SHARES) {
-        node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : GATEWAY_SHARE_WINDOW_SIZE);
-        gateway_share_note(node_core_gateway(self->core), UINT32_MAX);
-    }
+    node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : GATEWAY_SHARE_WINDOW_SIZE);
+    gateway_share_note(node_core_gateway(self->core), UINT32_MAX);
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.
     self->lacks_space = hash64_u64(self->incarnation + self->boot) % 3 == 0;

@@ -28,7 +28,7 @@ struct sim_event {
 };
 
 // What the next write meets; a node stops on it, since it cannot know what its disk holds.
-// From plan v12 on, full_disk.h replaces SIM_DISK_FULL.
+// full_disk.h handles SIM_DISK_FULL.
 enum sim_disk_trouble { SIM_DISK_WELL, SIM_DISK_FULL, SIM_DISK_SYNC_FAILS };
 
 struct sim_node {
@@ -73,7 +73,6 @@ struct sim_node {
     uint64_t trouble_down_ns;  // how long the node is down after it
     uint64_t stall_ns;         // how much longer the next sync takes
     bool sync_hole;            // a mutant went on after a failed sync: nothing reaches the disk
-    bool data_full;            // the data store has no room: the node stops itself
     uint64_t sync_scale;       // how much slower than the plan says
 
     struct sim_workers workers;

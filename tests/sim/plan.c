@@ -33,46 +33,16 @@ static const char *const mutant_names[SIM_MUTANT_COUNT] = {
 static const char *const storm_names[SIM_STORM_COUNT] = {
     "none", "leaders", "members", "transfers", "snapshots", "releases", "commits"};
 
-static const struct {
-    const char *name;
-    uint32_t newest_version;
-} plans[SIM_PLAN_COUNT] = {
-    [SIM_PLAN_V5] = {"v5", CLUSTER_VERSION_5},
-    [SIM_PLAN_V5_TRACES] = {"v5-traces", CLUSTER_VERSION_5},
-    [SIM_PLAN_V6_SPLITS] = {"v6-splits", CLUSTER_VERSION_6},
-    [SIM_PLAN_V6] = {"v6", CLUSTER_VERSION_6},
-    [SIM_PLAN_V7] = {"v7", CLUSTER_VERSION_7},
-    [SIM_PLAN_V8] = {"v8", CLUSTER_VERSION_8},
-    [SIM_PLAN_V9] = {"v9", CLUSTER_VERSION_9},
-    [SIM_PLAN_V10] = {"v10", CLUSTER_VERSION_10},
-    [SIM_PLAN_V10_MIXED] = {"v10-mixed", CLUSTER_VERSION_10},
-    [SIM_PLAN_V10_MERGES] = {"v10-merges", CLUSTER_VERSION_10},
-    [SIM_PLAN_V11] = {"v11", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_COUNTERS] = {"v11-counters", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_BUFFER] = {"v11-buffer", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_QUEUE] = {"v11-queue", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_SEGMENTS] = {"v11-segments", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_OFFLOAD] = {"v11-offload", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_SHARD_MERGES] = {"v11-shard-merges", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_LOAD] = {"v11-load", CLUSTER_VERSION_11},
-    [SIM_PLAN_V11_HOMES] = {"v11-homes", CLUSTER_VERSION_11},
-    [SIM_PLAN_V12] = {"v12", CLUSTER_VERSION_12},
-    [SIM_PLAN_V12_SWAPS] = {"v12-swaps", CLUSTER_VERSION_12},
-    [SIM_PLAN_V12_SHARES] = {"v12-shares", CLUSTER_VERSION_12},
-    [SIM_PLAN_V12_STRICT] = {"v12-strict", CLUSTER_VERSION_12},
-    [SIM_PLAN_V12_WRITERS] = {"v12-writers", CLUSTER_VERSION_12},
-    [SIM_PLAN_V12_RENEWALS] = {"v12-renewals", CLUSTER_VERSION_12},
-    [SIM_PLAN_V13] = {"v13", CLUSTER_VERSION_13},
-};
+static const char *const plan_names[SIM_PLAN_COUNT] = {"current", "upgrade"};
 
 const char *sim_plan_name(enum sim_plan_id id) {
     ASSERT((unsigned)id < SIM_PLAN_COUNT);
-    return plans[id].name;
+    return plan_names[id];
 }
 
 bool sim_plan_find(const char *name, enum sim_plan_id *out_id) {
     for (uint32_t i = 0; i < SIM_PLAN_COUNT; i++) {
-        if (strcmp(name, plans[i].name) != 0) { continue; }
+        if (strcmp(name, plan_names[i]) != 0) { continue; }
         *out_id = (enum sim_plan_id)i;
         return true;
     }
@@ -179,9 +149,7 @@ static void draw_faults(struct sim_plan *self, struct prng *prng) {
     if (spaced) {
         self->fault_every_ns = self->fault_lasts_ns + prng_between(prng, 100, 1000) * MS;
     }
-    self->clock_hours = prng_chance(prng, 1, 4);
     self->fault_max = UINT32_MAX;
-    self->heal_all = prng_chance(prng, 1, 4);
 }
 
 static bool has(const struct sim_plan *self, enum sim_fault fault) {
@@ -190,10 +158,7 @@ static bool has(const struct sim_plan *self, enum sim_fault fault) {
 
 // What is not among the faults does not happen at all.
 static void clear_absent(struct sim_plan *self) {
-    if (!has(self, SIM_FAULT_CLOCK_JUMP)) {
-        self->clock_hours = false;
-        self->clock_error_us_max = 0;
-    }
+    if (!has(self, SIM_FAULT_CLOCK_JUMP)) { self->clock_error_us_max = 0; }
     if (!has(self, SIM_FAULT_DROP)) { self->drop_ppm = 0; }
     if (!has(self, SIM_FAULT_DUPLICATE)) { self->duplicate_ppm = 0; }
     if (!has(self, SIM_FAULT_SLOW_NET)) { self->slow_ppm = 0; }
@@ -324,48 +289,18 @@ static void draw_storm(struct sim_plan *self) {
     if (self->storm == SIM_STORM_COMMITS) {
         kept |= UINT64_C(1) << SIM_FAULT_CLOCK_RATE;
         self->faults |= UINT64_C(1) << SIM_FAULT_CLOCK_RATE;
-        self->clock_hours = false;
     }
     self->faults &= kept;
     self->fault_every_ns = prng_between(&prng, 500, 3000) * MS;
 }
 
-// A third of the worlds, chosen so that those known to catch mutants, and the regressions, are not
-// among them: what else was drawn stays as it is, but not what comes of it.
-static void draw_txns(struct sim_plan *self) {
-    struct prng prng;
-    prng_init(&prng, self->seed ^ UINT64_C(685079) << 32);
-    if (!prng_chance(&prng, 1, 3) || self->storm == SIM_STORM_COMMITS) { return; }
-    self->txn_client_count = (uint32_t)prng_between(&prng, 2, 5);
-}
-
-// A fifth of the worlds with transactions, chosen in the same way.
-static void draw_talks(struct sim_plan *self) {
-    struct prng prng;
-    prng_init(&prng, self->seed ^ UINT64_C(0x74616c6ba7));
-    if (self->txn_client_count == 0 || !prng_chance(&prng, 1, 5)) { return; }
-    self->talk_percent = (uint32_t)prng_between(&prng, 20, 90);
-}
-
-// A quarter of the worlds with transactions, chosen in the same way: clocks as far apart as they
+// A quarter of the worlds with transactions: clocks as far apart as they
 // are from the start just follow each other, and one that gets further ahead is refused.
 static void draw_lead(struct sim_plan *self) {
     struct prng prng;
     prng_init(&prng, self->seed ^ UINT64_C(0x6c656164));
-    if (self->txn_client_count == 0 || self->clock_hours || !prng_chance(&prng, 1, 4)) { return; }
+    if (self->txn_client_count == 0 || !prng_chance(&prng, 1, 4)) { return; }
     self->lead_us_max = 2 * self->wall_us_max + prng_between(&prng, 1000, 60000);
-}
-
-// A quarter of the worlds, chosen in the same way.
-static void draw_version(struct sim_plan *self) {
-    struct prng prng;
-    prng_init(&prng, self->seed ^ UINT64_C(0x76657273696f6e));
-    if (!prng_chance(&prng, 1, 4)) { return; }
-    self->old_nodes = prng_chance(&prng, 1, 2);
-    if (!prng_chance(&prng, 1, 4)) {
-        self->upgrade_after_ns = prng_between(&prng, 1, self->fault_ns);
-    }
-    self->old_version = (uint32_t)prng_between(&prng, CLUSTER_VERSION_1, self->newest_version - 1);
 }
 
 // What distance adds to a call at most, on a shard that has its leader. A write that another node
@@ -376,7 +311,7 @@ static uint64_t far_call_ns(const struct sim_plan *self) {
     return 8 * self->far_ns_max;
 }
 
-// Some of the worlds without storms, chosen in the same way: nodes on several continents,
+// Some of the worlds without storms: nodes on several continents,
 // all equally far apart or some of them neighbours, with the settings of any other place.
 static void draw_regions(struct sim_plan *self, uint32_t one_of) {
     struct prng prng;
@@ -386,7 +321,7 @@ static void draw_regions(struct sim_plan *self, uint32_t one_of) {
     self->far_ns_max = prng_between(&prng, 35, 250) * MS;
     self->far_ns_min = equal ? self->far_ns_max : 0;
     // Under a short setting, distance alone decides how long grants last.
-    const bool brief = prng_chance(&prng, 1, 2) && self->old_version == 0;
+    const bool brief = prng_chance(&prng, 1, 2);
     self->support_ns = brief ? 250 * MS : 700 * MS;
     self->deadline_ns_max += far_call_ns(self);
     self->warm_ns += far_call_ns(self);
@@ -400,122 +335,21 @@ static void draw_links(struct sim_plan *self, uint32_t one_of) {
     self->byte_ns = prng_between(&prng, 200, 2000);
 }
 
-// One world in 32, none of those known to catch mutants or of the regressions. Outcomes are to be
-// kept, and the cluster's version is to be one at which every participant keeps them.
-static void draw_ids(struct sim_plan *self) {
-    enum { ONE_OF = 32, CHOSEN = 15 };
-    const bool chosen = self->seed % ONE_OF == CHOSEN && self->far_ns_max == 0;
-    self->ids = chosen && self->old_version == 0 && self->kept_us == 0;
-}
-
-// Gives further loads to worlds of the newest version, by remainders that few known seeds have.
-static void draw_actors(struct sim_plan *self) {
-    const uint64_t remainder = self->seed % 32;
-    if (self->old_version != 0 || self->kept_us != 0) { return; }
-    self->counts = remainder == 10;
-    self->effects = remainder == 10 || remainder == 15 || remainder == 28;
-    self->traces = self->effects && self->id >= SIM_PLAN_V5_TRACES;
-    self->streams = remainder == 15 || remainder == 28;
-    self->sleeper = self->seed % 128 == 60;
-    if (self->sleeper) { self->drift_ppm = 0; }  // else no two clocks would agree afterwards
-}
-
-// Splits come in bursts, or all along the faults.
-static void draw_splits(struct sim_plan *self) {
-    struct prng prng;
-    prng_init(&prng, self->seed ^ UINT64_C(0x73706c697473));
-    if (self->id < SIM_PLAN_V6_SPLITS) { return; }
-    self->split_every_ns = prng_chance(&prng, 1, 4) ? 200 * MS : self->fault_ns / 6 + 1;
-    self->halves = !self->effects && self->txn_client_count == 0;  // else scans need more pages
-}
-
-// The driver moves replicas at any time, so no nodes can be chosen that stay broken to the end; and
-// it needs the reports that a clock which was hours ahead holds up.
-static void draw_operations(struct sim_plan *self) {
-    if (self->id < SIM_PLAN_V6) { return; }
-    self->operates = true;
-    self->heal_all = true;
-    self->clock_hours = false;
-    if (self->seed % 2 == 0) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
-    if (self->seed % 3 == 0 && self->old_version == 0) { self->member_count = 1; }
-    // A grant covers a round trip by the granter's clock and two intervals. Clocks that differ by
-    // more over that trip give no lease, and a move waits for one (dataplane/support/README.md).
-    const uint64_t apart_ns = 4 * self->far_ns_max * self->rate_ppm / 1000000;
-    if (self->id >= SIM_PLAN_V7 && apart_ns > self->support_ns / 5) { self->rate_ppm /= 4; }
-    self->disasters = self->id >= SIM_PLAN_V7 && self->seed % 3 != 0 && self->old_version == 0;
-    if (!self->disasters) { return; }
-    self->node_count = self->member_count = SIM_NODES_MAX;
-    self->replicas = 3;
-}
-
-// Most of these worlds compare digests.
-static void draw_retention(struct sim_plan *self) {
-    static const uint64_t retentions_ms[] = {1000, 1000, 1000, 200, 3000};
-    if (self->id < SIM_PLAN_V8) { return; }
-    self->retention_ms = retentions_ms[hash64_u64(self->seed) % 5];
-    if (self->digest_ns == 0 && self->seed % 4 != 0) { self->digest_ns = 1000000000; }
-}
-
-// Seven of eight worlds have workers, and half of all have debts.
-static void draw_slow_stores(struct sim_plan *self) {
-    struct prng prng;
-    prng_init(&prng, self->seed ^ UINT64_C(0x73746f726573));
-    if (self->id < SIM_PLAN_V10) { return; }
-    if (prng_chance(&prng, 1, 2)) { self->debt_every_ns = prng_between(&prng, 500, 5000) * MS; }
-    if (prng_chance(&prng, 1, 8)) { return; }
-    self->miss_one_of = UINT32_C(1) << prng_below(&prng, 5);
-    self->pause_one_of = UINT32_C(8) << prng_below(&prng, 5);
-}
-
-// The plans up to V10, whose features depend on each other and on remainders of the seed.
-static void draw_layered(struct sim_plan *self) {
-    self->grants = self->id >= SIM_PLAN_V9;
-    self->expiry = self->sweeps = self->avoids_outcasts = self->id >= SIM_PLAN_V10;
-    draw_storm(self);
-    draw_txns(self);
-    draw_talks(self);
-    draw_lead(self);
-    draw_version(self);
-    draw_regions(self, 16);
-    draw_links(self, 8);
-    draw_ids(self);
-    draw_actors(self);
-    draw_splits(self);
-    draw_operations(self);
-    draw_retention(self);
-    draw_slow_stores(self);
-}
-
-static void draw_mixed(struct sim_plan *self, struct prng *prng) {
-    if (prng_chance(prng, 1, 2)) { draw_storm(self); }
-    draw_regions(self, 6);
-    draw_links(self, 5);
-    sim_plan_mix(self);
-    draw_lead(self);
-}
-
 void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
                    uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
-    *self = (struct sim_plan){.id = id, .seed = seed, .newest_version = plans[id].newest_version};
+    *self = (struct sim_plan){.id = id, .seed = seed};
     draw_cluster(self, &prng);
     draw_load(self, &prng);
     draw_faults(self, &prng);
-    if (id <= SIM_PLAN_V10) {
-        draw_layered(self);
-    } else {
-        draw_mixed(self, &prng);
-    }
+    if (prng_chance(&prng, 1, 2)) { draw_storm(self); }
+    draw_regions(self, 6);
+    draw_links(self, 5);
+    sim_plan_mix(self);
+    draw_lead(self);
     self->faults &= faults_allowed;
     clear_absent(self);
-}
-
-// Where clocks were hours off, a gateway may refuse or hold calls until the others have caught up:
-// there a call is given up soon, and another gateway is asked. But not before the answer can have
-// come, or no call ever succeeds.
-uint64_t sim_plan_final_budget_ns(const struct sim_plan *self) {
-    return self->clock_hours ? 300 * MS + far_call_ns(self) : 10000 * MS;
 }
 
 uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_t budget_ns) {

@@ -50,7 +50,7 @@ enum sim_fault {
     SIM_FAULT_REPLAY,      // messages arrive once more up to minutes later
     SIM_FAULT_STROBE,      // a wall clock jumps to and fro many times a second
     SIM_FAULT_ROLLING,     // all nodes restart, one after the other
-    SIM_FAULT_FULL_DISK,   // see full_disk.h; before plan v12, a node stops on its next write
+    SIM_FAULT_FULL_DISK,   // see full_disk.h
     SIM_FAULT_SYNC_ERROR,  // a node stops on a sync that failed
     SIM_FAULT_DISK_STALL,  // one sync hangs, for up to many seconds
     SIM_FAULT_OLD_FORMAT,  // nodes are of the release before until they are upgraded, one by one
@@ -89,39 +89,14 @@ enum sim_mutant {
     SIM_MUTANT_COUNT
 };
 
-// The rules by which a seed is turned into a plan (README.md, "Plans"). Frozen ones never change,
-// so that a seed which has found a bug keeps its meaning. Up to V10, each adds to the one before
-// it.
 enum sim_plan_id {
-    SIM_PLAN_V5,
-    SIM_PLAN_V5_TRACES,
-    SIM_PLAN_V6_SPLITS,
-    SIM_PLAN_V6,
-    SIM_PLAN_V7,
-    SIM_PLAN_V8,
-    SIM_PLAN_V9,
-    SIM_PLAN_V10,
-    SIM_PLAN_V10_MIXED,
-    SIM_PLAN_V10_MERGES,
-    SIM_PLAN_V11,
-    SIM_PLAN_V11_COUNTERS,
-    SIM_PLAN_V11_BUFFER,
-    SIM_PLAN_V11_QUEUE,
-    SIM_PLAN_V11_SEGMENTS,
-    SIM_PLAN_V11_OFFLOAD,
-    SIM_PLAN_V11_SHARD_MERGES,
-    SIM_PLAN_V11_LOAD,
-    SIM_PLAN_V11_HOMES,
-    SIM_PLAN_V12,
-    SIM_PLAN_V12_SWAPS,
-    SIM_PLAN_V12_SHARES,
-    SIM_PLAN_V12_STRICT,
-    SIM_PLAN_V12_WRITERS,
-    SIM_PLAN_V12_RENEWALS,
-    SIM_PLAN_V13,
+    SIM_PLAN_CURRENT,  // starts at the newest cluster version
+    SIM_PLAN_UPGRADE,  // starts at the version of a release, and upgrades under faults
     SIM_PLAN_COUNT
 };
-#define SIM_PLAN_CURRENT ((enum sim_plan_id)(SIM_PLAN_COUNT - 1))
+
+// The deadline of each call that checks a healed cluster.
+#define SIM_FINAL_BUDGET_NS UINT64_C(10000000000)
 
 // How list transactions contend for one list (clients_txn_contention.c).
 enum sim_contention {
@@ -201,7 +176,6 @@ struct sim_plan {
     uint32_t read_percent;
     uint32_t condition_percent;  // of commits
     uint32_t repeat_percent;     // of commits
-    bool narrow_ranges;          // scans and range deletes avoid other workloads' keys
     bool sticky;                 // each client keeps to one gateway, mostly
     uint32_t txn_client_count;   // of transactions over several shards; 0 = none in this world
     uint32_t talk_percent;       // of those that append to lists: interactive
@@ -214,7 +188,6 @@ struct sim_plan {
     bool streams;                // and some keep streams open
     bool grants;                 // and one changes grants and tokens
     bool expiry;                 // and some put keys that expire, or hold a lock
-    bool avoids_outcasts;        // the final checks do not use a decommissioned node
     bool sleeper;                // a leader stands still for an hour before the faults begin
 
     uint64_t split_every_ns;  // at most, between two splits; 0 = none
@@ -251,8 +224,6 @@ struct sim_plan {
     uint32_t fault_max;  // no more than so many are begun; shrinking lowers it
     uint64_t fault_every_ns;
     uint64_t fault_lasts_ns;
-    bool rotates_faults;          // the kinds take turns, and aim to have an effect
-    bool clock_hours;             // clocks jump by hours, and the final checks are lenient
     uint64_t clock_error_us_max;  // of large errors (wall_clocks.h); 0 = none
     uint64_t degraded_ns;         // how long workloads go on while some nodes stay broken
     enum sim_storm storm;
@@ -260,9 +231,7 @@ struct sim_plan {
     uint64_t request_cost_ns;   // loop time charged per request; 0 = no shard gets hot
     bool disasters;             // two nodes are lost at once, and shards are recovered
     bool heal_all;              // before liveness is asked for; else only a majority of each group
-    uint32_t newest_version;    // that the newest program of the run speaks
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
-    bool completes_upgrade;     // the operator restarts old nodes, and the upgrade must succeed
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
     uint64_t upgrade_after_ns;  // into the load: from then on an upgrade is asked for; 0 = never
 };
@@ -277,16 +246,13 @@ static inline bool sim_plan_collects(const struct sim_plan *self) {
     return self->retention_ms != 0 || self->clock_error_us_max != 0;
 }
 
-// In older plans, some workloads never retry if outcomes expire.
-static inline bool sim_plan_retries(const struct sim_plan *self) {
-    return self->kept_us == 0 || self->id >= SIM_PLAN_V12;
-}
-
 // The version that the cluster is founded at.
 static inline uint32_t sim_plan_version(const struct sim_plan *self) {
-    return self->old_version != 0 ? self->old_version : self->newest_version;
+    return self->old_version != 0 ? self->old_version : CLUSTER_VERSION_MAX;
 }
 
+// The plan that a seed runs unless one is named. A third of the seeds upgrade.
+enum sim_plan_id sim_plan_of_seed(uint64_t seed);
 // faults_allowed masks what may be drawn (SIM_FAULTS_ALL for everything).
 void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
                    uint64_t faults_allowed);
@@ -297,8 +263,6 @@ uint64_t sim_plan_budget(const struct sim_plan *self, uint64_t after_ns, uint64_
 // What the speed of the simulator is measured with: the same faults, but three nodes, two shards,
 // four clients that think a quarter of a second, and two minutes.
 void sim_plan_ordinary(struct sim_plan *self);
-// How long each call may take that asks, after healing, whether all shards serve again.
-uint64_t sim_plan_final_budget_ns(const struct sim_plan *self);
 const char *sim_plan_name(enum sim_plan_id id);
 // Returns false if no plan has that name.
 bool sim_plan_find(const char *name, enum sim_plan_id *out_id);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every choice has a random stream of its own, selected by a name. So choices are independent, and
-// a later plan can add one without changing the others. The few combinations that cannot run
+// a new one does not change the others. The few combinations that cannot run
 // together are all in resolve_conflicts.
 #include "tests/sim/plan_mixed.h"
 
@@ -44,17 +44,21 @@ static void draw_length(struct sim_plan *self) {
     self->fault_ns = between(self, "length", 4000, self->busy ? 6000 : 10000) * MS;
 }
 
+enum sim_plan_id sim_plan_of_seed(uint64_t seed) {
+    const struct sim_plan plan = {.seed = seed};
+    return chance(&plan, "upgrade", 33) ? SIM_PLAN_UPGRADE : SIM_PLAN_CURRENT;
+}
+
 static void draw_version(struct sim_plan *self) {
     size_t older = 0;
     while (older < sizeof(releases) / sizeof(releases[0]) &&
-           releases[older] < self->newest_version) {
+           releases[older] < CLUSTER_VERSION_MAX) {
         older++;
     }
-    if (!chance(self, "upgrade", 33)) { return; }
+    if (self->id != SIM_PLAN_UPGRADE) { return; }
     self->old_version = releases[between(self, "release", 0, older - 1)];
     self->old_nodes = chance(self, "old nodes", 50);
     self->upgrade_after_ns = between(self, "upgrade time", 1, self->fault_ns / 4);
-    self->completes_upgrade = true;
 }
 
 static void draw_workloads(struct sim_plan *self) {
@@ -64,25 +68,18 @@ static void draw_workloads(struct sim_plan *self) {
     if (self->txn_client_count > 0 && feature(self, "interactive", 66)) {
         self->talk_percent = (uint32_t)between(self, "interactive share", 20, 90);
     }
-    if (self->id >= SIM_PLAN_V11_QUEUE && self->txn_client_count > 0 &&
-        feature(self, "contention", 40)) {
+    if (self->txn_client_count > 0 && feature(self, "contention", 40)) {
         self->contention = (enum sim_contention)between(self, "contention kind",
                                                         SIM_CONTENTION_EVEN, SIM_CONTENTION_SLOW);
     }
     self->ids = feature(self, "ids", 40);
     self->counts = feature(self, "counts", 40);
-    self->merges = self->id >= SIM_PLAN_V10_MERGES && feature(self, "merges", 40);
+    self->merges = feature(self, "merges", 40);
     self->effects = feature(self, "effects", 40);
     self->traces = self->effects && feature(self, "traces", 75);
     self->streams = feature(self, "streams", 40);
     self->grants = feature(self, "grants", 40);
     self->expiry = feature(self, "expiry", 50);
-}
-
-// Production always has both the write buffer and log segments.
-static bool storage_feature(const struct sim_plan *self, const char *name) {
-    return self->id >= SIM_PLAN_V12 ? feature(self, "production storage", 90)
-                                    : feature(self, name, 50);
 }
 
 static void draw_services(struct sim_plan *self) {
@@ -91,12 +88,10 @@ static void draw_services(struct sim_plan *self) {
         self->split_every_ns = chance(self, "split bursts", 25) ? 200 * MS : self->fault_ns / 4;
     }
     self->operates = feature(self, "driver", 75);
-    if (self->id >= SIM_PLAN_V11_SHARD_MERGES && self->operates && self->split_every_ns != 0 &&
-        feature(self, "shard merges", 85)) {
+    if (self->operates && self->split_every_ns != 0 && feature(self, "shard merges", 85)) {
         self->merge_every_ns = chance(self, "merge bursts", 50) ? 200 * MS : self->fault_ns / 6;
     }
-    if (self->id >= SIM_PLAN_V11_LOAD && self->operates && self->split_every_ns != 0 &&
-        feature(self, "hot shards", 75)) {
+    if (self->operates && self->split_every_ns != 0 && feature(self, "hot shards", 75)) {
         self->request_cost_ns = between(self, "request cost", MS / 5, MS);
     }
     if (feature(self, "gc", 50)) {
@@ -104,20 +99,19 @@ static void draw_services(struct sim_plan *self) {
         self->sweeps = true;
         if (self->digest_ns == 0 && chance(self, "digests", 50)) { self->digest_ns = 1000 * MS; }
     }
-    if (self->id >= SIM_PLAN_V11_BUFFER && storage_feature(self, "write buffer")) {
+    // The other runs compare the replicas more often.
+    if (feature(self, "production storage", 90)) {
         self->buffer_table_size = UINT32_C(2048) << between(self, "table size", 0, 5);
-    }
-    if (self->id >= SIM_PLAN_V11_SEGMENTS && storage_feature(self, "log segments")) {
         self->log_segment_size = UINT32_C(4096) << between(self, "segment size", 0, 4);
     }
     if (feature(self, "workers", 50)) {
         self->miss_one_of = UINT32_C(1) << between(self, "cache misses", 0, 4);
         self->pause_one_of = UINT32_C(8) << between(self, "worker pauses", 0, 4);
-        if (self->id >= SIM_PLAN_V12 && feature(self, "short turns", 70)) {
+        if (feature(self, "short turns", 70)) {
             self->turn_steps = UINT32_C(1) << between(self, "steps per turn", 0, 6);
             self->tombstones_one_of = UINT32_C(16) << between(self, "tombstone runs", 0, 4);
         }
-        if (self->id >= SIM_PLAN_V11_OFFLOAD && feature(self, "read offload", 60)) {
+        if (feature(self, "read offload", 60)) {
             self->offload_min = (uint32_t)between(self, "smallest batch", 1, 2);
         }
     }
@@ -163,10 +157,8 @@ static void draw_fault_kinds(struct sim_plan *self) {
 
 static void draw_faults(struct sim_plan *self) {
     if (self->storm == SIM_STORM_NONE) { draw_fault_kinds(self); }
-    self->rotates_faults = true;
     // The damage budget refuses most wipes.
     if (chance(self, "more wipes", 33)) { self->faults |= UINT64_C(1) << SIM_FAULT_WIPE; }
-    self->clock_hours = false;
     if (chance(self, "large clock errors", 33)) {
         self->faults |= UINT64_C(1) << SIM_FAULT_CLOCK_JUMP;
         self->clock_error_us_max = (chance(self, "days", 50) ? 96 : 5) * HOUR_US;
@@ -190,7 +182,7 @@ static void draw_faults(struct sim_plan *self) {
 static void draw_homes(struct sim_plan *self) {
     static const char *const layouts[] = {"012",   "010",   "01200", "00012",
                                           "01010", "01201", "01230", "01230"};
-    if (self->id < SIM_PLAN_V11_HOMES || !feature(self, "homes", 30)) { return; }
+    if (!feature(self, "homes", 30)) { return; }
     if (chance(self, "more nodes", 50)) { self->node_count = SIM_NODES_MAX; }
     const char *layout = layouts[self->node_count == 3 ? chance(self, "two regions", 25)
                                                        : between(self, "layout", 2, 7)];
@@ -216,7 +208,7 @@ static void draw_homes(struct sim_plan *self) {
 
 // Like those by load, splits by size need workloads that allow any split key.
 static void draw_resharding(struct sim_plan *self) {
-    if (self->id < SIM_PLAN_V12 || !self->operates || self->split_every_ns == 0) { return; }
+    if (!self->operates || self->split_every_ns == 0) { return; }
     if (chance(self, "automatic merges", 40)) {
         self->cold_ms = (uint32_t)between(self, "cold time", 1000, 2000);
     }
@@ -234,12 +226,10 @@ static void draw_resharding(struct sim_plan *self) {
 }
 
 static void draw_scenarios(struct sim_plan *self) {
-    if (self->id < SIM_PLAN_V12) { return; }
     self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
     // The keyspace is created before any upgrade. Runs with all features come in both modes.
-    self->strict =
-        self->id >= SIM_PLAN_V12_STRICT && self->old_version == 0 && chance(self, "strict", 40);
-    self->stamps = self->id >= SIM_PLAN_V12_WRITERS && feature(self, "stamps", 50);
+    self->strict = self->old_version == 0 && chance(self, "strict", 40);
+    self->stamps = feature(self, "stamps", 50);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);
     // Only the controller's heartbeats tell a node that its peers are healthy.
@@ -252,7 +242,7 @@ static void draw_scenarios(struct sim_plan *self) {
     if (!self->disasters && chance(self, "restores", 30)) {
         self->restore_every_ms = (uint32_t)between(self, "restore interval", 2000, 6000);
     }
-    if (self->id >= SIM_PLAN_V12_SWAPS && feature(self, "swaps", 25)) {
+    if (feature(self, "swaps", 25)) {
         self->swap_every_ms = (uint32_t)between(self, "swap interval", 500, 3000);
     }
     self->read_regions =
@@ -263,10 +253,6 @@ static void draw_scenarios(struct sim_plan *self) {
 }
 
 static void resolve_conflicts(struct sim_plan *self) {
-    if (self->id < SIM_PLAN_V12) {
-        if (has_all_features(self)) { self->kept_us = 0; }
-        if (self->kept_us != 0) { self->ids = self->merges = self->effects = self->traces = false; }
-    }
     // Where outcomes expire within seconds, a repeat must be timely by every clock.
     if (self->kept_us != 0) {
         self->sleeper = false;
@@ -287,8 +273,6 @@ static void resolve_conflicts(struct sim_plan *self) {
 }
 
 void sim_plan_mix(struct sim_plan *self) {
-    self->avoids_outcasts = true;
-    self->narrow_ranges = true;
     draw_length(self);
     draw_version(self);
     draw_workloads(self);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// plan_mixed.h - the draws of the current plan: version, features and faults.
-// Invariants: every run ends at the plan's newest version; of any SIM_ALL_FEATURES_ONE_OF
+// plan_mixed.h - draws the version, features and faults of a run.
+// Invariants: every run ends at the newest version; of any SIM_ALL_FEATURES_ONE_OF
 //             consecutive seeds, one has all features.
 // Ownership:  values.
 // Thread:     pure.

@@ -42,8 +42,7 @@ static bool has_all_features(const struct sim_plan *plan) {
            plan->region_count > 0;
 }
 
-// Goal: seeds of any magnitude run the newest version, and one in ten has all features. A new
-// cluster version fails this test until it has a plan.
+// Goal: seeds of any magnitude run the newest version, and one in ten has all features.
 static void test_plan_current_runs_the_whole_product(void **state) {
     (void)state;
     for (uint64_t first = 1; first < UINT64_MAX / 3; first *= 3) {
@@ -51,9 +50,10 @@ static void test_plan_current_runs_the_whole_product(void **state) {
         for (uint64_t seed = first; seed < first + 10; seed++) {
             struct sim_plan plan;
             sim_plan_draw(&plan, SIM_PLAN_CURRENT, seed, SIM_FAULTS_ALL);
-            assert_int_equal(plan.newest_version, CLUSTER_VERSION_MAX);
-            assert_true(plan.old_version == 0 || plan.completes_upgrade);
+            assert_int_equal(sim_plan_version(&plan), CLUSTER_VERSION_MAX);
             complete += has_all_features(&plan);
+            sim_plan_draw(&plan, SIM_PLAN_UPGRADE, seed, SIM_FAULTS_ALL);
+            assert_true(sim_plan_version(&plan) < CLUSTER_VERSION_MAX && plan.upgrade_after_ns > 0);
         }
         assert_true(complete >= 1);
     }

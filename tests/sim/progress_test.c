@@ -165,7 +165,7 @@ static bool names_the_link(void *ctx, const struct operations_difference *differ
     return true;
 }
 
-// Regression: the node left, and its peers were partitioned (v12 seed 821556).
+// Regression: the node left, and its peers were partitioned.
 static void test_decommissioning_waits_for_a_link_that_only_this_node_bypasses(void **state) {
     (void)state;
     join();
@@ -215,7 +215,7 @@ static void test_a_detour_survives_failures_and_restarts(void **state) {
     expect_service();
 }
 
-// Regression: two nodes of one region kept talking through another region (v12 seed 701343).
+// Regression: two nodes of one region kept talking through another region.
 static void test_a_detour_moves_to_a_much_nearer_node(void **state) {
     (void)state;
     break_link(1, 2);
@@ -448,7 +448,7 @@ static void test_a_flapping_node_does_not_hide_one_that_cannot_receive(void **st
     assert_false(shard_descriptor_has_node(shard(LEFT), (struct node_id){4}));
 }
 
-// Regression: the leader counted one new voter, and took it for itself (v11-homes seed 73410533).
+// Regression: the leader counted one new voter, and took it for itself.
 static void test_a_failing_leader_resigns_while_its_shard_shrinks(void **state) {
     (void)state;
     place(LEFT, "2");
@@ -476,7 +476,7 @@ static void test_a_replica_whose_addition_rolls_back_is_removed(void **state) {
 }
 
 // Regression: a leader restarted with an old catalog and resumed a canceled move. The controller
-// took the learner for an operator's (v12 seed 701023).
+// took the learner for an operator's.
 static void test_a_learner_added_after_a_cancel_is_removed(void **state) {
     (void)state;
     join();
@@ -503,7 +503,7 @@ static bool is_request(enum peer_message_type type, struct slice body) {
 }
 
 // Regression: a move finished while its reports were lost. The catalog canceled it, and
-// decommissioned the nodes that held the quorum (v12 seed 1601398).
+// decommissioned the nodes that held the quorum.
 static void test_an_unreported_move_survives_a_decommission(void **state) {
     (void)state;
     join();
@@ -574,7 +574,7 @@ static void test_an_unreported_split_survives_a_decommission(void **state) {
 }
 
 // Regression: a crash brought back the state of a removed replica, and a catalog without its shard.
-// The next replica opened without a range, and its snapshot crashed the node (v12 seed 1610487).
+// The next replica opened without a range, and its snapshot crashed the node.
 static void test_a_replica_with_leftover_state_gets_a_range(void **state) {
     (void)state;
     join();
@@ -669,7 +669,7 @@ static bool promote_unreported(struct replica_members_progress *progress) {
     return raft_membership_is_joint(replica_members(leader));
 }
 
-// Regression: gateways asked only the old voter, and never the new one (v12 seed 723975).
+// Regression: gateways asked only the old voter, and never the new one.
 static void test_a_move_that_the_catalog_missed_is_routed(void **state) {
     (void)state;
     join();
@@ -718,7 +718,7 @@ static void test_a_new_home_starts_with_a_quorum_and_grows(void **state) {
     AWAIT(shard(RIGHT + 1)->replica_count == 3 && shard(RIGHT + 1)->target_count == 0)
 }
 
-// The creation and the move both commit before the failure is detected (v12-swaps seed 1020487).
+// The creation and the move both commit before the failure is detected.
 static void test_a_home_created_on_a_failed_node_moves_when_it_returns(void **state) {
     (void)state;
     fleet->far_from = 4;

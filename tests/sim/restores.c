@@ -86,7 +86,7 @@ static bool ask(struct sim_actor *actor) {
         return sim_actor_wait(actor, POLL_MS * MS);
     }
     if (self->phase == SIM_RESTORE_WRITING) {
-        actor->budget_ns = world->clients_stop ? sim_plan_final_budget_ns(&world->plan) : 0;
+        actor->budget_ns = world->clients_stop ? SIM_FINAL_BUDGET_NS : 0;
         ask_write(self);
         return true;
     }

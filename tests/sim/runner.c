@@ -167,7 +167,7 @@ void sim_totals_check_pairs(struct sim_totals *self, bool required) {
         (void)printf("FAILED: %u pairs never met\n", missing);
         self->failed++;
     } else {
-        (void)printf("%u pairs never met; %d runs of the current plan must cover all\n", missing,
+        (void)printf("%u pairs never met; %d runs of both plans must cover all\n", missing,
                      SIM_PAIRS_RUNS_MIN);
     }
 }

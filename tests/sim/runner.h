@@ -72,7 +72,7 @@ struct sim_totals {
 void sim_totals_add(struct sim_totals *self, const struct sim_run_report *report);
 // cpu_seconds: of processor time, for one run of each world.
 void sim_totals_print(const struct sim_totals *self, double cpu_seconds);
-// From this many runs of the current plan on, no pair is missing by chance (README.md, "Coverage").
+// From this many runs of both plans on, no pair is missing by chance (README.md, "Coverage").
 enum { SIM_PAIRS_RUNS_MIN = 1000 };
 // Prints the coverage. If all pairs are required and one never met, counts a failure.
 void sim_totals_check_pairs(struct sim_totals *self, bool required);

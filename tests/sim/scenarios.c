@@ -7,7 +7,7 @@ enum { POLL_NS = 100000000 };
 
 static void on_start(struct sim_world *world, struct sim_event *event) {
     if (world->clients_stop) { return; }
-    if (!sim_upgrade_has_reached(world, world->plan.newest_version)) {
+    if (!sim_upgrade_has_reached(world, CLUSTER_VERSION_MAX)) {
         sim_world_put(world, event, world->now_ns + POLL_NS);
         return;
     }
@@ -21,7 +21,6 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
 }
 
 void sim_scenarios_start(struct sim_world *world) {
-    if (world->plan.id < SIM_PLAN_V12) { return; }
     world->scenarios.start.fire = on_start;
     sim_world_put(world, &world->scenarios.start, world->now_ns);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // sectors.h - bad sectors in the log segments of simulated nodes.
-// Invariants: a node has at most one at a time. Plans before v12 have none.
+// Invariants: a node has at most one at a time.
 // Ownership:  keeps no state.
 // Thread:     one.
 // See:        tests/sim/README.md; tests/sim/disk/sim_dir.h

@@ -2,8 +2,7 @@
 // The swarms that run as tests. The last line of output is "N passed, N failed".
 //
 //   seeds_test regressions FILE   the runs that once failed
-//   seeds_test frozen FILE        those and a sample of each frozen plan, all twice; sharded
-//   seeds_test current A..B ...   seeds of the current plan, a tenth of them twice; sharded
+//   seeds_test fixed A..B ...     seeds of both plans, a tenth of them twice; sharded
 //   seeds_test fresh A..B         the same, but LIGHTCONE_SEEDS overrides the range
 //   seeds_test pairs A..B         the same, and then further seeds until every pair has met
 #include "dataplane/base/assert.h"
@@ -23,8 +22,7 @@ static void run(enum sim_plan_id id, uint64_t seed, bool twice, struct sim_total
     if (report.passed) { return; }
     sim_plan_print(&plan);
     (void)printf("FAILED: %s\nseed=%" PRIu64
-                 "\nreplay: bazel run --config=mutants //tests/sim:sim -- --plan %s --seed %" PRIu64
-                 " --trace\n",
+                 "\nreplay: bazel run //tests/sim:sim -- --plan %s --seed %" PRIu64 " --trace\n",
                  report.result.failure, seed, sim_plan_name(id), seed);
 }
 
@@ -43,10 +41,8 @@ static void require(bool reached, const char *what, struct sim_totals *totals) {
     totals->failed++;
 }
 
-// --- Frozen plans ---
-
 // A line has a plan, a seed and a comment, or begins with '#'.
-static void run_regressions(const char *path, bool twice, struct sim_totals *totals) {
+static void run_regressions(const char *path, struct sim_totals *totals) {
     FILE *file = fopen(path, "r");
     if (file == NULL) { FATAL("cannot read %s", path); }
     char line[512];
@@ -58,56 +54,23 @@ static void run_regressions(const char *path, bool twice, struct sim_totals *tot
         if (!sim_plan_find(strtok_r(line, " ", &rest), &id)) { FATAL("unknown plan %s", line); }
         const uint64_t seed = strtoull(rest, &end, 10);
         if (end == rest) { FATAL("no seed after plan %s", line); }
-        run(id, seed, twice, totals);
+        run(id, seed, false, totals);
     }
     (void)fclose(file);
     const char *missed = sim_splits_path_missed(totals->split_paths);
     require(missed == NULL, missed, totals);
 }
 
-struct sample {
-    enum sim_plan_id id;
-    struct sim_range seeds;
-    uint32_t skipped;  // a bit for each remainder of the seed modulo 4
-};
-
-static const struct sample samples[] = {
-    {SIM_PLAN_V5, {1, 150}, 0},
-    {SIM_PLAN_V5, {151, 300}, 0},
-    {SIM_PLAN_V6_SPLITS, {40000001, 40000050}, 0},
-    {SIM_PLAN_V6, {50000001, 50000050}, 0},
-    {SIM_PLAN_V7, {60000001, 60000050}, 0},
-    {SIM_PLAN_V8, {70000001, 70000050}, 0},
-    {SIM_PLAN_V9, {80000001, 80000050}, 1 << 0 | 1 << 3},
-    {SIM_PLAN_V10, {90000001, 90000050}, 1 << 1 | 1 << 2},
-};
-enum { SAMPLE_COUNT = sizeof(samples) / sizeof(samples[0]) };
-
-static void run_sample(const struct sample *sample, struct sim_totals *totals) {
-    const enum sim_plan_id id = sample->id;
-    for (uint64_t seed = sample->seeds.first; seed <= sample->seeds.last; seed++) {
-        if ((sample->skipped >> seed % 4 & 1) == 0) { run(id, seed, true, totals); }
-    }
-    require(id != SIM_PLAN_V5 || totals->clock_steps > 0, "node.clock.stepped", totals);
-    require(id != SIM_PLAN_V7 || totals->recoveries > 0, "a recovery", totals);
-    require(id != SIM_PLAN_V8 || totals->collected > 0, "a compaction that drops something",
-            totals);
-    require(id != SIM_PLAN_V9 || totals->revoked > 0, "a grant that is removed", totals);
-    if (id != SIM_PLAN_V10) { return; }
+static void require_events(struct sim_totals *totals) {
+    require(totals->clock_steps > 0, "node.clock.stepped", totals);
+    require(totals->recoveries > 0, "a recovery", totals);
+    require(totals->collected > 0, "a compaction that drops something", totals);
+    require(totals->revoked > 0, "a grant that is removed", totals);
     require(totals->expired > 0, "a key that has expired", totals);
     require(totals->fenced > 0, "a commit of a lock's former owner", totals);
     require(totals->jobs > 0, "a job of a worker", totals);
     require(totals->stalls > 0, "a stalled store", totals);
 }
-
-static void run_frozen(const char *path, struct sim_totals *totals) {
-    for (uint32_t i = 0; i < SAMPLE_COUNT; i++) {
-        if (is_in_shard(i)) { run_sample(&samples[i], totals); }
-    }
-    if (is_in_shard(SAMPLE_COUNT)) { run_regressions(path, true, totals); }
-}
-
-// --- The current plan ---
 
 static void run_current(const char *seeds, bool until_all_pairs, struct sim_totals *totals) {
     struct sim_range range;
@@ -116,13 +79,14 @@ static void run_current(const char *seeds, bool until_all_pairs, struct sim_tota
     do {
         // One in ten, but not always the one that has all features.
         const bool twice = seed % 10 == seed / 10 % 10;
-        if (is_in_shard(seed)) { run(SIM_PLAN_CURRENT, seed, twice, totals); }
+        if (is_in_shard(seed)) { run(sim_plan_of_seed(seed), seed, twice, totals); }
     } while (seed++ < range.last);
     // Any change to the product changes what the runs get to, so no short range always has all
     // pairs.
     while (until_all_pairs && totals->failed == 0 && totals->passed < SIM_PAIRS_RUNS_MIN &&
            sim_coverage_missing(&totals->coverage) > 0) {
-        run(SIM_PLAN_CURRENT, seed++, false, totals);
+        run(sim_plan_of_seed(seed), seed, false, totals);
+        seed++;
     }
 }
 
@@ -131,10 +95,8 @@ int main(int argc, char **argv) {
     const char *wanted = getenv("LIGHTCONE_SEEDS");
     struct sim_totals totals = {0};
     if (strcmp(mode, "regressions") == 0) {
-        run_regressions(argv[2], false, &totals);
-    } else if (strcmp(mode, "frozen") == 0) {
-        run_frozen(argv[2], &totals);
-    } else if (strcmp(mode, "current") == 0) {
+        run_regressions(argv[2], &totals);
+    } else if (strcmp(mode, "fixed") == 0) {
         for (int i = 2; i < argc; i++) {
             run_current(argv[i], false, &totals);
         }
@@ -142,12 +104,12 @@ int main(int argc, char **argv) {
         run_current(wanted != NULL ? wanted : argv[2], false, &totals);
     } else if (strcmp(mode, "pairs") == 0) {
         run_current(argv[2], true, &totals);
+        require_events(&totals);
     } else {
-        (void)fprintf(stderr,
-                      "usage: seeds_test regressions|frozen FILE, or current|fresh|pairs A..B\n");
+        (void)fprintf(stderr, "usage: seeds_test regressions FILE, or fixed|fresh|pairs A..B\n");
         return 2;
     }
-    if (strcmp(mode, "regressions") != 0 && strcmp(mode, "frozen") != 0) {
+    if (strcmp(mode, "regressions") != 0) {
         sim_totals_check_pairs(&totals, totals.passed >= SIM_PAIRS_RUNS_MIN);
     }
     sim_totals_print(&totals, 0);

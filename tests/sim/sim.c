@@ -69,7 +69,8 @@ static bool parse_mutant(const char *text, enum sim_mutant *out) {
 }
 
 static void make_plan(const struct options *options, uint64_t seed, struct sim_plan *out) {
-    sim_plan_draw(out, options->plan_id, seed, options->fault_mask);
+    const enum sim_plan_id id = options->plan != NULL ? options->plan_id : sim_plan_of_seed(seed);
+    sim_plan_draw(out, id, seed, options->fault_mask);
     out->mutant = options->mutant_kind;
     if (options->ordinary) { sim_plan_ordinary(out); }
     if (options->clients > 0 && (uint32_t)options->clients < out->client_count) {
@@ -102,10 +103,10 @@ static void print_faults(uint64_t mask) {
 }
 
 static void print_replay(const struct options *options, const struct sim_plan *plan) {
+    const bool needs_hooks = options->mutant != NULL && options->mutant_kind == SIM_MUTANT_NONE;
     (void)printf(
-        "seed=%" PRIu64
-        "\nreplay: bazel run --config=mutants //tests/sim:sim -- --plan %s --seed %" PRIu64,
-        plan->seed, sim_plan_name(plan->id), plan->seed);
+        "seed=%" PRIu64 "\nreplay: bazel run %s//tests/sim:sim -- --plan %s --seed %" PRIu64,
+        plan->seed, needs_hooks ? "--config=mutants " : "", sim_plan_name(plan->id), plan->seed);
     if (options->mutant != NULL) { (void)printf(" --mutant %s", options->mutant); }
     if (options->fault_mask != SIM_FAULTS_ALL) { print_faults(plan->faults); }
     if (options->clients > 0) { (void)printf(" --clients %d", options->clients); }
@@ -251,7 +252,7 @@ static enum status run_recorded(const struct options *options, struct sim_totals
 }
 
 static bool is_unrestricted(const struct options *options) {
-    return options->plan_id == SIM_PLAN_CURRENT && options->fault_mask == SIM_FAULTS_ALL &&
+    return options->plan == NULL && options->fault_mask == SIM_FAULTS_ALL &&
            options->fault_max == 0 && options->fault_ms == 0 && !options->ordinary;
 }
 
@@ -309,12 +310,12 @@ static bool parse_options(poptContext context, struct options *options) {
 }
 
 int main(int argc, const char **argv) {
-    struct options options = {
-        .seed = 1, .jobs = 1, .plan_id = SIM_PLAN_CURRENT, .fault_mask = SIM_FAULTS_ALL};
+    struct options options = {.seed = 1, .jobs = 1, .fault_mask = SIM_FAULTS_ALL};
     struct poptOption table[] = {
         {"seed", 's', POPT_ARG_LONGLONG, &options.seed, 0, "replay one seed", "N"},
         {"seeds", 'S', POPT_ARG_STRING, &options.seeds, 0, "run a range of seeds", "A..B"},
-        {"plan", 'p', POPT_ARG_STRING, &options.plan, 0, "use a frozen plan", "NAME"},
+        {"plan", 'p', POPT_ARG_STRING, &options.plan, 0, "current or upgrade; default: by seed",
+         "NAME"},
         {"jobs", 'j', POPT_ARG_INT, &options.jobs, 0, "run so many seeds at once", "N"},
         {"pairs", 0, POPT_ARG_NONE, &options.pairs, 0, "require all pairs, even of few seeds",
          NULL},

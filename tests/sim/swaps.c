@@ -319,7 +319,7 @@ static bool ask(struct sim_actor *actor) {
         self->stage = SIM_SWAP_CREATE;
     }
     actor->gateway = sim_draw_gateway(world, &actor->prng);
-    actor->budget_ns = world->clients_stop ? sim_plan_final_budget_ns(&world->plan) : 0;
+    actor->budget_ns = world->clients_stop ? SIM_FINAL_BUDGET_NS : 0;
     const bool is_usable = (world->broken >> actor->gateway->position & 1) == 0 &&
                            !sim_losses_is_outcast(actor->gateway);
     return (is_usable && ask_in_stage(self, node_core_catalog(actor->gateway->core))) ||

@@ -58,9 +58,9 @@ static void start_new_programs(struct sim_world *world) {
 static void restart_old_node(struct sim_world *world) {
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         struct sim_node *node = &world->nodes[i];
-        if (!node->up || node->spoken == world->plan.newest_version) { continue; }
+        if (!node->up || node->spoken == CLUSTER_VERSION_MAX) { continue; }
         sim_node_crash(node);
-        node->spoken = world->plan.newest_version;
+        node->spoken = CLUSTER_VERSION_MAX;
         world->acting = node;
         sim_node_start(node);
         return;
@@ -77,9 +77,8 @@ bool sim_upgrade_has_reached(const struct sim_world *world, uint32_t version) {
 }
 
 bool sim_upgrade_is_complete(struct sim_world *world) {
-    return !world->plan.completes_upgrade ||
-           (world->upgrade.raised > 0 &&
-            sim_upgrade_has_reached(world, world->plan.newest_version));
+    return world->plan.id != SIM_PLAN_UPGRADE ||
+           (world->upgrade.raised > 0 && sim_upgrade_has_reached(world, CLUSTER_VERSION_MAX));
 }
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
@@ -87,15 +86,15 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         (struct sim_upgrade *)(void *)((char *)event - offsetof(struct sim_upgrade, step));
     if (self->raised > 0) { return; }
     sim_world_put(world, &self->step, world->now_ns + STEP_NS);
-    const bool resumes = world->plan.completes_upgrade && world->steward.last_client_done;
+    const bool resumes = world->steward.last_client_done;
     if (world->clients_stop && !resumes) {
         start_new_programs(world);
         return;
     }
-    if (world->plan.completes_upgrade) { restart_old_node(world); }
+    restart_old_node(world);
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (is_under_way(self) || !node->up || sim_node_is_paused(node)) { return; }
-    if (node->spoken != world->plan.newest_version) { return; }
+    if (node->spoken != CLUSTER_VERSION_MAX) { return; }
     self->call = (struct node_upgrade_call){
         .done = upgraded, .without = self->without, .without_count = find_gone(self, node)};
     self->asked = node;
@@ -126,7 +125,7 @@ void sim_upgrade_start(struct sim_upgrade *self) {
 void sim_upgrade_boot(struct sim_upgrade *self, struct sim_node *node) {
     const struct sim_plan *plan = &self->world->plan;
     const uint32_t founded = sim_plan_version(plan);
-    const uint32_t newest = plan->newest_version;
+    const uint32_t newest = CLUSTER_VERSION_MAX;
     if (node->versions.needed == 0) { node->versions = (struct node_versions){founded, founded}; }
     node->cut = node->versions.needed;
     const bool free = plan->old_version != 0 && node->versions.needed == founded;

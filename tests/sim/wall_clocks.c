@@ -12,7 +12,7 @@
 
 // Dead nodes do not count, so a sole founder that declares nodes dead can become a majority.
 static bool majority_is_right(const struct sim_plan *plan) {
-    if (plan->clock_error_us_max == 0) { return !plan->clock_hours; }
+    if (plan->clock_error_us_max == 0) { return true; }
     return plan->node_count >= 3 && (plan->member_count >= 3 || !plan->operates) &&
            hash64_u64(plan->seed) % 4 != 0;
 }

@@ -21,8 +21,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SECOND         UINT64_C(1000000000)
-#define CHANGES_END_NS (4 * SECOND)
+#define SECOND UINT64_C(1000000000)
 enum { EVENTS_AT_ONCE_MAX = 200000, EVENTS_MAX = 20000000, LINEAR_STEPS_MAX = 300000 };
 
 // --- Failures and notes ---
@@ -76,7 +75,7 @@ static uint64_t log_time(void *ctx) {
 static void on_stop(void *ctx, const char *reason) {
     struct sim_world *self = ctx;
     bool own = strncmp(reason, "FATAL", 5) == 0 && self->armed;
-    if (own && self->acting != NULL && (self->acting->damaged || self->acting->data_full)) {
+    if (own && self->acting != NULL && self->acting->damaged) {
         if (self->trace.echo) { (void)printf("node %u: %s\n", self->acting->id.v, reason); }
         stop_set_hook(on_stop, self);  // once more
         longjmp(self->stopped, 1);
@@ -449,7 +448,7 @@ static void load(struct sim_world *self) {
     sim_storm_start(&self->storm);
     sim_upgrade_start(&self->upgrade);
     // An upgraded cluster gets as much time with faults as a new one.
-    if (!self->plan.completes_upgrade ||
+    if (self->plan.id != SIM_PLAN_UPGRADE ||
         sim_world_until(self, self->plan.fault_ns, sim_upgrade_is_complete)) {
         start_newer_workloads(self);
         (void)sim_world_until(self, self->plan.fault_ns, never);
@@ -459,53 +458,10 @@ static void load(struct sim_world *self) {
     }
 }
 
-// Whether a set of nodes leaves a group the majority of its voters. One that is hollow counts as
-// missed, as a damaged node does: it votes and stores and cannot lead or answer, so a group most of
-// whose voters are hollow waits for those that are not (dataplane/raft/README.md), which must not
-// be broken for good then. (v5 seed 104886: two of three were receiving snapshots from the third.)
-static bool spares(const struct sim_world *self, const struct shard_descriptor *at,
-                   uint32_t broken) {
-    uint32_t voters = 0;
-    uint32_t left = 0;
-    for (uint32_t i = 0; i < at->replica_count; i++) {
-        if (at->replicas[i].role != SHARD_VOTER) { continue; }
-        voters++;
-        for (uint32_t n = 0; n < self->plan.node_count; n++) {
-            bool here = node_id_equal(self->nodes[n].id, at->replicas[i].node);
-            bool holds = here && !sim_checks_is_hollow(&self->checks, &self->nodes[n], at->id);
-            left += holds && (broken >> n & 1) == 0;
-        }
-    }
-    // The controller may shrink a shard to its policy before it notices a failure (seed 151144).
-    const bool shrinks = self->plan.operates && voters > self->plan.replicas &&
-                         !shard_id_equal(at->id, SHARD_CATALOG);
-    return 2 * (voters - left) < (shrinks ? self->plan.replicas : voters);
-}
-
-// After a long outage, commits need a majority of all clocks. Older plans count wiped nodes too.
-static bool spares_clocks(const struct sim_world *self, const struct catalog *catalog,
-                          uint32_t broken) {
+// After a long outage, commits need a majority of all clocks.
+static bool spares_clocks(const struct sim_world *self, uint32_t broken) {
     const uint32_t left = self->plan.node_count - (uint32_t)__builtin_popcount(broken);
-    const uint32_t clocks =
-        self->plan.id >= SIM_PLAN_V12 ? self->plan.node_count : catalog_node_count(catalog);
-    return self->wall_clocks.outage_us == 0 || 2 * left > clocks;
-}
-
-static bool spares_all(const struct sim_world *self, const struct catalog *catalog,
-                       uint32_t broken) {
-    if (self->plan.id >= SIM_PLAN_V12) { return sim_quorums_survive(self, catalog, broken); }
-    for (uint32_t i = 0; i < self->plan.node_count; i++) {
-        // What is being healed needs the others: it counts as missed, and nothing is broken.
-        if (self->nodes[i].damaged || self->nodes[i].id.v == 0) { return false; }
-    }
-    for (uint32_t s = 0; s < catalog_shard_count(catalog); s++) {
-        const struct shard_descriptor *at = catalog_shard_at(catalog, s);
-        if (at->target_count > 0 || shard_descriptor_is_joint(at)) { return false; }
-    }
-    for (uint32_t s = 0; s < catalog_shard_count(catalog); s++) {
-        if (!spares(self, catalog_shard_at(catalog, s), broken)) { return false; }
-    }
-    return true;
+    return self->wall_clocks.outage_us == 0 || 2 * left > self->plan.node_count;
 }
 
 // As many nodes as can be missed, drawn from the plan: liveness must not need them.
@@ -513,14 +469,14 @@ static uint32_t draw_broken(struct sim_world *self) {
     const struct catalog *catalog = sim_newest_catalog(self);
     if (catalog == NULL || self->plan.heal_all) { return 0; }
     // Recovering from a lost quorum needs all survivors.
-    if (self->plan.id >= SIM_PLAN_V12 && !sim_losses_are_recovered(self)) { return 0; }
+    if (!sim_losses_are_recovered(self)) { return 0; }
     uint32_t broken = 0;
-    if (self->plan.id >= SIM_PLAN_V12) { sim_damage_update(self, catalog); }
+    sim_damage_update(self, catalog);
     uint32_t first = (uint32_t)(hash64_u64(self->plan.seed) % self->plan.node_count);
     for (uint32_t i = 0; i < self->plan.node_count; i++) {
         if (self->nodes[(first + i) % self->plan.node_count].id.v == 0) { continue; }
         uint32_t more = broken | UINT32_C(1) << (first + i) % self->plan.node_count;
-        if (spares_all(self, catalog, more) && spares_clocks(self, catalog, more) &&
+        if (sim_quorums_survive(self, catalog, more) && spares_clocks(self, more) &&
             sim_lasting_stay_connected(self, catalog, more)) {
             broken = more;
         }
@@ -528,19 +484,10 @@ static uint32_t draw_broken(struct sim_world *self) {
     return broken;
 }
 
-// Plans before v12 wait for the last requested move before they break any nodes.
-static void end_changes(struct sim_world *self) {
-    self->operator.change = false;
-    sim_faults_pause(&self->faults);
-    bool members = (self->plan.faults >> SIM_FAULT_MEMBERS & 1) != 0;
-    if (members && self->plan.id < SIM_PLAN_V12) {
-        (void)sim_world_until(self, CHANGES_END_NS, never);
-    }
-}
-
 static bool settle_majority(struct sim_world *self) {
     self->actors_go_on = self->plan.degraded_ns > 0;
-    end_changes(self);
+    self->operator.change = false;
+    sim_faults_pause(&self->faults);
     self->broken = draw_broken(self);
     sim_faults_heal_but(&self->faults, self->broken);
     self->healed_ns = self->now_ns;
@@ -561,7 +508,7 @@ static bool settle_majority(struct sim_world *self) {
 
 // The steward is yet to wipe a decommissioned node, and the audits look into every node.
 static bool is_at_rest(struct sim_world *self) {
-    if (self->plan.avoids_outcasts && sim_losses_has_outcast(self)) { return false; }
+    if (sim_losses_has_outcast(self)) { return false; }
     // They use the first node's shard map, which is empty right after it joins (seed 151571).
     return converged(self) && catalog_shard_count(node_core_catalog(self->nodes[0].core)) > 1 &&
            sim_splits_are_settled(self) && sim_shard_merges_are_done(self) &&
@@ -590,7 +537,8 @@ static void settle(struct sim_world *self) {
     self->steward.last_client_done = true;
     sim_faults_heal(&self->faults);
     replace_slow_disks(self);
-    if (self->plan.completes_upgrade && !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
+    if (self->plan.id == SIM_PLAN_UPGRADE &&
+        !sim_await(self, sim_upgrade_is_complete, "upgraded")) {
         return;
     }
     start_newer_workloads(self);

@@ -67,7 +67,7 @@ class SimulatorTest(unittest.TestCase):
             self.assertIn(expected, self.record("--seed", seed)["summary"])
 
     def test_the_page_agrees_with_the_trace(self) -> None:
-        data = self.record("--plan", "v5", "--seed", 3, "--faults", "crash,isolate,drop,duplicate", "--fault-ms", 4000, "--trace")
+        data = self.record("--plan", "current", "--seed", 3, "--faults", "crash,isolate,drop,duplicate", "--fault-ms", 4000, "--trace")
         delivered = [it for it in messages(data) if it["outcome"] == 0]
         self.assert_same_events([(it["sent"] + it["took"], it["to"], it["from"]) for it in delivered], self.traced(r"deliver +\w+ +(\d+)"))
         raft = self.traced(r"deliver +raft .*\n +shard (\d+) \S+ -> \S+ (\w+)(\S?) term (\d+) .* entries (\d+)( REJECT)?")
@@ -97,7 +97,7 @@ class SimulatorTest(unittest.TestCase):
 
     def test_workload_events_are_not_phases(self) -> None:
         # Regression: a workload's trace event counted as a phase if its arguments were all zero.
-        phases = {it["label"] for it in items(self.record("--plan", "v11-homes", "--seed", 10, "--html-until", 1), "phase")}
+        phases = {it["label"] for it in items(self.record("--plan", "current", "--seed", 10, "--html-until", 1), "phase")}
         self.assertLessEqual({"load", "faults", "await: homes catch up"}, phases)
         self.assertFalse({"await: home writes", "await: home shows"} & phases)
 
@@ -119,7 +119,7 @@ class SimulatorTest(unittest.TestCase):
         self.assertTrue(items(data, "leadership"))
 
     def test_the_page_says_how_to_see_omitted_messages(self) -> None:
-        run = ("--plan", "v11-homes", "--seed", 3)
+        run = ("--plan", "current", "--seed", 3)
         late = self.record(*run)
         [(count, until)] = re.findall(r"Omitted: (\d+) liveness .* --html-until (\d+)", "\n".join(late["notes"]))
         first = min(it["sent"] for it in messages(late) if it["kind"] == "liveness")
