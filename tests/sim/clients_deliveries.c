@@ -403,6 +403,8 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;
     if (load->keeper_step > STEP_DELETE && !deleter->call.active) { sim_actor_start(deleter); }
+    // A delivery from before the topic was configured is rightly silent for the default timeout.
+    (void)sim_world_until(world, (uint64_t)COMMAND_TOPIC_DEFAULT.visibility_ms * MS, is_drained);
     (void)sim_await(world, is_drained, "outbox drained");
     (void)sim_world_until(world, RESOLVE_NS, is_resolved);
     load->keeper.outlasts = false;
