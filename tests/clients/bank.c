@@ -23,6 +23,7 @@ enum {
     BANK_KEY_SIZE = 8,
     BANK_TEXT_SIZE = 24,
     BANK_LOOK_EVERY = 4,
+    BANK_ROUNDS_MIN = 24,  // however slow the machine is
     BANK_TIMEOUT_MS = 15000,
 };
 
@@ -170,7 +171,7 @@ static void transfer_once(struct teller *self) {
 
 static void *teller_run(void *arg) {
     struct teller *self = arg;
-    for (uint32_t i = self->number; time(NULL) < self->bank->until; i++) {
+    for (uint32_t i = self->number; i < BANK_ROUNDS_MIN || time(NULL) < self->bank->until; i++) {
         if (i % BANK_LOOK_EVERY == 0) { look_once(self->bank); }
         transfer_once(self);
     }

@@ -129,4 +129,5 @@ sh_test(
     srcs = ["public_test.sh"],
     args = ["$(location %s)" % file for file in PUBLIC],
     data = PUBLIC,
+    tags = ["ci"],  # needs clang
 )
