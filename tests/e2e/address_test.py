@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Nodes that come back elsewhere: they find each other again, whoever lives at their old addresses now."""
+import time
 import unittest
 
 from cluster import Cluster, free_ports, get, move, put, wait
@@ -27,9 +28,12 @@ class AddressTest(unittest.TestCase):
         for node in cluster.nodes:
             self.assertEqual(node.stop(), 0)
 
-    def check_live(self, cluster):
+    def live_within(self, cluster, seconds):
+        begin = time.monotonic()
         for number, node in enumerate(cluster.nodes):
             wait(lambda node=node, number=number: writes(node, f"after{number}".encode()), 30, f"a write through node {node.number}")
+        taken = time.monotonic() - begin
+        self.assertLess(taken, seconds, "seconds until every node took a write")
         self.assertEqual(get(cluster.nodes[0], "t", b"before"), b"kept")
         # Cluster finds its nodes by the addresses that the catalogue has, and a node registers its new ones a moment later.
         wanted = {node.rpc for node in cluster.nodes}
@@ -48,7 +52,7 @@ class AddressTest(unittest.TestCase):
             move(node, f"127.0.0.1:{ports[i]}", f"127.0.0.1:{ports[3 + i]}", join=[stale, seed])
         for node in cluster.nodes:
             node.start()
-        self.check_live(cluster)
+        self.live_within(cluster, 5)
         cluster.wait_until_whole()
 
     # Regression: a changed region was not registered in the catalog.
@@ -72,7 +76,7 @@ class AddressTest(unittest.TestCase):
         move(second, peers[0])
         for node in cluster.nodes:
             node.start()
-        self.check_live(cluster)
+        self.live_within(cluster, 5)
         cluster.wait_until_whole()
 
     def test_the_rest_has_moved_while_one_was_away(self):
@@ -87,7 +91,7 @@ class AddressTest(unittest.TestCase):
             node.start()
         wait(lambda: writes(cluster.nodes[0], b"two"), 30, "a write on two nodes")
         cluster.nodes[2].start()
-        self.check_live(cluster)
+        self.live_within(cluster, 5)
         cluster.wait_until_whole()
 
 

@@ -79,6 +79,7 @@ class FaultTest(unittest.TestCase):
                 cluster.wait_until_whole()
                 load.wait_for_progress(50)
         self.loaded(cluster, load, 0, 150)
+        self.assertLess(load.longest_gap, 15)
 
     def test_a_leader_that_is_cut_off_serves_nothing_stale(self):
         cluster = self.cluster()

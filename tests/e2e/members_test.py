@@ -142,6 +142,7 @@ class MembersTest(unittest.TestCase):
                 wait(lambda: handovers() > earlier, 30, "an election that the leader asked for")
                 load.wait_for_progress()
         load.check(cluster, 0)
+        self.assertLess(load.longest_gap, 5)
 
     def test_a_dead_node_is_replaced_and_lets_go_when_it_returns(self):
         cluster = self.cluster(shards=4)

@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 import unittest
 
 import grpc
@@ -325,6 +326,7 @@ class DevTest(unittest.TestCase):
     # Regression: `lightconed dev` reported readiness before it was registered in the catalog.
     def test_a_node_without_configuration_is_usable_at_once_and_leaves_nothing(self):
         with tempfile.TemporaryDirectory(prefix="lightcone-dev-test-") as base:
+            began = time.monotonic()
             process = subprocess.Popen([LIGHTCONED, "dev", "--rpc", "127.0.0.1:0"], stdin=subprocess.DEVNULL,
                                        stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
                                        env=dict(os.environ, TMPDIR=base))
@@ -335,6 +337,7 @@ class DevTest(unittest.TestCase):
                     rpc.AdminStub(link).KeyspaceCreate(pb.KeyspaceCreateRequest(name="t"), timeout=5, wait_for_ready=True)
                     commit = pb.CommitRequest(keyspace="t", mutations=[pb.Mutation(put=pb.Put(key=b"k", value=b"v"))])
                     rpc.DataStub(link).Commit(commit, timeout=5)
+                    self.assertLess(time.monotonic() - began, 5)
                     read = rpc.DataStub(link).Read(pb.ReadRequest(keyspace="t", keys=[b"k"]), timeout=5)
                     self.assertEqual(read.rows[0].value, b"v")
                 self.assertEqual(len(os.listdir(base)), 1)
