@@ -366,9 +366,9 @@ void node_core_destroy(struct node_core *self) {
     node_core__home_status_deinit(self);
     node_core__stamps_deinit(self);
     if (self->gateway != NULL) { gateway_destroy(self->gateway); }
-    self->gateway = NULL;
+    self->gateway = self->host.gateway = NULL;
     router_destroy(self->router);
-    self->router = NULL;
+    self->router = self->host.router = NULL;
     participant_destroy(self->participant);
     node_core__version_end(self);
     node_core__absorb_destroy(self);
