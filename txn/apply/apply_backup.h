@@ -40,7 +40,7 @@ NODISCARD enum status apply__journal_decode(struct slice key, struct slice value
 void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
                            const struct command_effect *effect, struct slice head,
                            struct slice tail);
-// Makes the reads that noting a consume at `ts` needs (apply_defer.h).
+// Makes the reads that noting a consume at `ts` needs (apply_reads.h).
 void apply__journal_read_ahead(struct apply *self, const struct apply_shard *shard,
                                const struct command_mutation *mutation, struct hlc_ts ts);
 void apply__journal_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,

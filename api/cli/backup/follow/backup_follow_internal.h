@@ -41,7 +41,7 @@ void backup_recorder_deinit(struct backup_recorder *self);
 // Makes the changes of names up to a timestamp durable. It must not be in the future.
 NODISCARD enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
                                             struct err *err);
-// Does that for the present. *out is a new array of the keyspaces, as in backup_names.h. A deleted
+// Does that for the present. *out is a new array of the keyspaces, as in backup_names.c. A deleted
 // one is "readable" if its log can be completed. The staging keyspaces of restores are omitted.
 NODISCARD enum status backup_recorder_list(struct backup_recorder *self, json_t **out,
                                            struct err *err);

@@ -64,7 +64,7 @@ struct backup_object {
     bool of_records;
 };
 
-// A backup's effects and outcomes (backup_records.h), in objects of their own.
+// A backup's effects and outcomes (backup_live.h), in objects of their own.
 struct backup_records {
     bool saved;
     bool inexact;             // no pin has kept them as they were at the timestamp
@@ -96,7 +96,7 @@ struct backup_manifest {
     struct bytes *last_key;  // of the last object; NULL without one
     struct digest state;   // of the keyspace at the timestamp, up to last_key until it is finished
     uint64_t ending_rows;  // those of `state` that have an end
-    json_t *definition;    // see backup_definition.h; NULL = none was saved
+    json_t *definition;    // see backup_definition.c; NULL = none was saved
     struct backup_records records;
     uint64_t recovered_at;  // not stored: backup_describe finds the latest unsafe recovery
     uint64_t map_version;   // not stored: of the catalog, at backup_describe
@@ -249,7 +249,6 @@ void backup_writer_destroy(struct backup_writer *self);
 
 // --- The layout of an object, for its writer and its reader.
 // Invariants: an object is a run of blocks, and a block a run of whole rows.
-// Ownership:  see backup_rows.h.
 
 // block: u32 size | u32 CRC32C of the object's salt and the body | body        little-endian
 // body:  rows, in format 3 optionally compressed and then encrypted
@@ -377,7 +376,7 @@ NODISCARD enum status backup_log_remove(const struct backup_log *self, struct er
 // By value in files. Each entry is a backup_row.
 enum backup_entry {
     BACKUP_ENTRY_ROW,
-    BACKUP_ENTRY_RECORD,    // see backup_records.h
+    BACKUP_ENTRY_RECORD,    // see backup_live.h
     BACKUP_ENTRY_FENCE,     // a restore was in progress from `version` up to `expires_at`
     BACKUP_ENTRY_SETTINGS,  // JSON: the keyspace's definition, retention_ms and ttl_ms
     BACKUP_ENTRY_END,  // `version` is the segment's end, `expires_at` a checksum of all entries

@@ -132,7 +132,7 @@ static enum status map_topics(struct importing *self) {
     return st;
 }
 
-// Creates a message's topic if it was deleted around the time that is restored (backup_topics.h).
+// Creates a message's topic if it was deleted around the time that is restored (backup_staging.h).
 static enum status add_deleted_topic(struct importing *self, uint32_t id) {
     if (backup_definition_topic(self->saved, id) != NULL) { return STATUS_OK; }
     const json_t *topics = json_object_get(json_object_get(self->saved, "deleted"), "topics");
