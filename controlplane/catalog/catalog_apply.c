@@ -5,6 +5,7 @@
 #include "controlplane/catalog/catalog_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 
 #include <string.h>
 
@@ -136,7 +137,7 @@ static enum status catalog_apply_raise(struct catalog *self,
     }
     self->version++;
     self->cluster_version = command->cluster_version;
-    for (uint32_t i = 0; i < self->node_count; i++) {
+    for (uint32_t i = 0; i < self->node_count && !MUTANT(SLOT_NOT_UPGRADED); i++) {
         catalog__assign_slot(self, &self->nodes[i]);
     }
     return STATUS_OK;

@@ -13,6 +13,7 @@
 #include "controlplane/node/node_core_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 
 #define CHECK_NS   UINT64_C(150000000)
 #define SILENCE_NS UINT64_C(1000000000)  // also the lifetime of a report
@@ -72,7 +73,7 @@ static struct link *use(struct node_detours *self, struct node_id peer) {
 static bool note_boot(const struct node_core *core, struct link *link, uint32_t boot) {
     if (link == NULL || boot < link->boot) { return false; }
     const struct support_peer *peer = support_find(&core->support, link->peer);
-    if (peer != NULL && boot < peer->boot) { return false; }
+    if (peer != NULL && boot < peer->boot && !MUTANT(DETOUR_FROM_OLD_BOOT)) { return false; }
     link->boot = boot;
     return true;
 }

@@ -26,11 +26,17 @@ bool replica__ready(const struct replica *self) {
     return replica__in_office(self) && (!self->ceded || MUTANT(CEDED_CLOSES));
 }
 
+// Returns the index up to which reads see the entries.
+static uint64_t readable(const struct replica *self) {
+    const bool blind = MUTANT(STALL_READS_ON) && self->table->debt.stalled;
+    return blind ? raft_commit_index(self->raft) : self->applied;
+}
+
 // Entries in the log carry strictly increasing timestamps, so the first one after `applied` that
 // writes is the smallest.
 struct hlc_ts replica__min_in_flight(const struct replica *self) {
     uint64_t last = raft_last_index(self->raft);
-    for (uint64_t index = self->applied + 1; index <= last; index++) {
+    for (uint64_t index = readable(self) + 1; index <= last; index++) {
         const struct log_entry *entry = raft_entry(self->raft, index);
         // Out of the window (large entries, commits held up): whatever it is, it lies above what is
         // applied and above what is closed.
@@ -106,7 +112,7 @@ void replica__advance_closed(struct replica *self) {
 // Follower: what the side channel promised holds once everything up to its commit index is applied
 // here.
 void replica__adopt_frontier(struct replica *self) {
-    if (self->frontier_commit != 0 && self->applied >= self->frontier_commit) {
+    if (self->frontier_commit != 0 && readable(self) >= self->frontier_commit) {
         self->closed = hlc_larger(self->closed, self->frontier_closed);
     }
 }

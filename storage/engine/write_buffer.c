@@ -89,7 +89,7 @@ static enum status store_oldest(struct write_buffer *self) {
     if (table == NULL) { return STATUS_OK; }
 
     const enum status st = store_table(self, table);
-    if (st == STATUS_OK) { id_bounds_raise(self->bounds, table); }
+    if (st == STATUS_OK && !MUTANT(BOUND_NOT_RAISED)) { id_bounds_raise(self->bounds, table); }
 
     lock(&self->mutex);
     self->failed = st != STATUS_OK;

@@ -258,6 +258,7 @@ static void mutate(struct apply *self, const struct command_mutation *mutation, 
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE:
+        if (MUTANT(UNKNOWN_ENTRY_IGNORED)) { return; }
         mvcc_put_version(self->batch, mutation->key, &version);
         break;
     case COMMAND_DELETE_RANGE:

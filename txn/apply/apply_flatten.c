@@ -6,6 +6,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_garbage.h"
@@ -90,7 +91,7 @@ static bool is_due(const struct apply *self, const struct apply_shard *shard, bo
 // result may have won there, and must keep hiding the loser.
 static void include_shard(const struct apply *self, struct apply_copy *copy,
                           struct apply_shard *shard, const struct bytes *after) {
-    if (apply__lineage_merges(after) > 0) {
+    if (apply__lineage_merges(after) > 0 && !MUTANT(FLATTEN_DROPS_WINNER)) {
         copy->age.now = HLC_ZERO;
         return;
     }
@@ -257,7 +258,8 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
     apply__write_batch(self);
     const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
     // Filters use the lists as of the end of a flush, so that flush has to cover them.
-    if (!self->is_flushing && finish(self)) {
+    const bool may_finish = !self->is_flushing || MUTANT(FLATTEN_DURING_FLUSH);
+    if (may_finish && finish(self)) {
         return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
     }
     return count_max == 0 ? APPLY_FLATTEN_MORE : APPLY_FLATTEN_IDLE;

@@ -352,7 +352,7 @@ void apply__inherit(struct apply *self, const struct apply_shard *from, struct a
     apply__held_split(self, from, to);
     // They share files, from which versions below the GC threshold may already be gone.
     ASSERT(hlc_equal(to->held.gc, from->held.gc));
-    ASSERT(to->held.pin_count == from->held.pin_count);
+    ASSERT(to->held.pin_count == from->held.pin_count || MUTANT(PINS_NOT_SPLIT));
     to->expiry_bound = from->expiry_bound;
     to->has_shares = from->has_shares;
     to->expiry_bound_known = from->expiry_bound_known;

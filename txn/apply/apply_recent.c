@@ -26,5 +26,7 @@ bool apply__recent_is_unchanged(struct apply *self, struct slice key, struct hlc
         shard->unrecorded = MUTANT(RECENT_IGNORES_STORE) ? HLC_ZERO : shard->timestamp;
     }
     const struct hlc_ts written = hlc_larger(shard->unrecorded, *slot_of(self, key));
-    return !hlc_before(snapshot, hlc_larger(written, apply_expiry_bound(self, shard->id)));
+    const struct hlc_ts expiry =
+        MUTANT(RECENT_IGNORES_EXPIRY) ? HLC_ZERO : apply_expiry_bound(self, shard->id);
+    return !hlc_before(snapshot, hlc_larger(written, expiry));
 }

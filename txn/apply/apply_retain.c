@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
 #include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_retain.h"
@@ -83,7 +84,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     right->held.gaps = left->held.gaps;
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
-    if (left->held.pin_count > 0) {
+    if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
         right->held.pin_count = left->held.pin_count;
         right->held.pins = mem_alloc_array(left->held.pin_count, sizeof(*left->held.pins));
         memcpy(right->held.pins, left->held.pins, left->held.pin_count * sizeof(*left->held.pins));
@@ -138,8 +139,8 @@ static void override_pins(struct command_held *held, const struct command_retain
 
 static void advance_gc(struct apply_shard *shard, const struct log_entry *entry,
                        struct hlc_ts want) {
-    const struct hlc_ts gc =
-        below_pins(&shard->held, hlc_smaller(want, entry->closed), entry->timestamp);
+    const struct hlc_ts limit = MUTANT(ABOVE_CLOSED) ? want : hlc_smaller(want, entry->closed);
+    const struct hlc_ts gc = below_pins(&shard->held, limit, entry->timestamp);
     if (hlc_before(gc, want)) { MARK("apply.frontier_held"); }
     shard->held.gc = hlc_larger(shard->held.gc, gc);
     apply__fence_trim(&shard->held);
@@ -187,7 +188,7 @@ static enum status set_pin(struct command_held *held, const struct command_retai
 // The pins of a shard that cedes are renewed all the time, so the owner of one that finds no room
 // gets an error at once.
 void apply__pins_absorb(struct command_held *held, const struct command_held *right) {
-    for (uint32_t i = 0; i < right->pin_count; i++) {
+    for (uint32_t i = 0; i < right->pin_count && !MUTANT(RIGHT_PINS_LOST); i++) {
         const struct command_pin *pin = &right->pins[i];
         const uint32_t at = find_pin(held, pin->id);
         if (at == COMMAND_PINS_MAX || !command_pin_follows(pin)) { continue; }
@@ -246,7 +247,7 @@ static void check_gc(const struct command_held *held, struct hlc_ts before,
                      const struct log_entry *entry) {
     if (hlc_equal(held->gc, before)) { return; }
     ASSERT(hlc_before(before, held->gc));
-    ASSERT(!hlc_before(entry->closed, held->gc));
+    ASSERT(!hlc_before(entry->closed, held->gc) || MUTANT(ABOVE_CLOSED));
     for (uint32_t i = 0; i < held->pin_count; i++) {
         ASSERT(!hlc_before(held->pins[i].at, held->gc));
     }

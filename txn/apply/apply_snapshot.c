@@ -206,11 +206,12 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
 }
 
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
-    const bool holds = shard->held.gc.v != 0 || shard->held.pin_count > 0 ||
-                       shard->held.backup_count > 0 || shard->held.journal.imported.v != 0 ||
-                       shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
-                       (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
-                       command_fence_is_used(&shard->held.fence);
+    const bool holds =
+        (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.backup_count > 0 ||
+         shard->held.journal.imported.v != 0 || shard->held.merged.v != 0 ||
+         shard->held.gaps.older_us != 0 || (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
+         command_fence_is_used(&shard->held.fence)) &&
+        !MUTANT(FRONTIER_NOT_SENT);
     struct codec_writer w;
     buf_init(out, SNAPSHOT_META_SIZE_MAX);
     codec_writer_init(&w, out);

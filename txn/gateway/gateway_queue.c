@@ -13,6 +13,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
 
@@ -220,7 +221,7 @@ static void on_looked_up(struct router_call *lookup, const struct router_result 
         (struct gateway_ticket *)(void *)((char *)lookup - offsetof(struct gateway_ticket, lookup));
     ticket->is_uncommitted = result->status == STATUS_NOT_FOUND &&
                              result->certificate.method != COMMAND_METHOD_NONE &&
-                             result->payload.size == 0;
+                             (result->payload.size == 0 || MUTANT(PREPARED_REFUSED_EARLY));
     if (!ticket->is_uncommitted) { ticket->set.stale = NULL; }
     ticket->state = TICKET_READY;
     set_timer(ticket, TIMER_AT_ONCE);
@@ -339,7 +340,7 @@ static struct gateway_ticket *create(struct gateway *self, struct router_call *c
     ticket->done = call->done;
     ticket->timer = (struct timer){.fire = on_timer, .ctx = ticket};
     ticket->bucket = bucket;
-    ticket->is_uncommitted = call->is_only_copy;
+    ticket->is_uncommitted = call->is_only_copy || MUTANT(REPEAT_REFUSED_EARLY);
     ticket->set.keys = ticket->keys;
     ticket->started_ns = ticket->set.arrived_ns = gateway__now(self);
     LL_PREPEND2(*bucket, ticket, bucket_next);

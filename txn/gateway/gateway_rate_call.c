@@ -8,6 +8,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_rate.h"
@@ -165,7 +166,7 @@ static void on_decided(void *ctx, const struct router_result *refusal) {
     if (refusal == NULL && payer->toll.has_result) {
         payer->state = PAYER_READING;
         gateway_share_start(payer->gateway, call);
-    } else if (refusal != NULL && call->kind == COMMAND_COMMIT) {
+    } else if (refusal != NULL && call->kind == COMMAND_COMMIT && !MUTANT(RATE_REFUSES_APPLIED)) {
         check_id(payer, refusal);
     } else {
         release(payer, refusal);

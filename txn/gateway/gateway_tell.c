@@ -167,8 +167,9 @@ static const char *conflict_text(const struct gateway_txn *txn, char out[GATEWAY
 static bool may_be_forgotten(const struct gateway_txn *txn) {
     const struct coordinator *coordinator = &txn->coordinator;
     const bool has_committed = coordinator->has_outcome && coordinator->outcome.status == STATUS_OK;
-    return !has_committed && hlc_before(hlc_add_us(txn->first_attempt, APPLY_OUTCOME_KEPT_US / 2),
-                                        txn->home.timestamp);
+    return !has_committed && !MUTANT(TOLD_TOO_LATE) &&
+           hlc_before(hlc_add_us(txn->first_attempt, APPLY_OUTCOME_KEPT_US / 2),
+                      txn->home.timestamp);
 }
 
 bool gateway__tell_result(struct gateway_txn *txn) {

@@ -149,7 +149,7 @@ static void on_proposed(struct replica_proposal *proposal,
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
     } else {
-        if (self->kind == COMMAND_ACTS) {
+        if (self->kind == COMMAND_ACTS && !MUTANT(LOST_REMOVAL_KEPT)) {
             dispatch_forget(participant->config.dispatch, self->shard);
         }
         participant__answer_route(self, applied ? result->applied.status : result->status,
@@ -283,7 +283,7 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
     if (propose_of(self, replica, stamping, event, out)) { return true; }
-    if (stamping.is_tracked) {
+    if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
         self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
     }
     return false;

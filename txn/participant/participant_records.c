@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The export and import of a backup's effects and outcomes, at the leader.
+#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
 enum status participant__export_rows(struct participant_exec *self, const char **out_detail) {
@@ -53,7 +54,7 @@ bool participant__exec_import(struct participant_exec *self, struct replica *rep
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "cannot decode the records");
         return true;
     }
-    if (refuses_records(self, import.records, out)) { return true; }
+    if (!MUTANT(IMPORT_TO_CLOSED) && refuses_records(self, import.records, out)) { return true; }
     if (hlc_observe(participant->config.hlc, import.at, participant__wall(participant)) !=
         STATUS_OK) {
         participant__refuse(out, STATUS_CLOCK_AHEAD,

@@ -3,6 +3,7 @@
 // on other shards, and then latch the key for a round. So the leader looks for that case, as far as
 // its cache allows. The log finds all others.
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
 
 enum { READS_MAX = 100 };
@@ -30,8 +31,9 @@ static bool may_be_retry(const struct participant_exec *self, struct txn_id txn)
     struct apply *apply = self->participant->config.apply;
     const enum command_txn_state state = apply_txn_state(apply, self->shard, txn);
     struct command_outcome outcome;
-    return state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
-           apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND;
+    return (state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
+            apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) &&
+           !MUTANT(RETRY_TAKEN_AS_STALE);
 }
 
 bool participant__is_stale(const struct participant_exec *self,
