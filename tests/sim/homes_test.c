@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Directed cases for docs/internals/protocols/active-active.md.
+#include "controlplane/node/homes/node_homes.h"
 #include "tests/sim/homes_fixture.h"
 
 // --- Streaming ---
@@ -576,6 +577,56 @@ static void test_a_removed_home_does_not_block_a_decommission(void **state) {
     assert_null(record_of(A));
 }
 
+struct removal {
+    struct router_call call;  // first
+    struct node_home_change change;
+    bool is_calling;
+};
+
+static void on_removal_result(struct router_call *call, const struct router_result *result) {
+    struct removal *self = (struct removal *)call;
+    self->is_calling = false;
+    node_home_change_on_result(&self->change, result);
+}
+
+// Removes A through node 1. Once its shards are sealed, A delays each message by `delay_ms`.
+static struct err remove_slow_home(uint32_t delay_ms, uint64_t timeout_ms) {
+    struct fleet_node *node = &fleet->nodes[1];
+    const struct node_home_order order = {.command = {homes.keyspaces[B], .regions = "r1"},
+                                          .deadline_ns = fleet->now_ns + timeout_ms * 1000000};
+    struct removal self = {.is_calling = false};
+    node_home_change_init(&self.change, node->core, &order);
+    while (self.change.phase != NODE_HOME_DONE) {
+        if (!self.is_calling && node_home_change_poll(&self.change) &&
+            self.change.phase != NODE_HOME_DONE) {
+            struct codec_writer w = fleet_writer(fleet);
+            self.call = node_home_change_request(&self.change, &w);
+            self.call.payload = buf_slice(&fleet->payload);
+            self.call.done = on_removal_result;
+            self.is_calling = true;
+            gateway_start(node_core_gateway(node->core), &self.call);
+        }
+        fleet->nodes[node_of(A)].delay_ms = self.change.phase == NODE_HOME_RECOUNT ? delay_ms : 0;
+        node->touched = true;
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    fleet_run(fleet, EXPIRE_MS);
+    return self.change.err;
+}
+
+// Regression: a healthy but distant home was called unreachable, with the advice to use --force.
+static void test_a_slow_removal_asks_for_more_time(void **state) {
+    (void)state;
+    create(2, 1, tiny);
+    assert_string_equal(remove_slow_home(10000, 8000).message,
+                        "cannot remove the home in r0 without losing data: it is unreachable; "
+                        "retry once it is back, or accept the loss with --force");
+    assert_string_equal(remove_slow_home(1500, 2500).message,
+                        "removing the home in r0 needs more time: retry with a longer --timeout, "
+                        "or through a node in that region");
+    assert_int_equal(remove_slow_home(1500, 20000).status, STATUS_OK);
+}
+
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const struct CMUnitTest tests[] = {
@@ -613,6 +664,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_removed_home_expires_only_while_it_can_be_restored,
                                   destroy),
         cmocka_unit_test_teardown(test_a_removed_home_does_not_block_a_decommission, destroy),
+        cmocka_unit_test_teardown(test_a_slow_removal_asks_for_more_time, destroy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

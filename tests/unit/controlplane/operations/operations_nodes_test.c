@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Nodes that fall silent, leave, are drained or fill up, and the catalogue's own group; with the
 // default settings.
+#include "controlplane/catalog/catalog_internal.h"
 #include "tests/unit/controlplane/operations/operations_world.h"
 
 #include <setjmp.h>
@@ -271,6 +272,33 @@ static void test_operations_fewer_voters_drop_the_bad_disks(void **state) {
     world_destroy(world);
 }
 
+// Regression: the shard waited forever for its target.
+static void test_operations_cancel_a_move_to_a_removed_node(void **state) {
+    (void)state;
+    struct world *world = world_create_at("aaa", CLUSTER_VERSION_DELETION);
+    world_keyspace(world, 1, 3);
+    world_run(world, 60);
+    world_join(world, "a");
+    world->nodes[4].down = true;
+    const struct shard_id shard = catalog_shard_at(world->catalog, 1)->id;
+    const struct catalog_place_shard move = {
+        shard, 1, 3, {{{1}, SHARD_VOTER}, {{2}, SHARD_VOTER}, {{4}, SHARD_VOTER}}};
+    assert_int_equal(kit_place(world->catalog, &move).status, STATUS_OK);
+    world_run(world, 5);
+    const struct node_id target = {4};
+    assert_non_null(shard_descriptor_target(catalog_shard(world->catalog, shard), target));
+
+    // The catalog keeps the record of a target, so build the state that an older release stored.
+    catalog__drop_node(world->catalog, target);
+    world->catalog->removals.version = ++world->catalog->version;
+    shard_map_note_version(world->catalog->map, world->catalog->version);
+    assert_true(catalog_node_is_removed(world->catalog, target));
+    world_run(world, 5);
+    assert_int_equal(catalog_shard(world->catalog, shard)->target_count, 0);
+    assert_int_equal(world_voters(world, shard.v), 0xe);
+    world_destroy(world);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_operations_replace_a_node_after_its_grace_only),
@@ -286,6 +314,7 @@ int main(void) {
         cmocka_unit_test(test_operations_drain_does_not_count_on_a_bad_disk),
         cmocka_unit_test(test_operations_full_node_hands_over_even_to_slow_ones),
         cmocka_unit_test(test_operations_fewer_voters_drop_the_bad_disks),
+        cmocka_unit_test(test_operations_cancel_a_move_to_a_removed_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
