@@ -7,8 +7,8 @@
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
 
-// A blocked merge is canceled after 60 s.
-#define DETECTION_NS UINT64_C(1200000000)
+#define BLOCKED_MERGE_NS UINT64_C(60000000000)
+#define DETECTION_NS     UINT64_C(1200000000)
 
 static bool has_detours(const struct sim_world *world) {
     return sim_upgrade_has_reached(world, CLUSTER_VERSION_DETOURS);
@@ -127,6 +127,8 @@ static bool has_send_only_node(const struct sim_world *world) {
 bool sim_lasting_await_operations(struct sim_world *world) {
     // Only link reports reveal that a node which still sends heartbeats receives nothing.
     const bool undetected = !has_detours(world) && has_send_only_node(world);
-    return world->broken == 0 || undetected ||
-           sim_await(world, operations_have_ended, "operations ended");
+    if (world->broken == 0 || undetected) { return true; }
+    // A blocked merge is rightly silent until it is canceled.
+    (void)sim_world_until(world, BLOCKED_MERGE_NS, operations_have_ended);
+    return sim_await(world, operations_have_ended, "operations ended");
 }

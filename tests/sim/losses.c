@@ -213,7 +213,6 @@ static void salvage_planned(struct node_plan *plan, enum status st, const char *
     propose(self, planner);
 }
 
-// Earlier plans keep the planner that they were written with.
 static void start_plan(struct sim_losses *self, struct node_core *core) {
     if (catalog_cluster_version(node_core_catalog(core)) < CLUSTER_VERSION_RANGE_RECOVERY) {
         node_core_plan_recovery(core, &self->plan);
