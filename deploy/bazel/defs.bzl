@@ -140,11 +140,14 @@ def lightcone_cc_test(
         data = [],
         args = [],
         copts = [],
+        waits = False,
         **kwargs):
     """A cmocka program; tests/harness/README.md explains the tags.
 
     The size sets the time after which a test counts as hanging. Most take a second, but five
     minutes is what a machine that others use may need for the longest of them.
+
+    `waits`: it mostly waits for sockets, timers or the disk, and so does not reserve a core.
     """
     native.cc_test(
         name = name,
@@ -155,7 +158,7 @@ def lightcone_cc_test(
         linkopts = _PLAIN_LINKOPTS,
         data = data,
         linkstatic = True,
-        tags = tags + [CPU_BOUND],
+        tags = tags + ([] if waits else [CPU_BOUND]),
         deps = deps + [
             "//deploy/bazel/sys:cmocka",
             "//deploy/bazel/sys:jemalloc",

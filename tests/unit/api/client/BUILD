@@ -17,7 +17,7 @@ lightcone_cc_library(
 lightcone_cc_test(
     name = "client_test",
     srcs = ["client_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         "//api/client",
         "//api/proto:lightcone",
@@ -29,14 +29,14 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "client_read_test",
     srcs = ["client_read_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [":world"],
 )
 
 lightcone_cc_test(
     name = "client_nodes_test",
     srcs = ["client_nodes_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":world",
         "//api/client",
@@ -47,7 +47,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "client_place_test",
     srcs = ["client_place_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":world",
         "//dataplane/base",
@@ -58,14 +58,14 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "client_commit_test",
     srcs = ["client_commit_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [":world"],
 )
 
 lightcone_cc_test(
     name = "client_txn_test",
     srcs = ["client_txn_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":world",
         "//dataplane/base",
@@ -75,21 +75,21 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "client_shared_test",
     srcs = ["client_shared_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [":world"],
 )
 
 lightcone_cc_test(
     name = "client_misuse_test",
     srcs = ["client_misuse_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [":world"],
 )
 
 lightcone_cc_test(
     name = "client_refusal_test",
     srcs = ["client_refusal_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [":world"],
 )
 
@@ -105,7 +105,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "client_lock_test",
     srcs = ["client_lock_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":world",
         "//deploy/bazel/sys:pthread",

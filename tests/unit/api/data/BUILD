@@ -31,7 +31,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "data_test",
     srcs = ["data_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":fake_node",
         "//api/proto:lightcone",
@@ -44,7 +44,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "batch_test",
     srcs = ["batch_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":fake_node",
         "//api/proto:errors",
@@ -57,7 +57,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "transact_test",
     srcs = ["transact_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":fake_node",
         "//api/proto:lightcone",
@@ -70,7 +70,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "age_test",
     srcs = ["age_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":fake_node",
         "//api/client",

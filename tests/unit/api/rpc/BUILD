@@ -17,7 +17,7 @@ lightcone_cc_library(
 lightcone_cc_test(
     name = "rpc_test",
     srcs = ["rpc_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":test_client",
         "//api/proto:services_descriptor",
@@ -32,7 +32,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "poller_test",
     srcs = ["poller_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":test_client",
         "//api/rpc",
@@ -44,7 +44,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "gate_test",
     srcs = ["gate_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":test_client",
         "//api/rpc",
@@ -55,7 +55,7 @@ lightcone_cc_test(
 lightcone_cc_test(
     name = "uploads_test",
     srcs = ["uploads_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":test_client",
         "//api/rpc",

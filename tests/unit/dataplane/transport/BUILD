@@ -34,7 +34,7 @@ lightcone_cc_library(
 [lightcone_cc_test(
     name = name,
     srcs = [name + ".c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":mesh",
         "//dataplane/base",
@@ -52,7 +52,7 @@ lightcone_cc_library(
 lightcone_cc_test(
     name = "transport_tls_test",
     srcs = ["transport_tls_test.c"],
-    tags = ["net"],
+    waits = True,
     deps = [
         ":mesh",
         "//api/cli/access/cert",

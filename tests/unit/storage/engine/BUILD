@@ -25,6 +25,7 @@ lightcone_cc_test(
     name = "rocksdb_engine_test",
     size = "medium",
     srcs = ["rocksdb_engine_test.c"],
+    waits = True,
     deps = [
         ":engine_conformance",
         ":scratch_dir",
@@ -39,6 +40,7 @@ lightcone_cc_test(
     name = "rocksdb_io_test",
     srcs = ["rocksdb_io_test.c"],
     visibility = ["//tests/mutants:__pkg__"],
+    waits = True,
     deps = [
         ":scratch_dir",
         "//dataplane/base",
@@ -67,6 +69,7 @@ lightcone_cc_test(
     size = "medium",
     srcs = ["rocksdb_ranges_test.c"],
     visibility = ["//tests/mutants:__pkg__"],
+    waits = True,
     deps = [
         ":scratch_dir",
         "//dataplane/base",
@@ -92,6 +95,7 @@ lightcone_cc_test(
     name = "rocksdb_wal_test",
     size = "medium",
     srcs = ["rocksdb_wal_test.c"],
+    waits = True,
     deps = [
         ":scratch_dir",
         "//dataplane/base",
