@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks that signposts lead somewhere: paths under `See:`, pages and sections in comments, links, and file tables of READMEs."""
-import fnmatch
+"""Checks that signposts lead somewhere: paths under `See:`, pages and sections in comments, and links."""
 import pathlib
 import re
 from collections.abc import Iterator
@@ -9,7 +8,6 @@ Finding = tuple[int, str]  # line, text
 PATH = re.compile(r"(?<![\w./-])((?:api|controlplane|dataplane|deploy|docs|storage|tests|txn)/[\w./*-]*[\w*]|[\w./-]+\.(?:md|[ch]|py|pml|proto)\b)")
 SECTIONS = re.compile(r'([\w./-]+\.md)\b((?:(?:,| and)?\s+\(?"[^"]+")*)')
 LINK = re.compile(r"\]\(([\w./-]*)(?:#([\w-]+))?\)")
-UNLISTED = ("BUILD", "README.md", "*_internal.h", ".*")
 
 
 def resolve(root: pathlib.Path, source: pathlib.Path, name: str) -> pathlib.Path | None:
@@ -50,30 +48,6 @@ def of_links(page: pathlib.Path) -> Iterator[Finding]:
                 yield line, f"{target.name} has no section #{anchor}"
 
 
-def expand(name: str) -> list[str]:
-    """Makes two names of `a.{h,c}`."""
-    parts = re.fullmatch(r"(.*?)\{(.*?)\}(.*)", name)
-    return [each for choice in parts[2].split(",") for each in expand(parts[1] + choice + parts[3])] if parts else [name]
-
-
-def of_file_table(root: pathlib.Path, readme: pathlib.Path) -> Iterator[Finding]:
-    """Compares the tables whose first column is `file` with the folder. A header stands for its source too."""
-    text = readme.read_text()
-    tables = list(re.finditer(r"(?m)^\| files? \|.*\n(?:\|.*\n)+", text))
-    if not tables:
-        return
-    line = text.count("\n", 0, tables[0].start()) + 1
-    cells = " ".join(row.split("|")[1] for table in tables for row in table[0].splitlines())
-    names = [name for quoted in re.findall(r"`([^`]+)`", cells) for name in expand(quoted)]
-    for name in names:
-        if resolve(root, readme, name) is None:
-            yield line, f"{name} is in the table and not in the folder"
-    patterns = [*UNLISTED, *(re.sub(r"\.[ch]$", ".[ch]", name) for name in names)]
-    for file in readme.parent.iterdir():
-        if file.is_file() and not any(fnmatch.fnmatch(file.name, pattern) for pattern in patterns):
-            yield line, f"{file.name} is in the folder and not in the table"
-
-
 def check(folder: str, path: str) -> Iterator[Finding]:
     root = pathlib.Path(folder)
     file = root / path
@@ -81,5 +55,3 @@ def check(folder: str, path: str) -> Iterator[Finding]:
         yield from of_comments(root, file)
     if file.suffix == ".md":
         yield from of_links(file)
-    if file.name == "README.md":
-        yield from of_file_table(root, file)

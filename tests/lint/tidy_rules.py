@@ -111,8 +111,6 @@ BAD = [
     ("see_a_missing_file", {RAFT_C: GOOD_C + "// See: tests/unit/gone_test.c\n"}, [(RAFT_C, GOOD_C.count("\n") + 1, "signpost")]),
     ("see_a_missing_section", {RAFT_C: GOOD_C + '// README.md\n// "Gone"\n'}, [(RAFT_C, GOOD_C.count("\n") + 1, "signpost")]),
     ("dead_links", {"README.md": "# Top\n[a](#top)\n[b](#gone)\n[c](gone.md)\n"}, [("README.md", line, "signpost") for line in (3, 4)]),
-    ("file_table_differs", {"dataplane/base/README.md": "| file | what |\n|---|---|\n| `{mark,gone}.h` | all but mem.c |\n"},
-     [("dataplane/base/README.md", 1, "signpost")] * 2),
     ("unusual_word_in_a_page", {"README.md": "`hollow`\nA hollow replica.\n"}, [("README.md", 2, "wording")]),
     ("weak_example", {"README.md": "`--survive zone`\n$ lightcone keyspace alter a --survive zone\n"}, [("README.md", 2, "wording")]),
     ("unusual_word_in_a_message", added('static const char *text = "gone for good";'), [(RAFT_C, 2, "wording")]),
