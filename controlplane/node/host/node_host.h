@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // node_host.h - all that health/, recovery/, homes/ and cleanup/ may use of the node's core.
 // Invariants: a part sees neither the core's fields nor another part's state.
-// Ownership:  the core owns the struct and sets each field once, during startup.
+// Ownership:  the core fills the struct at startup, and clears `router` and `gateway` at shutdown.
 // Thread:     the shard loop.
 // See:        controlplane/node/node_host.c
 #pragma once
