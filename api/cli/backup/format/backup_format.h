@@ -446,7 +446,7 @@ NODISCARD enum status backup_log_reader_read(struct backup_log_reader *self,
 // Followed by the cluster id. No keyspace's name has a dot.
 #define BACKUP_HISTORY_PREFIX "catalog."
 // The kinds of snapshots.
-#define BACKUP_HISTORY_NAMES  "names"   // see backup_names.h
+#define BACKUP_HISTORY_NAMES  "names"   // see struct backup_names
 #define BACKUP_HISTORY_ACCESS "access"  // settings, grants and tokens, as in a CLUSTER file
 
 struct backup_history {

@@ -143,7 +143,7 @@ static bool is_one_way(const struct report *self, const struct cut *cut) {
 
 // Nodes are bit positions here.
 struct partition {
-    struct cut period;  // the union of its split keys, and the bounds that all of them allow
+    struct cut period;  // the union of its cuts, and the bounds that all of them allow
     bool one_way;
     uint32_t unlogged;  // a node whose log misses the start of its own silence, or 0
     uint32_t count;
