@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The swarms that run as tests. The last line of output is "N passed, N failed".
 //
-//   seeds_test regressions FILE   the runs that once failed
+//   seeds_test regressions FILE   the runs that once failed, each twice
 //   seeds_test fixed A..B ...     seeds of both plans, a tenth of them twice; sharded
 //   seeds_test fresh A..B         the same, but LIGHTCONE_SEEDS overrides the range
 //   seeds_test pairs A..B         the same, and then further seeds until every pair has met
@@ -54,7 +54,7 @@ static void run_regressions(const char *path, struct sim_totals *totals) {
         if (!sim_plan_find(strtok_r(line, " ", &rest), &id)) { FATAL("unknown plan %s", line); }
         const uint64_t seed = strtoull(rest, &end, 10);
         if (end == rest) { FATAL("no seed after plan %s", line); }
-        run(id, seed, false, totals);
+        run(id, seed, true, totals);
     }
     (void)fclose(file);
     const char *missed = sim_splits_path_missed(totals->split_paths);
