@@ -13,7 +13,7 @@
 
 #define MS UINT64_C(1000000)
 
-enum { PAUSE_MS_MAX = 300, SILENCE_MS = 40000, VALUE_SIZE_MAX = 1 << 21 };
+enum { PAUSE_MS_MAX = 300, VALUE_SIZE_MAX = 1 << 21 };
 
 // --- Walks ---
 
@@ -254,7 +254,8 @@ static void count_rest(void *ctx, struct replica *replica) {
     }
 }
 
-static bool is_clean(struct sim_archive *self) {
+static bool is_clean(struct sim_world *world) {
+    struct sim_archive *self = &world->archive;
     struct counting counting = {0};
     for (uint32_t i = 0; i < self->world->plan.node_count; i++) {
         counting.node = &self->world->nodes[i];
@@ -281,15 +282,17 @@ static bool never(struct sim_world *world) {
     return false;
 }
 
+// is_clean compacts every store, which is too slow to do more often.
+static void run_a_second(struct sim_world *world) {
+    (void)sim_world_until(world, 1000 * MS, never);
+}
+
 void sim_archive_finish(struct sim_archive *self) {
     struct sim_world *world = self->world;
     if (self->store == NULL) { return; }
-    const bool collects = world->past.has_retention;
-    for (uint64_t ms = 0; collects && !world->failed && !is_clean(self); ms += 1000) {
-        if (ms == SILENCE_MS) {
-            sim_fail(world, "silent shards keep versions that no read can show");
-        }
-        (void)sim_world_until(world, 1000 * MS, never);
+    if (world->past.has_retention) {
+        (void)sim_await_with(
+            world, (struct sim_wait){"old versions collected", is_clean, .step = run_a_second});
     }
     sim_world_cancel(world, &self->compaction);
     self->ended = true;

@@ -13,7 +13,6 @@
 enum { TOPIC = 3, VALUE_SIZE = 32, MS = 1000000, POISON_EVERY = 5, REFUSALS_MAX = 2 };
 enum { DELIVERIES_MAX = 3, MAILS_BEFORE_DELETION = 40 };
 enum { STEP_LIMIT = TOPIC + 1, STEP_CREATE_DOOMED, STEP_DELETE };  // of the keeper, from version 11
-#define RESOLVE_NS UINT64_C(5000000000)
 
 static struct sim_mail *mail_of(struct sim_world *world, const struct command_outbox_row *row) {
     struct sim_mail *mail = &world->deliveries.mails[row->emit.payload.data[0]];
@@ -394,6 +393,23 @@ static bool is_resolved(struct sim_world *world) {
     return resolved;
 }
 
+void sim_deliveries_turn(const struct sim_node *node) {
+    struct sim_world *world = node->world;
+    if (world->deliveries.count == 0) { return; }
+    const struct catalog *catalog = node_core_catalog(node->core);
+    if (catalog_keyspace_by_id(catalog, world->keyspace) != NULL &&
+        catalog_topic_settings(catalog, world->keyspace, TOPIC).visibility_ms ==
+            COMMAND_TOPIC_DEFAULT.visibility_ms) {
+        world->deliveries.unconfigured_ns = world->now_ns;
+    }
+}
+
+// A delivery keeps the default timeout if its node had yet to learn the topic's settings.
+static uint64_t visibility_timeout_ns(struct sim_world *world) {
+    const uint64_t timeout_ns = (uint64_t)COMMAND_TOPIC_DEFAULT.visibility_ms * MS;
+    return world->now_ns - world->deliveries.unconfigured_ns < timeout_ns ? timeout_ns : 0;
+}
+
 void sim_deliveries_finish(struct sim_world *world) {
     struct sim_deliveries *load = &world->deliveries;
     load->keeper.outlasts = true;
@@ -403,10 +419,9 @@ void sim_deliveries_finish(struct sim_world *world) {
     struct sim_actor *deleter = &load->deletions.actor;
     deleter->outlasts = true;
     if (load->keeper_step > STEP_DELETE && !deleter->call.active) { sim_actor_start(deleter); }
-    // A delivery from before the topic was configured is rightly silent for the default timeout.
-    (void)sim_world_until(world, (uint64_t)COMMAND_TOPIC_DEFAULT.visibility_ms * MS, is_drained);
-    (void)sim_await(world, is_drained, "outbox drained");
-    (void)sim_world_until(world, RESOLVE_NS, is_resolved);
+    (void)sim_await_with(world, (struct sim_wait){"outbox drained", is_drained,
+                                                  .pending_timeout_ns = visibility_timeout_ns});
+    (void)sim_await(world, is_resolved, "the commit of every delivered message");
     load->keeper.outlasts = false;
     deleter->outlasts = false;
     for (uint16_t i = 0; i < load->count && !world->failed; i++) {
@@ -418,9 +433,6 @@ void sim_deliveries_finish(struct sim_world *world) {
         }
         if (committed && mail->doomed && load->deletions.unforced[mail->round]) {
             sim_fail(world, "deliveries: mail %u was discarded without force", i);
-        }
-        if (!committed && mail->deliveries > 0) {
-            sim_fail(world, "deliveries: mail %u came without its commit", i);
         }
     }
 }

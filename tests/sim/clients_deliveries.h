@@ -51,6 +51,7 @@ struct sim_deliveries {
     struct sim_actor producers[SIM_SENDERS];
     struct sim_actor keeper;  // sets the topic up, and sends dead letters back
     uint32_t keeper_step;
+    uint64_t unconfigured_ns;  // when a node last ran with the topic's default settings
     struct sim_deletions deletions;
     struct sim_copy dead;      // that the keeper has found; without a mail: none
     struct sim_actor worker;   // removes accepted messages by a transaction, or skips them
@@ -65,5 +66,6 @@ struct sim_deliveries {
 void sim_deliveries_init(struct sim_world *world);
 void sim_deliveries_deinit(struct sim_world *world);
 void sim_deliveries_start(struct sim_world *world);
+void sim_deliveries_turn(const struct sim_node *node);
 // Runs a world that is at rest until its outbox is empty, and judges; fails the world.
 void sim_deliveries_finish(struct sim_world *world);

@@ -52,6 +52,15 @@ static bool all_have_committed(struct sim_world *world) {
     return count == world->homes.current.count;
 }
 
+// A home that has committed enough must not hide a stall of another.
+static uint64_t needed_commits(struct sim_world *world) {
+    uint64_t count = 0;
+    for (uint32_t region = 0; region < world->plan.region_count; region++) {
+        count += min_u64(world->home_load.commits[region], ISOLATED_COMMITS);
+    }
+    return count;
+}
+
 static void isolate(struct sim_world *world) {
     struct prng *prng = &world->homes.prng;
     sim_homes_cut(world, SIM_CUT_ALL, 3600 * SECOND);
@@ -65,7 +74,9 @@ static void isolate(struct sim_world *world) {
         sim_world_put(world, &node->restart, world->now_ns + prng_below(prng, SECOND));
     }
     sim_home_load_start(world, ISOLATED_TXNS, true);
-    (void)sim_await(world, all_have_committed, "commits in every isolated home");
+    (void)sim_await_with(world,
+                         (struct sim_wait){"commits in every isolated home", all_have_committed,
+                                           .under_load = true, .progress = needed_commits});
     memset(world->home_load.allowance, 0, sizeof(world->home_load.allowance));
     sim_faults_heal(&world->faults);
     (void)sim_await(world, is_ready, "regions reconnected");

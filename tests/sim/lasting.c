@@ -124,11 +124,20 @@ static bool has_send_only_node(const struct sim_world *world) {
     return false;
 }
 
+// The controller cancels a planned merge only after it has been blocked for this long.
+static uint64_t merge_timeout_ns(struct sim_world *world) {
+    const struct catalog *catalog = sim_newest_catalog(world);
+    for (uint32_t i = 0; catalog != NULL && i < catalog_shard_count(catalog); i++) {
+        if (catalog_shard_at(catalog, i)->merge == SHARD_MERGE_PLANNED) { return BLOCKED_MERGE_NS; }
+    }
+    return 0;
+}
+
 bool sim_lasting_await_operations(struct sim_world *world) {
     // Only link reports reveal that a node which still sends heartbeats receives nothing.
     const bool undetected = !has_detours(world) && has_send_only_node(world);
     if (world->broken == 0 || undetected) { return true; }
-    // A blocked merge is rightly silent until it is canceled.
-    (void)sim_world_until(world, BLOCKED_MERGE_NS, operations_have_ended);
-    return sim_await(world, operations_have_ended, "operations ended");
+    return sim_await_with(world, (struct sim_wait){"operations ended", operations_have_ended,
+                                                   .under_load = true,
+                                                   .pending_timeout_ns = merge_timeout_ns});
 }

@@ -15,11 +15,11 @@ static void observe(struct sim_liveness *self, uint64_t *highest, uint64_t value
     self->progress_ns = self->sampled_ns;
 }
 
-static bool last_change_is_work(const struct sim_shard_record *record) {
+static bool last_change_is_work(const struct sim_shard_record *record, bool under_load) {
     if (record->last_change == 0) { return false; }
     const struct log_entry *entry = &record->entries[record->last_change - 1];
-    return entry->kind != LOG_ENTRY_EMPTY &&
-           (entry->kind != LOG_ENTRY_COMMAND || !shard_id_equal(record->id, SHARD_CATALOG));
+    if (entry->kind != LOG_ENTRY_COMMAND) { return entry->kind != LOG_ENTRY_EMPTY; }
+    return !under_load && !shard_id_equal(record->id, SHARD_CATALOG);
 }
 
 static uint64_t snapshot_bytes(const struct sim_node *node, struct shard_id shard) {
@@ -36,7 +36,7 @@ static void sample_shard(struct sim_world *world, uint32_t position) {
     struct sim_shard_progress *shard = &self->shards[position];
     const struct sim_shard_record *record = &world->checks.shards[position];
     // The backlog from before the wait is work, whatever its last entry is.
-    if (shard->last_work == 0 || last_change_is_work(record)) {
+    if (shard->last_work == 0 || last_change_is_work(record, self->wait.under_load)) {
         shard->last_work = record->last_change;
     }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
@@ -50,38 +50,51 @@ static void sample_shard(struct sim_world *world, uint32_t position) {
 static void sample(struct sim_world *world) {
     struct sim_liveness *self = &world->liveness;
     self->sampled_ns = world->now_ns;
-    uint64_t steps = world->clients[world->plan.client_count].final_at;
-    for (uint32_t i = 0; i < SIM_TXN_CLIENTS_MAX; i++) {
-        steps += world->txns.clients[i].final_at;
-    }
-    observe(self, &self->final_steps, steps);
+    const struct sim_wait *wait = &self->wait;
+    if (wait->progress != NULL) { observe(self, &self->progress, wait->progress(world)); }
     for (uint32_t i = 0; i < world->checks.shard_count; i++) {
         sample_shard(world, i);
     }
+    const uint64_t timeout_ns =
+        wait->pending_timeout_ns != NULL ? wait->pending_timeout_ns(world) : 0;
+    if (world->now_ns - self->progress_ns <= timeout_ns) { self->excused_ns = world->now_ns; }
 }
 
 static bool is_stalled(const struct sim_world *world) {
-    return world->now_ns - world->liveness.progress_ns >= SIM_STALL_S * SECOND;
+    return world->now_ns - world->liveness.excused_ns >= SIM_STALL_S * SECOND;
 }
 
 static bool is_over(struct sim_world *world) {
     struct sim_liveness *self = &world->liveness;
-    self->is_met = self->condition(world);
+    self->is_met = self->wait.condition(world);
     if (self->is_met) { return true; }
     if (world->now_ns - self->sampled_ns >= SAMPLE_NS) { sample(world); }
     return is_stalled(world);
 }
 
-bool sim_await(struct sim_world *world, bool (*condition)(struct sim_world *world),
-               const char *what) {
-    SIM_NOTE(world, NULL, SIM_TRACE_PHASE, what, 0, 0, 0);
-    world->liveness = (struct sim_liveness){.condition = condition, .progress_ns = world->now_ns};
-    (void)sim_world_until(world, SIM_LIVELOCK_S * SECOND, is_over);
+bool sim_await_with(struct sim_world *world, struct sim_wait wait) {
+    const uint64_t start_ns = world->now_ns;
+    const uint64_t limit_ns = SIM_LIVELOCK_S * SECOND;
+    SIM_NOTE(world, NULL, SIM_TRACE_PHASE, wait.what, 0, 0, 0);
+    world->liveness = (struct sim_liveness){wait, .progress_ns = start_ns, .excused_ns = start_ns};
+    if (wait.step == NULL) {
+        (void)sim_world_until(world, limit_ns, is_over);
+    } else {
+        while (!world->failed && !is_over(world) && world->now_ns - start_ns < limit_ns) {
+            wait.step(world);
+        }
+    }
     if (world->liveness.is_met) { return !world->failed; }
     if (is_stalled(world)) {
-        sim_fail(world, "no progress for %d s while waiting for: %s", SIM_STALL_S, what);
+        sim_fail(world, "no progress for %d s while waiting for: %s", SIM_STALL_S, wait.what);
     } else {
-        sim_fail(world, "livelock: still busy after %d s of waiting for: %s", SIM_LIVELOCK_S, what);
+        sim_fail(world, "livelock: still busy after %d s of waiting for: %s", SIM_LIVELOCK_S,
+                 wait.what);
     }
     return false;
+}
+
+bool sim_await(struct sim_world *world, bool (*condition)(struct sim_world *world),
+               const char *what) {
+    return sim_await_with(world, (struct sim_wait){.what = what, .condition = condition});
 }

@@ -2,6 +2,7 @@
 // The wait must outlast slow progress, and must fail on a stall even if that would end by itself.
 #include "tests/sim/liveness.h"
 
+#include "dataplane/base/minmax.h"
 #include "tests/sim/runner.h"
 
 #include <setjmp.h>
@@ -13,7 +14,7 @@
 #include <cmocka.h>
 
 #define SECOND UINT64_C(1000000000)
-enum { TICKS_PER_S = 100, DATA_SHARD = 16 };
+enum { TICKS_PER_S = 100, DATA_SHARD = 16, TIMEOUT_S = 60, CHANGE_S = 30 };
 
 // One replica applies an entry at regular intervals, and the condition holds from `done_s` on.
 struct script {
@@ -41,7 +42,8 @@ static bool is_done(struct sim_world *self) {
 }
 
 // `failure` is NULL if the wait must succeed.
-static void expect(struct script wanted, const char *failure, uint64_t end_s) {
+static void expect_with(struct sim_wait wait, struct script wanted, const char *failure,
+                        uint64_t end_s) {
     static struct log_entry entries[SIM_LIVELOCK_S + 1];
     struct sim_event tick = {.fire = on_tick};
     script = wanted;
@@ -52,11 +54,25 @@ static void expect(struct script wanted, const char *failure, uint64_t end_s) {
     heap_init(&world.heap);
     sim_trace_init(&world.trace, false);
     sim_world_put(&world, &tick, 0);
-    assert_int_equal(sim_await(&world, is_done, "the script"), failure == NULL);
+    wait.what = "the script";
+    wait.condition = is_done;
+    assert_int_equal(sim_await_with(&world, wait), failure == NULL);
     assert_true(failure == NULL ? !world.failed : strstr(world.failure, failure) != NULL);
     assert_int_equal(world.now_ns / SECOND, end_s);
     sim_world_cancel(&world, &tick);
     heap_deinit(&world.heap);
+}
+
+static void expect(struct script wanted, const char *failure, uint64_t end_s) {
+    expect_with((struct sim_wait){0}, wanted, failure, end_s);
+}
+
+static struct script silent_until(uint64_t done_s) {
+    return (struct script){{DATA_SHARD}, LOG_ENTRY_EMPTY, 1, done_s, false};
+}
+
+static struct script busy_until(uint64_t done_s) {
+    return (struct script){{DATA_SHARD}, LOG_ENTRY_COMMAND, 1, done_s, false};
 }
 
 static void test_slow_progress_passes(void **state) {
@@ -91,6 +107,50 @@ static void test_endless_work_is_a_livelock(void **state) {
            "livelock", SIM_LIVELOCK_S);
 }
 
+static uint64_t always_pending(struct sim_world *self) {
+    (void)self;
+    return TIMEOUT_S * SECOND + SECOND / 2;
+}
+
+static uint64_t pending_at_first(struct sim_world *self) {
+    return self->now_ns < CHANGE_S * SECOND + SECOND / 2 ? TIMEOUT_S * SECOND : 0;
+}
+
+static void test_a_timeout_excuses_silence_for_its_length(void **state) {
+    (void)state;
+    const struct sim_wait wait = {.pending_timeout_ns = always_pending};
+    expect_with(wait, silent_until(TIMEOUT_S), NULL, TIMEOUT_S);
+    expect_with(wait, silent_until(100), "no progress", TIMEOUT_S + SIM_STALL_S);
+}
+
+static void test_a_timeout_excuses_silence_only_while_pending(void **state) {
+    (void)state;
+    const struct sim_wait wait = {.pending_timeout_ns = pending_at_first};
+    expect_with(wait, silent_until(TIMEOUT_S), "no progress", CHANGE_S + SIM_STALL_S);
+}
+
+static uint64_t rising_at_first(struct sim_world *self) {
+    return min_u64(self->now_ns / SECOND, CHANGE_S);
+}
+
+static void test_load_does_not_hide_a_stall(void **state) {
+    (void)state;
+    const struct sim_wait wait = {.under_load = true, .progress = rising_at_first};
+    expect_with(wait, busy_until(100), "no progress", CHANGE_S + SIM_STALL_S);
+}
+
+static void run_a_second(struct sim_world *self) {
+    (void)sim_world_until(self, SECOND, is_done);
+}
+
+static void test_a_wait_in_steps_has_the_same_limits(void **state) {
+    (void)state;
+    const struct sim_wait wait = {.step = run_a_second};
+    expect_with(wait, busy_until(100), NULL, 100);
+    expect_with(wait, silent_until(100), "no progress", SIM_STALL_S + 1);
+    expect_with(wait, busy_until(SIM_LIVELOCK_S + 1), "livelock", SIM_LIVELOCK_S);
+}
+
 // Real nodes keep campaigning, but no message arrives in time.
 static void test_a_cluster_without_a_quorum_stalls(void **state) {
     (void)state;
@@ -111,6 +171,10 @@ int main(void) {
         cmocka_unit_test(test_elections_and_reports_are_not_progress),
         cmocka_unit_test(test_repeated_work_is_not_progress),
         cmocka_unit_test(test_endless_work_is_a_livelock),
+        cmocka_unit_test(test_a_timeout_excuses_silence_for_its_length),
+        cmocka_unit_test(test_a_timeout_excuses_silence_only_while_pending),
+        cmocka_unit_test(test_load_does_not_hide_a_stall),
+        cmocka_unit_test(test_a_wait_in_steps_has_the_same_limits),
         cmocka_unit_test(test_a_cluster_without_a_quorum_stalls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_recover.h"
 #include "tests/sim/damage.h"
@@ -15,7 +16,6 @@
 
 #define STEP_NS   UINT64_C(50000000)
 #define BUDGET_NS UINT64_C(2000000000)
-#define ERASE_NS  UINT64_C(60000000000)
 enum { DISASTERS_MAX = 2, CRASH_ONE_OF = 6, CRASHES_MAX = 4, KEEP_MS = 300 };
 
 static struct sim_node *some_node(struct sim_losses *self) {
@@ -353,6 +353,7 @@ static void retire(struct sim_losses *self, const struct catalog *catalog) {
     const bool short_time = catalog_setting(catalog, CATALOG_KEY_KEYSPACES_KEEP_MS) == KEEP_MS;
     struct sim_node *gateway = some_node(self);
     if (keyspace == NULL || self->call.active || !serves(gateway)) { return; }
+    self->keyspace_version = max_u64(self->keyspace_version, keyspace->version);
     struct codec_writer w = writer(self);
     if (!catalog_keyspace_is_deleted(keyspace)) {
         catalog_retire_encode(&w, &(struct catalog_retire){CATALOG_RETIRE_DELETE, keyspace->id,
@@ -374,20 +375,33 @@ static bool never(struct sim_world *world) {
     return false;
 }
 
-static void await_erasure(struct sim_losses *self) {
-    struct sim_world *world = self->world;
-    const uint64_t end_ns = world->now_ns + ERASE_NS;
-    uint32_t crashes = 0;
-    while (!world->failed && !is_erased(world)) {
-        const struct catalog *catalog = sim_newest_catalog(world);
-        if (catalog != NULL) { retire(self, catalog); }
-        if (crashes < CRASHES_MAX && prng_chance(&self->prng, 1, CRASH_ONE_OF)) {
-            crash_one(self);
-            crashes++;
-        }
-        (void)sim_world_until(world, 1 + prng_below(&self->prng, 4 * STEP_NS), never);
-        if (world->now_ns > end_ns) { sim_fail(world, "something of the keyspace is left"); }
+static void step_erasure(struct sim_world *world) {
+    struct sim_losses *self = &world->losses;
+    const struct catalog *catalog = sim_newest_catalog(world);
+    if (catalog != NULL) { retire(self, catalog); }
+    if (self->crashes < CRASHES_MAX && prng_chance(&self->prng, 1, CRASH_ONE_OF)) {
+        crash_one(self);
+        self->crashes++;
     }
+    (void)sim_world_until(world, 1 + prng_below(&self->prng, 4 * STEP_NS), never);
+}
+
+// Deleting and restoring the keyspace raise its version. Then its replicas are removed.
+static uint64_t erasure_progress(struct sim_world *world) {
+    uint64_t steps = world->losses.crashes + world->losses.keyspace_version;
+    for (uint32_t s = 0; s < world->checks.shard_count; s++) {
+        for (uint32_t i = 0; i < world->plan.node_count; i++) {
+            steps += world->checks.shards[s].removed[i];
+        }
+    }
+    return steps;
+}
+
+static void await_erasure(struct sim_losses *self) {
+    self->crashes = 0;
+    (void)sim_await_with(self->world,
+                         (struct sim_wait){"keyspace erased", is_erased,
+                                           .progress = erasure_progress, .step = step_erasure});
 }
 
 void sim_losses_erase(struct sim_losses *self) {

@@ -21,7 +21,9 @@ struct sim_losses {
     struct sim_node *planner;  // NULL = no plan is being made
     const struct node_core *planner_core;
     uint32_t disasters;
-    uint64_t recoveries;  // that were ordered
+    uint32_t crashes;           // in the current wait for the erasure
+    uint64_t keyspace_version;  // the highest that the erasure has seen
+    uint64_t recoveries;        // that were ordered
 };
 
 void sim_losses_init(struct sim_losses *self, struct sim_world *world);

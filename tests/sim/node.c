@@ -257,6 +257,7 @@ void sim_node_turn(struct sim_node *self) {
     sim_wall_clocks_turn(&world->wall_clocks, self);
     sim_archive_turn(&world->archive, self);
     sim_reads_turn(self);
+    sim_deliveries_turn(self);
     sim_waits_turn(&world->waits, self);
 }
 

@@ -296,6 +296,19 @@ static bool clients_idle(struct sim_world *self) {
     return sim_txn_is_idle(&self->txns);
 }
 
+static uint64_t final_steps(struct sim_world *self) {
+    uint64_t steps = self->clients[self->plan.client_count].final_at;
+    for (uint32_t i = 0; i < SIM_TXN_CLIENTS_MAX; i++) {
+        steps += self->txns.clients[i].final_at;
+    }
+    return steps;
+}
+
+static bool await_clients(struct sim_world *self, const char *what) {
+    return sim_await_with(
+        self, (struct sim_wait){what, clients_idle, .under_load = true, .progress = final_steps});
+}
+
 static bool converged(struct sim_world *self) {
     return sim_checks_converged(&self->checks);
 }
@@ -495,14 +508,14 @@ static bool settle_majority(struct sim_world *self) {
         (void)sim_world_until(self, self->plan.degraded_ns, never);
     }
     self->actors_go_on = false;
-    if (self->plan.disasters && !sim_await(self, sim_losses_are_recovered, "shards recovered")) {
-        return false;
-    }
-    if (!sim_await(self, clients_idle, "all calls ended")) { return false; }
+    const struct sim_wait recovery = {"shards recovered", sim_losses_are_recovered,
+                                      .under_load = true};
+    if (self->plan.disasters && !sim_await_with(self, recovery)) { return false; }
+    if (!await_clients(self, "all calls ended")) { return false; }
     if (!sim_restores_finish(self)) { return false; }
     sim_client_finish(&self->clients[self->plan.client_count]);
     sim_txn_finish(&self->txns);
-    return sim_await(self, clients_idle, "a write and a read on every shard") &&
+    return await_clients(self, "a write and a read on every shard") &&
            sim_lasting_await_operations(self);
 }
 
