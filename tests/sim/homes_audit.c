@@ -44,6 +44,20 @@ static bool is_ready(struct sim_world *world) {
     return true;
 }
 
+static uint64_t joined_keys(struct sim_world *world) {
+    uint64_t keys = 0;
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (world->nodes[i].up) { keys += homes_stats(node_core_homes(world->nodes[i].core)).keys; }
+    }
+    return keys;
+}
+
+// Even an idle cluster with homes applies commands now and then, so only joins count.
+static bool await_ready(struct sim_world *world, const char *what) {
+    return sim_await_with(
+        world, (struct sim_wait){what, is_ready, .under_load = true, .progress = joined_keys});
+}
+
 static bool all_have_committed(struct sim_world *world) {
     uint32_t count = 0;
     for (uint32_t region = 0; region < world->plan.region_count; region++) {
@@ -79,7 +93,7 @@ static void isolate(struct sim_world *world) {
                                            .under_load = true, .progress = needed_commits});
     memset(world->home_load.allowance, 0, sizeof(world->home_load.allowance));
     sim_faults_heal(&world->faults);
-    (void)sim_await(world, is_ready, "regions reconnected");
+    (void)await_ready(world, "regions reconnected");
 }
 
 // --- Replication ---
@@ -116,14 +130,6 @@ static void await_replication(struct sim_world *world) {
     }
     world->homes.goal = goal;
     (void)sim_await(world, all_have_reached, "homes catch up");
-}
-
-static uint64_t joined_keys(const struct sim_world *world) {
-    uint64_t keys = 0;
-    for (uint32_t i = 0; i < world->plan.node_count; i++) {
-        if (world->nodes[i].up) { keys += homes_stats(node_core_homes(world->nodes[i].core)).keys; }
-    }
-    return keys;
 }
 
 // --- Calls ---
@@ -254,7 +260,7 @@ static void remove_with_heir(struct audit *self) {
     struct sim_homes *homes = &self->world->homes;
     homes->leaving = homes->current.keyspaces[0];
     homes->is_settled = false;
-    (void)sim_await(self->world, is_ready, "a home removed");
+    (void)await_ready(self->world, "a home removed");
     find_regions(self);
 }
 
@@ -264,7 +270,7 @@ static bool may_sell_all(struct sim_world *world) {
     if (world->failed) { return homes->removed == 0; }
     homes->thaws = true;
     homes->is_settled = false;
-    return sim_await(world, is_ready, "an heir named");
+    return await_ready(world, "an heir named");
 }
 
 static void check_end(struct audit *self) {
