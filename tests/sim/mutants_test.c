@@ -44,6 +44,7 @@ static uint64_t hunt(const struct mutant_case *self, char failure[], size_t size
         keep_registers_only(&plan);
         if (upgrades) {
             plan.old_version = CLUSTER_VERSION_1;
+            plan.keeps_version = false;
             plan.upgrade_after_ns = plan.fault_ns;
             plan.node_count = SIM_NODES_MAX;
         }

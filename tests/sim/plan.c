@@ -458,7 +458,7 @@ void sim_plan_print(const struct sim_plan *self) {
     }
     if (self->old_version != 0) {
         (void)printf(" version=%" PRIu32 "%s%s", self->old_version, self->old_nodes ? ",mixed" : "",
-                     self->upgrade_after_ns != 0 ? ",raised" : "");
+                     self->keeps_version ? "" : ",raised");
     }
     if (self->storm != SIM_STORM_NONE) { (void)printf(" storm=%s", storm_names[self->storm]); }
     if (self->mutant != SIM_MUTANT_NONE) { (void)printf(" mutant=%s", mutant_names[self->mutant]); }

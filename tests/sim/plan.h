@@ -233,7 +233,8 @@ struct sim_plan {
     bool heal_all;              // before liveness is asked for; else only a majority of each group
     uint32_t old_version;       // at which the cluster is founded (cluster_version.h); 0 = today's
     bool old_nodes;             // nodes run that release until they are restarted, and may go back
-    uint64_t upgrade_after_ns;  // into the load: from then on an upgrade is asked for; 0 = never
+    bool keeps_version;         // nodes get the new release, but `cluster upgrade` never runs
+    uint64_t upgrade_after_ns;  // into the load: when the rolling upgrade begins; 0 = never
 };
 
 // Tells whether the driver runs from the start, and is left to replace lost nodes by itself.

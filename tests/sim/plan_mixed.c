@@ -58,6 +58,7 @@ static void draw_version(struct sim_plan *self) {
     if (self->id != SIM_PLAN_UPGRADE) { return; }
     self->old_version = releases[between(self, "release", 0, older - 1)];
     self->old_nodes = chance(self, "old nodes", 50);
+    self->keeps_version = !has_all_features(self) && chance(self, "never finalized", 20);
     self->upgrade_after_ns = between(self, "upgrade time", 1, self->fault_ns / 4);
 }
 
@@ -259,6 +260,11 @@ static void resolve_conflicts(struct sim_plan *self) {
         self->clock_error_us_max = 0;
         // So must a replayed commit (seed 140988). In production, it would have to be a day late.
         if (self->replay_ns_max > SIM_DELAY_NS_MAX) { self->replay_ns_max = SIM_DELAY_NS_MAX; }
+    }
+    // The final phases would wait for workloads that the version never allows.
+    if (self->keeps_version && self->old_version < CLUSTER_VERSION_5) { self->streams = false; }
+    if (self->keeps_version && self->old_version < CLUSTER_VERSION_HOMES) {
+        self->region_count = 0;
     }
     // These workloads rely on some neighbouring keys staying in one shard.
     self->halves = !self->effects && !self->streams && !self->ids && self->txn_client_count == 0;

@@ -76,9 +76,17 @@ bool sim_upgrade_has_reached(const struct sim_world *world, uint32_t version) {
     return true;
 }
 
+static bool all_run_new_release(const struct sim_world *world) {
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        if (world->nodes[i].spoken != CLUSTER_VERSION_MAX) { return false; }
+    }
+    return true;
+}
+
 bool sim_upgrade_is_complete(struct sim_world *world) {
-    return world->plan.id != SIM_PLAN_UPGRADE ||
-           (world->upgrade.raised > 0 && sim_upgrade_has_reached(world, CLUSTER_VERSION_MAX));
+    if (world->plan.id != SIM_PLAN_UPGRADE) { return true; }
+    if (world->plan.keeps_version) { return all_run_new_release(world); }
+    return world->upgrade.raised > 0 && sim_upgrade_has_reached(world, CLUSTER_VERSION_MAX);
 }
 
 static void on_step(struct sim_world *world, struct sim_event *event) {
@@ -92,6 +100,7 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         return;
     }
     restart_old_node(world);
+    if (world->plan.keeps_version) { return; }
     struct sim_node *node = &world->nodes[prng_below(&self->prng, world->plan.node_count)];
     if (is_under_way(self) || !node->up || sim_node_is_paused(node)) { return; }
     if (node->spoken != CLUSTER_VERSION_MAX) { return; }
@@ -129,12 +138,14 @@ void sim_upgrade_boot(struct sim_upgrade *self, struct sim_node *node) {
     if (node->versions.needed == 0) { node->versions = (struct node_versions){founded, founded}; }
     node->cut = node->versions.needed;
     const bool free = plan->old_version != 0 && node->versions.needed == founded;
+    // The restart that follows a rollback would disturb the audits.
+    const bool stays_new = plan->keeps_version && self->world->clients_stop;
     if (node->boot == 0) {
         const bool old = free && plan->old_nodes && !self->begun && prng_chance(&self->prng, 2, 3);
         node->spoken = old ? founded : newest;
     } else if (node->spoken != newest) {
         if (prng_chance(&self->prng, 1, 2)) { node->spoken = newest; }
-    } else if (free && plan->old_nodes && prng_chance(&self->prng, 1, 8)) {
+    } else if (free && plan->old_nodes && !stays_new && prng_chance(&self->prng, 1, 8)) {
         node->spoken = founded;
     }
     if (self->world->clients_stop && is_shut_out(node)) { node->spoken = newest; }

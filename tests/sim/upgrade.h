@@ -34,5 +34,5 @@ bool sim_upgrade_may_talk(const struct sim_node *from, const struct sim_node *to
                           enum peer_message_type type);
 // Tells whether the cluster was founded at that version or later, or all nodes have recorded it.
 bool sim_upgrade_has_reached(const struct sim_world *world, uint32_t version);
-// Tells whether an upgrade that the plan requires has been answered, and is in force.
+// Tells whether all nodes run the new release, and any version that the plan raises is in force.
 bool sim_upgrade_is_complete(struct sim_world *world);
