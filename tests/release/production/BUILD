@@ -14,7 +14,7 @@ cluster_test(
         "//tests/release/package:fixtures",
     ],
     tags = [
-        "cpu:3",
+        "exclusive",  # the package tests stall the disk, and the nodes rightly report that
         "external",
         "full",
     ],
