@@ -370,13 +370,13 @@ class TornFence(Breakpoint):
 
     def __init__(self, node: Node, home: int) -> None:
         super().__init__(node.rpc, lambda *_: False)
-        self.node, self.home = node, home
+        self.admin, self.home = node.admin, home
 
     def service(self, details):
         def fence(request, context):
             if request.keyspace_id == self.home:
                 context.abort(grpc.StatusCode.FAILED_PRECONDITION, "restore again with --replace --swap")
-            return self.node.admin.KeyspaceFence(request, timeout=60).SerializeToString()
+            return self.admin.KeyspaceFence(request, timeout=60).SerializeToString()
         if details.method.endswith("/KeyspaceFence"):
             return grpc.unary_unary_rpc_method_handler(fence, pb.KeyspaceFenceRequest.FromString)
         return super().service(details)
