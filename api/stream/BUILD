@@ -9,6 +9,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//txn/command",
+        "//txn/participant",
     ],
 )
 

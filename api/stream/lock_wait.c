@@ -9,10 +9,11 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "txn/participant/participant.h"
 
 #include <string.h>
 
-#define MARK_DIGITS "10cc10cc10cc"  // tells a restore that the value is a lock
+_Static_assert(2 * LOCK_OWNER_SIZE == PARTICIPANT_LOCK_MARK_AT, "the mark follows the owner");
 enum { REREAD_NS = 20000000, COMMIT_NS = 2000000000, EXPIRY_MARGIN_US = 1000 };
 enum { SLEEP_US_MAX = 1000000 };  // the cluster's clock may jump ahead
 
@@ -27,7 +28,7 @@ void lock_value_init(struct lock_value *self, struct slice owner, struct slice t
         self->data[2 * i] = (uint8_t)DIGITS[owner.data[i] >> 4];
         self->data[2 * i + 1] = (uint8_t)DIGITS[owner.data[i] & 0xf];
     }
-    memcpy(self->data + 2 * owner.size, MARK_DIGITS, LOCK_OWNER_DIGITS - 2 * owner.size);
+    memcpy(self->data + 2 * owner.size, PARTICIPANT_LOCK_MARK, LOCK_OWNER_DIGITS - 2 * owner.size);
     self->size = LOCK_OWNER_DIGITS;
     if (text.size == 0) { return; }
     self->data[self->size++] = ' ';

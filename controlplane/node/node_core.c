@@ -170,6 +170,12 @@ static enum gateway_verdict may_coordinate(void *ctx, char out_text[GATEWAY_TEXT
     return self->skew.settled ? GATEWAY_TURN_AWAY : GATEWAY_WAIT;
 }
 
+static uint64_t steady_distance(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    const struct support_peer *peer = support_find(&self->support, node);
+    return peer == NULL ? 0 : distance_steady_ns(&peer->distance);
+}
+
 static uint64_t distance(void *ctx, struct node_id node) {
     const struct node_core *self = ctx;
     return support_distance_ns(&self->support, node);
@@ -187,6 +193,7 @@ static void create_gateway(struct node_core *self) {
         .served_max = self->config.served_max,
         .memory_mb = self->config.memory_mb,
         .attempt_ns = ATTEMPT_NS,
+        .round_trip_ns = steady_distance,
         .recover = on_recover,
         .may_split = node_core__may_split,
         .may_cede = node_core__may_cede,

@@ -30,6 +30,10 @@ enum {
     PARTICIPANT_PAUSE_NS = 100000000
 };
 
+// Identifies the value of a client's lock; see docs/how-to/locks.md "How it works".
+#define PARTICIPANT_LOCK_MARK "10cc10cc10cc"
+enum { PARTICIPANT_LOCK_MARK_AT = 20 };
+
 #define PARTICIPANT_IN_DOUBT_TEXT \
     "the leader's clock has not been confirmed by a quorum; see `node skew`"
 
@@ -82,6 +86,8 @@ struct participant_config {
     // Returns why the shard's keyspace may not grow, or NULL after noting a write of that size.
     // May be NULL if there are no quotas.
     const char *(*quota_refusal)(void *ctx, const struct replica *replica, size_t size);
+    // Returns the usual round trip to another node, ignoring spikes.
+    uint64_t (*round_trip_ns)(void *ctx, struct node_id node);
 };
 
 struct participant *participant_create(const struct participant_config *config);
@@ -138,6 +144,7 @@ struct participant_exec {
     bool alone;                  // PREPARE: the attempt is nowhere else yet
     struct txn_id proposed_txn;  // of a pending commit or prepare
     bool latched;                // what waiter.txn prepares is latched, while it is pending
+    uint64_t lock_hash;          // of the key, once the commit is known to acquire a client's lock
     struct shard_id shard;
     uint64_t epoch;        // of the descriptor that the gateway used
     struct slice payload;  // empty once it is gone: what was answered cannot be executed again

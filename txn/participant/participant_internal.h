@@ -159,6 +159,16 @@ struct participant_wait {
     uint64_t until_ns;
 };
 
+enum { PARTICIPANT_LOTTERIES = 1024 };
+
+// A client's lock that is contended. A collision in the table only makes a race unfair.
+struct participant_lottery {
+    uint64_t lock_hash;  // 0 = the slot is free
+    uint64_t window_ns;  // for how long attempts are collected
+    uint64_t draw_ns;    // when the latest window ends
+    uint64_t until_ns;   // the first acquisition after this frees the slot
+};
+
 // A large result that was sent. A collision in the table costs only a copy.
 struct participant_sent {
     struct node_id to;
@@ -191,6 +201,7 @@ struct participant {
     struct participant_claims claims;
     struct participant_reservation *reservations;            // by shard
     struct participant_wait waits[PARTICIPANT_TIMED_WAITS];  // by a hash of shard and id
+    struct participant_lottery lotteries[PARTICIPANT_LOTTERIES];
     struct participant_latches latches;
     struct participant_inflight inflight;
     struct participant_pause *pauses;  // of shards that are about to split or merge
@@ -220,6 +231,11 @@ static inline uint64_t participant__wall(const struct participant *self) {
 static inline uint64_t participant__farthest_ns(const struct participant *self,
                                                 struct shard_id shard) {
     return self->peers.farthest_ns(self->peers.ctx, shard);
+}
+// Returns how long a request of another gateway may wait.
+static inline uint64_t participant__remote_wait_ns(const struct participant *self,
+                                                   struct shard_id shard) {
+    return self->config.attempt_ns / 2 + participant__farthest_ns(self, shard);
 }
 static inline bool participant__has_lease(const struct replica *replica) {
     struct replica_frontiers frontiers;
@@ -336,6 +352,13 @@ void participant__expire_reservations(struct participant *self, uint64_t now_ns)
 enum participant_yield participant__yield_to_reservation(struct participant_exec *self,
                                                          const struct command_prepare_view *prepare,
                                                          struct participant_blocker *out);
+
+// --- participant_lottery.c: fair races for the locks of clients ---
+
+// Takes a verified commit that has just been opened. Returns true if it now waits.
+NODISCARD bool participant__enters_lottery(struct participant_exec *self,
+                                           const struct command_commit_reader *commit);
+void participant__note_lottery_result(const struct participant_exec *self, enum status applied);
 
 // --- participant_read.c ---
 

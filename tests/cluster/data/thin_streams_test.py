@@ -142,6 +142,21 @@ class StreamTest(Case):
             self.assertGreaterEqual(self.acquire(key=key, wait_ms=600000, ttl_ms=100).token, waiter.result().token + 700 * MS)
             self.assertIn("", owners(call))
 
+    # Regression: the waiters on the leader's node won nearly every race.
+    def test_waiters_on_all_nodes_share_a_busy_lock(self) -> None:
+        def compete(node: Node) -> None:
+            while len(turns) < 300:
+                held = self.acquire(node, wait_ms=5000)
+                if held.token:
+                    turns.append(node)
+                    time.sleep(0.03)
+                    self.release(held)
+        turns: list[Node] = []
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            list(pool.map(compete, self.cluster.nodes * 2))
+        shares = [turns.count(node) for node in self.cluster.nodes]
+        self.assertGreaterEqual(min(shares), 15, shares)
+
     def test_a_resent_request_has_one_outcome(self) -> None:
         request = acquisition(self.name)
         held = self.waiter(request).result()

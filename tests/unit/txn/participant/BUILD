@@ -24,6 +24,7 @@ package(default_visibility = ["//tests/mutants:__pkg__"])
     "participant_job_test",
     "participant_latch_test",
     "participant_locks_test",
+    "participant_lottery_test",
     "participant_merge_test",
     "participant_pass_test",
     "participant_room_test",

@@ -223,6 +223,7 @@ static void create_router(struct world_node *node) {
         .map = node->map,
         .served_max = node->world->served_max,
         .attempt_ns = 500000000,
+        .round_trip_ns = distance,
         .recover = on_recover,
         .ctx = node,
         .waits_max = WORLD_WAITS_MAX,
