@@ -17,8 +17,7 @@ enum { DISTANCE_STEP_NS = 10000000 };
 // Returns 0 for the node itself, and UINT64_MAX for a peer that has never responded.
 static uint64_t node_distance(struct node *node, struct node_id other) {
     if (other.v == node_self(node)->id.v) { return 0; }
-    const struct support_peer *peer = support_find(node_core_support(node_core_get(node)), other);
-    const uint64_t ns = peer != NULL ? distance_steady_ns(&peer->distance) : 0;
+    const uint64_t ns = support_steady_distance_ns(node_core_support(node_core_get(node)), other);
     return ns != 0 ? 1 + ns / DISTANCE_STEP_NS : UINT64_MAX;
 }
 

@@ -172,8 +172,7 @@ static enum gateway_verdict may_coordinate(void *ctx, char out_text[GATEWAY_TEXT
 
 static uint64_t steady_distance(void *ctx, struct node_id node) {
     const struct node_core *self = ctx;
-    const struct support_peer *peer = support_find(&self->support, node);
-    return peer == NULL ? 0 : distance_steady_ns(&peer->distance);
+    return support_steady_distance_ns(&self->support, node);
 }
 
 static uint64_t distance(void *ctx, struct node_id node) {

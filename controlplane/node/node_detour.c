@@ -113,8 +113,7 @@ static bool can_forward(const struct link *link, struct node_id target) {
 
 // The steady estimate ignores late replies, so that one stall does not move a detour.
 static bool is_much_farther(const struct node_core *core, struct node_id node, uint64_t trip_ns) {
-    const struct support_peer *peer = support_find(&core->support, node);
-    return peer != NULL && distance_steady_ns(&peer->distance) > 2 * trip_ns + GAIN_NS;
+    return support_steady_distance_ns(&core->support, node) > 2 * trip_ns + GAIN_NS;
 }
 
 // Takes the nearest node, but prefers the current one, since a change reorders messages.

@@ -622,8 +622,8 @@ static struct replica_outgoing *outgoing_by(struct replica_table *table, struct 
 
 // Returns about how many chunks a link carries in one round trip.
 static uint32_t chunks_a_round_trip(const struct replica_outgoing *out) {
-    const struct support_peer *peer = support_find(out->replica->table->config.support, out->node);
-    return 1 + (peer == NULL ? 0 : (uint32_t)(distance_steady_ns(&peer->distance) / CHUNK_WAY_NS));
+    const struct support *support = out->replica->table->config.support;
+    return 1 + (uint32_t)(support_steady_distance_ns(support, out->node) / CHUNK_WAY_NS);
 }
 
 // A brief that proves wrong costs a round trip: it is followed by the whole chunks that fill one,

@@ -139,6 +139,11 @@ uint64_t support_distance_ns(const struct support *self, struct node_id peer) {
     return found == NULL ? 0 : distance_ns(&found->distance);
 }
 
+uint64_t support_steady_distance_ns(const struct support *self, struct node_id peer) {
+    const struct support_peer *found = support_find(self, peer);
+    return found == NULL ? 0 : distance_steady_ns(&found->distance);
+}
+
 struct support_link *support_link(struct support *self, struct node_id peer) {
     struct support_peer *found = support_find_mutable(self, peer);
     return found == NULL ? NULL : &found->link;

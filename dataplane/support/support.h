@@ -128,6 +128,8 @@ const struct support_peer *support_find(const struct support *self, struct node_
 // What a round trip to the peer takes at most, nearly always (distance.h); 0 = unknown, and for
 // this node itself.
 uint64_t support_distance_ns(const struct support *self, struct node_id peer);
+// The same for the usual round trip, which ignores late replies.
+uint64_t support_steady_distance_ns(const struct support *self, struct node_id peer);
 
 // Returns the link to a peer, for the owner to write; NULL for an unknown node.
 struct support_link *support_link(struct support *self, struct node_id peer);
