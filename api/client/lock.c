@@ -4,8 +4,8 @@
 #include "api/client/admin.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
-#include "api/client/lock_value.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/lock_value.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/units.h"
 
@@ -106,7 +106,7 @@ static void draw_owner(struct lc_lock *self) {
         FATAL("cannot get random bytes from the kernel");
     }
     (void)snprintf(digits, sizeof(digits), "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
-    (void)snprintf(digits + LC_LOCK_MARK_AT, sizeof(LC_LOCK_MARK), LC_LOCK_MARK);
+    (void)snprintf(digits + LOCK_MARK_AT, sizeof(LOCK_MARK), LOCK_MARK);
     memcpy(self->owner, digits, LC_OWNER_DIGITS);
 }
 
@@ -120,7 +120,7 @@ static bool keeps_waiting(void *taking) {
 // other waiters in the node, which take a free lock a round trip sooner.
 static enum status acquire(struct taking *self, uint8_t txn[LC_TXN_ID_SIZE]) {
     struct lc_lock *lock = self->lock;
-    uint8_t owner[LC_LOCK_MARK_AT / 2];
+    uint8_t owner[LOCK_MARK_AT / 2];
     for (size_t i = 0; i < sizeof(owner); i++) {
         const char digits[] = {lock->owner[2 * i], lock->owner[2 * i + 1], '\0'};
         owner[i] = (uint8_t)strtoul(digits, NULL, 16);

@@ -4,8 +4,8 @@
 #include "api/client/follow.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
-#include "api/client/lock_value.h"
 #include "api/proto/lightcone.fields.h"
+#include "dataplane/base/lock_value.h"
 #include "dataplane/base/mem.h"
 
 #include <poll.h>
@@ -20,7 +20,7 @@ bool lc__lock_is_passing(enum status st) {
 }
 
 static enum status holder_of(const struct lc_row *row, struct lc_holder *out, struct err *err) {
-    if (row->found && !lc_lock_value_has_form(row->value)) {
+    if (row->found && !lock_value_has_form(row->value)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "the key holds a value that is not a lock");
     }
     *out = (struct lc_holder){.found = row->found};

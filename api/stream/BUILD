@@ -8,8 +8,8 @@ lightcone_cc_library(
     visibility = ["//tests/unit/api/stream:__pkg__"],
     deps = [
         "//dataplane/base",
+        "//dataplane/base:lock_value",
         "//txn/command",
-        "//txn/participant",
     ],
 )
 

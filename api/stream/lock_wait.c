@@ -9,11 +9,9 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/participant/participant.h"
 
 #include <string.h>
 
-_Static_assert(2 * LOCK_OWNER_SIZE == PARTICIPANT_LOCK_MARK_AT, "the mark follows the owner");
 enum { REREAD_NS = 20000000, COMMIT_NS = 2000000000, EXPIRY_MARGIN_US = 1000 };
 enum { SLEEP_US_MAX = 1000000 };  // the cluster's clock may jump ahead
 
@@ -28,7 +26,7 @@ void lock_value_init(struct lock_value *self, struct slice owner, struct slice t
         self->data[2 * i] = (uint8_t)DIGITS[owner.data[i] >> 4];
         self->data[2 * i + 1] = (uint8_t)DIGITS[owner.data[i] & 0xf];
     }
-    memcpy(self->data + 2 * owner.size, PARTICIPANT_LOCK_MARK, LOCK_OWNER_DIGITS - 2 * owner.size);
+    memcpy(self->data + LOCK_MARK_AT, LOCK_MARK, LOCK_OWNER_DIGITS - LOCK_MARK_AT);
     self->size = LOCK_OWNER_DIGITS;
     if (text.size == 0) { return; }
     self->data[self->size++] = ' ';
@@ -45,21 +43,11 @@ struct slice lock_value_text(const struct lock_value *self) {
     return slice_make(self->data + offset, self->size - offset);
 }
 
-// Owners of older releases have no mark.
-static bool is_lock(struct slice value) {
-    for (size_t i = 0; i < LOCK_OWNER_DIGITS; i++) {
-        if (i == value.size || memchr(DIGITS, value.data[i], sizeof(DIGITS)) == NULL) {
-            return false;
-        }
-    }
-    return value.size == LOCK_OWNER_DIGITS || value.data[LOCK_OWNER_DIGITS] == ' ';
-}
-
 // --- Events ---
 
 static void learn(struct lock_wait *self, const struct command_row *row, struct hlc_ts at) {
     if (hlc_before(at, self->at)) { return; }
-    const bool is_held = row->found && is_lock(row->value);
+    const bool is_held = row->found && lock_value_has_form(row->value);
     const struct slice owner =
         is_held ? slice_make(row->value.data, LOCK_OWNER_DIGITS) : SLICE_EMPTY;
     if (self->turns == 0 || !slice_equal(owner, lock_value_owner(&self->holder))) {

@@ -8,11 +8,11 @@
 // See:        docs/how-to/locks.md "How it works"; tests/unit/api/stream/lock_wait_test.c
 #pragma once
 
+#include "dataplane/base/lock_value.h"
 #include "txn/command/command.h"
 
 enum {
-    LOCK_OWNER_SIZE = 10,
-    LOCK_OWNER_DIGITS = 32,
+    LOCK_OWNER_SIZE = LOCK_MARK_AT / 2,
     LOCK_TEXT_SIZE_MAX = 1024,
     LOCK_VALUE_SIZE_MAX = LOCK_OWNER_DIGITS + 1 + LOCK_TEXT_SIZE_MAX,
     LOCK_TTL_MS_MIN = 100,

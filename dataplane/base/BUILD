@@ -19,6 +19,7 @@ lightcone_cc_library(
         ["*.h"],
         exclude = [
             "fair_pool.h",
+            "lock_value.h",
             "memory_shares.h",
         ],
     ),
@@ -27,6 +28,13 @@ lightcone_cc_library(
         "//deploy/bazel/sys:uthash",
         "//deploy/bazel/sys:xxhash",
     ],
+)
+
+lightcone_cc_library(
+    name = "lock_value",
+    hdrs = ["lock_value.h"],
+    visibility = ["//visibility:public"],
+    deps = [":base"],
 )
 
 lightcone_cc_library(

@@ -15,6 +15,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/base:fair_pool",
+        "//dataplane/base:lock_value",
         "//dataplane/base:memory_shares",
         "//dataplane/port",
         "//dataplane/replica",

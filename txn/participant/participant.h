@@ -30,10 +30,6 @@ enum {
     PARTICIPANT_PAUSE_NS = 100000000
 };
 
-// Identifies the value of a client's lock; see docs/how-to/locks.md "How it works".
-#define PARTICIPANT_LOCK_MARK "10cc10cc10cc"
-enum { PARTICIPANT_LOCK_MARK_AT = 20 };
-
 #define PARTICIPANT_IN_DOUBT_TEXT \
     "the leader's clock has not been confirmed by a quorum; see `node skew`"
 

@@ -4,10 +4,9 @@
 // as long as that loser needs to react, and proposes them in random order.
 //
 // A queue would need to recognize a waiter, but clients use a new owner and id for each attempt.
+#include "dataplane/base/lock_value.h"
 #include "dataplane/base/minmax.h"
 #include "txn/participant/participant_internal.h"
-
-#include <string.h>
 
 enum {
     RETRY_NS = 2000000000,  // a loser is back within this, plus RETRY_WINDOWS windows
@@ -20,13 +19,11 @@ enum {
 static uint64_t lock_hash_of(struct command_commit_reader commit) {
     struct command_condition condition;
     struct command_mutation put;
-    const size_t mark_size = strlen(PARTICIPANT_LOCK_MARK);
-    const bool acquires =
-        commit.read_count == 0 && commit.condition_count == 1 && commit.mutation_count == 1 &&
-        command_commit_next_condition(&commit, &condition) == STATUS_OK &&
-        condition.kind == COMMAND_ABSENT && command_commit_each(&commit, &put) &&
-        put.kind == COMMAND_PUT && put.value.size >= PARTICIPANT_LOCK_MARK_AT + mark_size &&
-        memcmp(put.value.data + PARTICIPANT_LOCK_MARK_AT, PARTICIPANT_LOCK_MARK, mark_size) == 0;
+    const bool acquires = commit.read_count == 0 && commit.condition_count == 1 &&
+                          commit.mutation_count == 1 &&
+                          command_commit_next_condition(&commit, &condition) == STATUS_OK &&
+                          condition.kind == COMMAND_ABSENT && command_commit_each(&commit, &put) &&
+                          put.kind == COMMAND_PUT && lock_value_is_marked(put.value);
     return acquires ? participant__place(put.key) : 0;
 }
 

@@ -13,6 +13,7 @@ lightcone_cc_library(
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",
+        "//dataplane/base:lock_value",
         "//dataplane/codec",
         "//dataplane/hlc",
         "//txn/command",

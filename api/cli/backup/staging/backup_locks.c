@@ -4,7 +4,8 @@
 #include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/text.h"
 #include "api/client/admin.h"
-#include "api/client/lock_value.h"
+#include "api/client/lightcone_lock.h"
+#include "dataplane/base/lock_value.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 #include "txn/command/command_meta.h"
@@ -16,11 +17,11 @@ enum { KEYS_LISTED_MAX = 100 };
 static bool may_be_lock(const struct backup_row *row, uint64_t written) {
     const uint64_t ttl_max = (LC_LOCK_TTL_MS_MAX * UINT64_C(1000)) << HLC_LOGICAL_BITS;
     return row->expires_at != 0 && row->expires_at <= written + ttl_max &&
-           lc_lock_value_has_form(row->value);
+           lock_value_has_form(row->value);
 }
 
 bool backup_locks_is_marked(const struct backup_row *row) {
-    return may_be_lock(row, row->version) && lc_lock_value_is_marked(row->value);
+    return may_be_lock(row, row->version) && lock_value_is_marked(row->value);
 }
 
 static void list_key(struct backup_locks *self, struct slice key) {
@@ -36,8 +37,8 @@ bool backup_locks_skip(struct backup_locks *self, const struct backup_row *resto
                        const struct backup_row *present) {
     const bool was = may_be_lock(restored, self->timestamp);
     const bool is = may_be_lock(present, present->version);
-    if ((was && lc_lock_value_is_marked(restored->value)) ||
-        (is && lc_lock_value_is_marked(present->value))) {
+    if ((was && lock_value_is_marked(restored->value)) ||
+        (is && lock_value_is_marked(present->value))) {
         self->marked++;
         return true;
     }
