@@ -171,7 +171,9 @@ static bool needs_confirmed_time(const struct participant_exec *self) {
 static uint64_t patience(const struct participant_exec *self, uint64_t budget_us) {
     uint64_t budget_ns = budget_us < UINT64_MAX / 1000 ? budget_us * 1000 : UINT64_MAX / 2;
     if (self->kind == COMMAND_TXN_STATUS) { budget_ns = participant_outcome_patience(budget_ns); }
-    const uint64_t half = participant__remote_wait_ns(self->participant, self->shard);
+    const struct participant *participant = self->participant;
+    const uint64_t half =
+        participant->config.attempt_ns / 2 + participant__farthest_ns(participant, self->shard);
     if (!self->lasting && budget_ns > half) { budget_ns = half; }
     return budget_ns < UINT64_MAX - self->arrived_ns ? self->arrived_ns + budget_ns : UINT64_MAX;
 }

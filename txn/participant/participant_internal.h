@@ -159,14 +159,15 @@ struct participant_wait {
     uint64_t until_ns;
 };
 
-enum { PARTICIPANT_LOTTERIES = 1024 };
+enum { PARTICIPANT_HANDOFFS = 1024 };
 
-// A client's lock that is contended. A collision in the table only makes a race unfair.
-struct participant_lottery {
-    uint64_t lock_hash;  // 0 = the slot is free
-    uint64_t window_ns;  // for how long attempts are collected
-    uint64_t draw_ns;    // when the latest window ends
-    uint64_t until_ns;   // the first acquisition after this frees the slot
+// A client's lock that has been contended. A collision in the table only makes a race unfair.
+struct participant_handoff {
+    uint64_t lock_hash;          // 0 = the slot is free
+    struct node_id previous;     // the gateway that had the last turn
+    struct node_id next;         // 0 = none has lost a race since
+    uint64_t reserved_until_ns;  // other gateways wait until then; 0 = none waits yet
+    uint64_t forfeit_ns;         // `next` then loses a turn that it has missed; 0 = not missed
 };
 
 // A large result that was sent. A collision in the table costs only a copy.
@@ -201,7 +202,7 @@ struct participant {
     struct participant_claims claims;
     struct participant_reservation *reservations;            // by shard
     struct participant_wait waits[PARTICIPANT_TIMED_WAITS];  // by a hash of shard and id
-    struct participant_lottery lotteries[PARTICIPANT_LOTTERIES];
+    struct participant_handoff handoffs[PARTICIPANT_HANDOFFS];
     struct participant_latches latches;
     struct participant_inflight inflight;
     struct participant_pause *pauses;  // of shards that are about to split or merge
@@ -231,11 +232,6 @@ static inline uint64_t participant__wall(const struct participant *self) {
 static inline uint64_t participant__farthest_ns(const struct participant *self,
                                                 struct shard_id shard) {
     return self->peers.farthest_ns(self->peers.ctx, shard);
-}
-// Returns how long a request of another gateway may wait.
-static inline uint64_t participant__remote_wait_ns(const struct participant *self,
-                                                   struct shard_id shard) {
-    return self->config.attempt_ns / 2 + participant__farthest_ns(self, shard);
 }
 static inline bool participant__has_lease(const struct replica *replica) {
     struct replica_frontiers frontiers;
@@ -353,12 +349,12 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
                                                          const struct command_prepare_view *prepare,
                                                          struct participant_blocker *out);
 
-// --- participant_lottery.c: fair races for the locks of clients ---
+// --- participant_handoff.c: gateways take turns at the locks of clients ---
 
 // Takes a verified commit that has just been opened. Returns true if it now waits.
-NODISCARD bool participant__enters_lottery(struct participant_exec *self,
-                                           const struct command_commit_reader *commit);
-void participant__note_lottery_result(const struct participant_exec *self, enum status applied);
+NODISCARD bool participant__awaits_turn(struct participant_exec *self,
+                                        const struct command_commit_reader *commit);
+void participant__note_acquisition(const struct participant_exec *self, enum status applied);
 
 // --- participant_read.c ---
 

@@ -145,7 +145,7 @@ static void on_proposed(struct replica_proposal *proposal,
     if (applied && result->applied.status != STATUS_STALE_SHARD_MAP) {
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
-        participant__note_lottery_result(self, result->applied.status);
+        participant__note_acquisition(self, result->applied.status);
         answer_applied(self, result, &response);
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
@@ -468,7 +468,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     if (exceeds_quota(self, replica, reader.txn, self->payload, out)) { return true; }
     if (participant__refuses_sets(self, replica, self->payload, out)) { return true; }
     if (participant__refuses_emits(self, reader.txn, self->payload, false, out)) { return true; }
-    if (participant__enters_lottery(self, &reader)) { return false; }
+    if (participant__awaits_turn(self, &reader)) { return false; }
     struct lock_conflict conflict;
     if (conflicts(self, reader.txn, self->payload, &conflict)) {
         self->waiter.txn = reader.txn;

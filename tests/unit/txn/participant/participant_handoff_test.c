@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Races for a lock in the shard that node 1 leads. Node 4 is a distant gateway.
+#include "dataplane/base/mark.h"
 #include "tests/unit/txn/router/router_world.h"
 
 #include <setjmp.h>
@@ -9,7 +10,7 @@
 #include <cmocka.h>
 
 #define OWNER "0123456789abcdef012310cc10cc10cc"
-enum { LEADER = 1, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000, RACES = 60 };
+enum { LEADER = 1, FOLLOWER = 2, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000, RACES = 30 };
 
 static struct world *world;
 static uint64_t last_id;
@@ -55,23 +56,34 @@ static void release(void) {
     assert_in_range(finish(&call), 0, ROUND_TRIP_MS / 4);
 }
 
-// Two waiters start at the leader. Returns whether a third one wins, a round trip later.
-static bool latecomer_wins(const char *value, uint64_t hold_ms) {
+struct race {
+    const char *value;
+    uint32_t gateways[3];
+    uint64_t last_late_ms;  // the last waiter starts this much later
+    uint64_t hold_ms;
+};
+
+// Returns the position of the winner.
+static size_t run(struct race race) {
     struct world_call calls[3];
-    put_if_absent(&calls[0], LEADER, value, TIMEOUT_MS);
-    put_if_absent(&calls[1], LEADER, value, TIMEOUT_MS);
-    world_run(world, ROUND_TRIP_MS);
-    put_if_absent(&calls[2], DISTANT, value, TIMEOUT_MS);
+    for (size_t i = 0; i < 3; i++) {
+        world_run(world, i == 2 ? race.last_late_ms : 0);
+        put_if_absent(&calls[i], race.gateways[i], race.value, TIMEOUT_MS);
+    }
     uint32_t winners = 0;
+    size_t winner = 0;
     for (size_t i = 0; i < 3; i++) {
         (void)finish(&calls[i]);
         winners += calls[i].status == STATUS_OK;
+        winner = calls[i].status == STATUS_OK ? i : winner;
     }
     assert_int_equal(winners, 1);
-    world_run(world, hold_ms);
+    world_run(world, race.hold_ms);
     release();
-    return calls[2].status == STATUS_OK;
+    return winner;
 }
+
+static const struct race LATECOMER = {OWNER " text", {LEADER, LEADER, DISTANT}, ROUND_TRIP_MS, 0};
 
 static bool is_delayed(const char *value, uint64_t timeout_ms) {
     struct world_call call;
@@ -82,20 +94,62 @@ static bool is_delayed(const char *value, uint64_t timeout_ms) {
     return ms > ROUND_TRIP_MS / 4;
 }
 
-// Regression: the first commit to reach the leader won, so a waiter on another node starved.
-static void test_a_distant_waiter_wins_its_share(void **state) {
-    (void)state;
-    uint32_t wins = 0;
-    for (uint32_t i = 0; i < RACES; i++) {
-        wins += latecomer_wins(OWNER " text", 0);
-    }
-    assert_in_range(wins, RACES / 6, RACES / 2);
+static void give_distant_gateway_next_turn(void) {
+    assert_int_not_equal(run(LATECOMER), 2);
+    assert_int_not_equal(run(LATECOMER), 2);
 }
 
-static void test_contention_is_remembered_while_the_lock_is_held(void **state) {
+static void expect_rotation(uint64_t round_trip_ms, uint64_t hold_ms) {
+    const struct race race = {OWNER, {LEADER, FOLLOWER, DISTANT}, round_trip_ms, hold_ms};
+    world->far_ns = round_trip_ms * UINT64_C(1000000);
+    for (size_t i = 0; i < 9; i++) {
+        assert_int_equal(run(race), i % 3);
+    }
+}
+
+// Regression: the first commit to reach the leader won, so a waiter on another node starved.
+static void test_gateways_take_turns(void **state) {
     (void)state;
-    (void)latecomer_wins(OWNER, 11000);
-    (void)latecomer_wins(OWNER, 11000);
+    const uint64_t before = mark_count("participant.lock_reserved");
+    expect_rotation(ROUND_TRIP_MS, 0);
+    assert_true(mark_count("participant.lock_reserved") > before);
+}
+
+// Regression: no attempt waited longer than a forwarded request may, so such a gateway starved.
+static void test_a_gateway_beyond_the_retry_interval_gets_its_turns(void **state) {
+    (void)state;
+    expect_rotation(900, 0);
+}
+
+static void test_turns_are_remembered_while_the_lock_is_held(void **state) {
+    (void)state;
+    expect_rotation(ROUND_TRIP_MS, 5000);
+}
+
+static void test_waiters_on_one_gateway_share_its_turns(void **state) {
+    (void)state;
+    uint32_t wins[3] = {0};
+    for (uint32_t i = 0; i < RACES; i++) {
+        wins[run((struct race){OWNER, {LEADER, LEADER, LEADER}, 0, 0})]++;
+    }
+    for (size_t i = 0; i < 3; i++) {
+        assert_in_range(wins[i], RACES / 10, RACES);
+    }
+}
+
+static void test_a_missed_turn_is_kept_for_the_retry(void **state) {
+    (void)state;
+    give_distant_gateway_next_turn();
+    assert_true(is_delayed(OWNER, TIMEOUT_MS));
+    assert_true(is_delayed(OWNER, TIMEOUT_MS));
+    assert_int_equal(run(LATECOMER), 2);
+}
+
+static void test_a_gateway_that_stays_away_forfeits_its_turn(void **state) {
+    (void)state;
+    give_distant_gateway_next_turn();
+    assert_true(is_delayed(OWNER, TIMEOUT_MS));
+    world_run(world, 3000);
     assert_true(is_delayed(OWNER, TIMEOUT_MS));
     assert_false(is_delayed(OWNER, TIMEOUT_MS));
 }
@@ -109,15 +163,17 @@ static void test_an_uncontended_lock_is_not_delayed(void **state) {
 static void test_other_values_are_not_delayed(void **state) {
     (void)state;
     const char *const values[] = {"v", "0123456789abcdef0123456789abcdef"};
-    for (size_t i = 0; i < 2; i++) {
-        assert_false(latecomer_wins(values[i], 0));
-        assert_false(is_delayed(values[i], TIMEOUT_MS));
+    struct race race = LATECOMER;
+    for (size_t i = 0; i < 4; i++) {
+        race.value = values[i / 2];
+        assert_int_equal(run(race), 0);
+        assert_false(is_delayed(race.value, TIMEOUT_MS));
     }
 }
 
 static void test_a_short_timeout_is_met(void **state) {
     (void)state;
-    (void)latecomer_wins(OWNER, 0);
+    give_distant_gateway_next_turn();
     assert_false(is_delayed(OWNER, UINT64_C(2) * ROUND_TRIP_MS));
 }
 
@@ -125,8 +181,12 @@ static void test_a_short_timeout_is_met(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(test_a_distant_waiter_wins_its_share),
-        TEST(test_contention_is_remembered_while_the_lock_is_held),
+        TEST(test_gateways_take_turns),
+        TEST(test_a_gateway_beyond_the_retry_interval_gets_its_turns),
+        TEST(test_turns_are_remembered_while_the_lock_is_held),
+        TEST(test_waiters_on_one_gateway_share_its_turns),
+        TEST(test_a_missed_turn_is_kept_for_the_retry),
+        TEST(test_a_gateway_that_stays_away_forfeits_its_turn),
         TEST(test_an_uncontended_lock_is_not_delayed),
         TEST(test_other_values_are_not_delayed),
         TEST(test_a_short_timeout_is_met),
