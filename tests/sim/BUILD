@@ -293,6 +293,7 @@ lightcone_cc_library(
         "//api/node:node_room",
         "//controlplane/node:node_core",
         "//dataplane/base",
+        "//dataplane/base:lock_value",
         "//dataplane/hlc",
         "//dataplane/obs",
         "//dataplane/port",

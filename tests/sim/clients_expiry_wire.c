@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Translates between the judge's calls and the product's commands, rows and versions.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/lock_value.h"
 #include "dataplane/base/mem.h"
 #include "tests/sim/world.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 // A large value is more than a node in debt admits.
@@ -18,7 +22,22 @@ static struct slice key_behind(const struct sim_world *world, uint32_t key, uint
                         out);
 }
 
+// The lock's value has the real format, so that the leader treats its owners as waiters.
+static struct slice value_of(uint32_t key, uint32_t number, char out[LOCK_OWNER_DIGITS + 1]) {
+    if (key % SIM_EXPIRY_KEYS != SIM_EXPIRY_LOCK) {
+        memcpy(out, &number, sizeof(number));
+        return slice_make(out, sizeof(number));
+    }
+    (void)snprintf(out, LOCK_OWNER_DIGITS + 1, "%0*" PRIu32 LOCK_MARK, LOCK_MARK_AT, number);
+    return slice_make(out, LOCK_OWNER_DIGITS);
+}
+
 static uint32_t number_of(struct slice value) {
+    if (lock_value_is_marked(value)) {
+        char digits[LOCK_MARK_AT + 1] = "";
+        memcpy(digits, value.data, LOCK_MARK_AT);
+        return (uint32_t)strtoul(digits, NULL, 10);
+    }
     uint32_t number = UINT32_MAX;
     if (value.size >= sizeof(number)) { memcpy(&number, value.data, sizeof(number)); }
     return number;
@@ -110,7 +129,8 @@ void sim_expiry_take_rows(struct sim_expiry_client *self, struct slice payload) 
 struct parts {
     uint8_t keys[2 * EXPIRY_ITEMS_MAX + 2 * EXPIRY_ROWS_MAX + 2][SIM_KEY_SIZE];
     uint32_t key_count;
-    uint32_t operands[EXPIRY_ITEMS_MAX];
+    char operands[EXPIRY_ITEMS_MAX][LOCK_OWNER_DIGITS + 1];
+    char values[EXPIRY_ITEMS_MAX][LOCK_OWNER_DIGITS + 1];
     uint8_t large[LARGE_SIZE];
     struct command_span reads[EXPIRY_ROWS_MAX];
     struct command_condition conditions[EXPIRY_ITEMS_MAX];
@@ -152,9 +172,8 @@ static void set_conditions(const struct sim_world *world, const struct expiry_ca
         struct command_condition *out = &parts->conditions[i];
         *out =
             (struct command_condition){kinds[it->test], .key = key_of(world, it->key, room(parts))};
-        parts->operands[i] = (uint32_t)it->operand;
         if (it->test == EXPIRY_VALUE) {
-            out->value = slice_make(&parts->operands[i], sizeof(uint32_t));
+            out->value = value_of(it->key, (uint32_t)it->operand, parts->operands[i]);
         }
         if (it->test >= EXPIRY_VERSION) { out->ts.v = it->operand; }
     }
@@ -181,7 +200,7 @@ void sim_expiry_set_commit(struct sim_expiry_client *self) {
                                          .key = key_of(world, write->key, room(&parts))};
         if (write->value == 0) { continue; }
         out->kind = COMMAND_PUT;
-        out->value = slice_make(&write->value, sizeof(write->value));
+        out->value = value_of(write->key, write->value, parts.values[count]);
         out->expiry = expiry_of(write);
     }
     // No condition compares the value of a guarded key.
