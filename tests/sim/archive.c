@@ -264,7 +264,12 @@ static bool is_clean(struct sim_world *world) {
         self->dropped += sim_engine_compaction_end(counting.node->data_engine);
         replica_table_each(node_core_table(counting.node->core), count_rest, &counting);
     }
-    return counting.rest == 0;
+    self->garbage = counting.rest;
+    return self->garbage == 0;
+}
+
+static uint64_t collection_progress(struct sim_world *world) {
+    return UINT64_MAX - world->archive.garbage;
 }
 
 static void give_back(void *ctx, struct replica *replica) {
@@ -292,7 +297,8 @@ void sim_archive_finish(struct sim_archive *self) {
     if (self->store == NULL) { return; }
     if (world->past.has_retention) {
         (void)sim_await_with(
-            world, (struct sim_wait){"old versions collected", is_clean, .step = run_a_second});
+            world, (struct sim_wait){"old versions collected", is_clean, .under_load = true,
+                                     .progress = collection_progress, .step = run_a_second});
     }
     sim_world_cancel(world, &self->compaction);
     self->ended = true;

@@ -24,6 +24,7 @@ struct sim_archive {
     struct apply_sweep *sweeps[SIM_NODES_MAX];     // under way
     struct sim_node *node;                         // that is being looked at
     uint64_t dropped;                              // by compactions
+    uint64_t garbage;                              // at the latest check after the run
     bool ended;
 };
 

@@ -383,14 +383,28 @@ static bool is_drained(struct sim_world *world) {
 }
 
 // The checker reads the stores directly, where a committed write may still await its resolution.
-static bool is_resolved(struct sim_world *world) {
-    bool resolved = is_drained(world);
-    for (uint16_t i = 0; i < world->deliveries.count && resolved; i++) {
+// Returns the first mail that was delivered and has no commit, or else the number of mails.
+static uint64_t first_unresolved(struct sim_world *world) {
+    if (!is_drained(world)) { return 0; }
+    for (uint16_t i = 0; i < world->deliveries.count; i++) {
         const struct sim_mail *mail = &world->deliveries.mails[i];
         struct mvcc_version version;
-        resolved = mail->deliveries == 0 || sim_load_find(world, mail->put_shard, 'O', i, &version);
+        if (mail->deliveries > 0 && !sim_load_find(world, mail->put_shard, 'O', i, &version)) {
+            return i;
+        }
     }
-    return resolved;
+    return world->deliveries.count;
+}
+
+static bool is_resolved(struct sim_world *world) {
+    return first_unresolved(world) == world->deliveries.count;
+}
+
+static void await_resolution(struct sim_world *world) {
+    const struct sim_wait wait = {"the commit of every delivered message", is_resolved,
+                                  .under_load = true, .progress = first_unresolved};
+    if (sim_await_with(world, wait)) { return; }
+    SIM_NOTE(world, NULL, SIM_TRACE_PHASE, "mail without a commit", world->liveness.progress, 0, 0);
 }
 
 void sim_deliveries_turn(const struct sim_node *node) {
@@ -421,7 +435,7 @@ void sim_deliveries_finish(struct sim_world *world) {
     if (load->keeper_step > STEP_DELETE && !deleter->call.active) { sim_actor_start(deleter); }
     (void)sim_await_with(world, (struct sim_wait){"outbox drained", is_drained,
                                                   .pending_timeout_ns = visibility_timeout_ns});
-    (void)sim_await(world, is_resolved, "the commit of every delivered message");
+    await_resolution(world);
     load->keeper.outlasts = false;
     deleter->outlasts = false;
     for (uint16_t i = 0; i < load->count && !world->failed; i++) {

@@ -16,15 +16,17 @@ struct sim_homes {
     struct sim_call call;
     struct sim_home_operator operator;
     struct prng prng;
-    struct shard_homes current;  // by the newest catalog at the latest step
-    uint32_t numbers;            // a bit for each home there ever was
-    uint32_t removed;            // and for those given up
-    uint32_t changes;            // of the homes, requested at random
-    uint32_t leaving;            // the home to remove in favor of an heir; 0 = none
-    struct hlc_ts goal;          // that replication must reach in the audit
-    bool thaws;                  // frozen stock is to get an heir
-    bool is_settled;             // the operator has nothing to do
-    bool deletes;                // the keyspace is to be deleted
+    struct shard_homes current;              // by the newest catalog at the latest step
+    uint32_t numbers;                        // a bit for each home there ever was
+    uint32_t removed;                        // and for those given up
+    uint32_t changes;                        // of the homes, requested at random
+    uint32_t leaving;                        // the home to remove in favor of an heir; 0 = none
+    struct hlc_ts goal;                      // that replication must reach in the audit
+    uint64_t joined_keys;                    // by all nodes, in all their boots
+    uint64_t joined_in_boot[SIM_NODES_MAX];  // as last seen
+    bool thaws;                              // frozen stock is to get an heir
+    bool is_settled;                         // the operator has nothing to do
+    bool deletes;                            // the keyspace is to be deleted
 };
 
 void sim_homes_init(struct sim_world *world);

@@ -45,11 +45,14 @@ static bool is_ready(struct sim_world *world) {
 }
 
 static uint64_t joined_keys(struct sim_world *world) {
-    uint64_t keys = 0;
+    struct sim_homes *self = &world->homes;
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
-        if (world->nodes[i].up) { keys += homes_stats(node_core_homes(world->nodes[i].core)).keys; }
+        const struct sim_node *node = &world->nodes[i];
+        const uint64_t keys = node->up ? homes_stats(node_core_homes(node->core)).keys : 0;
+        self->joined_keys += keys < self->joined_in_boot[i] ? keys : keys - self->joined_in_boot[i];
+        self->joined_in_boot[i] = keys;
     }
-    return keys;
+    return self->joined_keys;
 }
 
 // Even an idle cluster with homes applies commands now and then, so only joins count.

@@ -400,7 +400,7 @@ static uint64_t erasure_progress(struct sim_world *world) {
 static void await_erasure(struct sim_losses *self) {
     self->crashes = 0;
     (void)sim_await_with(self->world,
-                         (struct sim_wait){"keyspace erased", is_erased,
+                         (struct sim_wait){"keyspace erased", is_erased, .under_load = true,
                                            .progress = erasure_progress, .step = step_erasure});
 }
 
