@@ -99,7 +99,7 @@ def recover(site: Deployment, lost: list[Machine], command: str, options: str = 
     site.wait_healthy()
     site.power_off(lost)
     line = f"{command} --address {survivor.rpc} --gone {ids(lost)}"
-    until("a recovery plan", lambda: "--confirm" in site.attempt(f"lightcone {line} 2>&1").stdout)
+    site.shows(f"{line} 2>&1 || true", "To proceed.* --confirm")
     site.cli(f"{line} --confirm {site.json(line)['token']} --reason fire {options}")
     site.wipe(lost)
     site.power_on(lost)
