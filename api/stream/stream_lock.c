@@ -251,11 +251,13 @@ static void sleep_until(struct waiter *self, uint64_t wake_ns) {
     timer_by(node_core_timers(self->stream.core), &self->timer, wake_ns);
     if (self->watch != NULL) { return; }
     uint8_t end[SHARD_KEY_SIZE_MAX];
+    // A follower would hear of a release too late for its turn, so the watch asks the leader.
     self->watch = watch_open(node_core_watches(self->stream.core),
                              &(struct watch_config){.start = key_of(self),
                                                     .end = bound_after(key_of(self), end),
                                                     .after = self->wait.at,
                                                     .interval_ns = RESOLVE_NS,
+                                                    .on_demand = true,
                                                     .wake = wake,
                                                     .ctx = self,
                                                     .owner = rpc_call_owner(rpc_call_of(self))});
