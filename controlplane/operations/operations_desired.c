@@ -75,8 +75,12 @@ static uint32_t group_voters(const struct operations_survey *survey,
 // Without the catalog nothing is repaired, so its own repair waits for no node to prove steady.
 // A group of one is merely young, unless a keyspace has a survival goal.
 static bool is_urgent(const struct operations_survey *survey, const struct shard_descriptor *shard,
-                      enum catalog_survive survive) {
-    return operations__is_exposed(survey, shard, survive) &&
+                      const struct operations_desired *desired) {
+    uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    for (; voters != 0; voters &= voters - 1) {
+        if (desired->unfit[operations__first(voters)] == OPERATIONS_CAUSE_DEAD) { return true; }
+    }
+    return operations__is_exposed(survey, shard, desired->survive) &&
            (operations__tally_now(survey, shard).voters >= GROUP_SMALL ||
             operations__strictest(survey->operations->catalog) != NULL);
 }
@@ -101,7 +105,7 @@ static void desired_for_catalog(const struct operations_survey *survey,
         if (steady) { out->takers |= operations__bit(i); }
     }
     out->survive = widest_domain(survey, out);
-    if (is_urgent(survey, shard, out->survive)) { out->takers = fit; }
+    if (is_urgent(survey, shard, out)) { out->takers = fit; }
     out->voters = group_voters(survey, shard, out);
     out->wants_learner =
         out->voters == 1 && catalog_setting(self->catalog, CATALOG_KEY_CATALOG_VOTERS_MAX) > 1;

@@ -428,6 +428,23 @@ static void test_operations_catalogue_grows_only_if_it_still_survives(void **sta
     world_destroy(world);
 }
 
+// Regression: the replacement of a lost voter waited for catalog.grow_after_ms. It then took the
+// first node that was old enough, which could give one region the quorum.
+static void test_operations_catalogue_replaces_a_lost_voter_at_once(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("abc", "a", (struct catalog_policy){0});
+    world_set(world, CATALOG_KEY_CATALOG_VOTERS_MAX, 3);
+    world_set(world, CATALOG_KEY_CATALOG_REPLACE_AFTER_MS, 10000);
+    world_join(world, "c");
+    world->nodes[3].down = true;
+    for (uint32_t second = 0; second < 20; second++) {
+        world_run(world, 1);
+        assert_int_equal(world_voters(world, SHARD_CATALOG.v) & 0x10, 0);
+    }
+    assert_int_equal(world_voters(world, SHARD_CATALOG.v), 0x26);
+    world_destroy(world);
+}
+
 // Regression: a repair could prefer a slow disk to a healthy one.
 static void test_operations_repair_prefers_a_healthy_disk(void **state) {
     (void)state;
@@ -492,6 +509,7 @@ int main(void) {
         cmocka_unit_test(test_operations_list_a_shard_that_is_too_large),
         cmocka_unit_test(test_operations_report_and_repair_an_exposed_catalogue),
         cmocka_unit_test(test_operations_catalogue_grows_only_if_it_still_survives),
+        cmocka_unit_test(test_operations_catalogue_replaces_a_lost_voter_at_once),
         cmocka_unit_test(test_operations_repair_prefers_a_healthy_disk),
         cmocka_unit_test(test_operations_report_unfit_voters_and_a_lost_quorum),
         cmocka_unit_test(test_operations_list_known_regions_after_a_typo),
