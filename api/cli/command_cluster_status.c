@@ -222,12 +222,25 @@ static const char *add_verdict(const Lightcone__V1__ClusterStatusResponse *statu
 
 enum { REDUNDANT_VOTERS = 3 };  // the fewest whose quorum survives a restart
 
-static bool is_redundant(const Lightcone__V1__Shard *shard) {
-    size_t voters = 0;
-    for (size_t i = 0; i < shard->n_replicas; i++) {
-        voters += shard->replicas[i]->role == LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER;
+static bool is_listed(const Lightcone__V1__NodeListResponse *nodes, uint32_t id) {
+    for (size_t i = 0; i < nodes->n_nodes; i++) {
+        if (nodes->nodes[i]->id == id) { return true; }
     }
-    return voters >= REDUNDANT_VOTERS;
+    return false;
+}
+
+// A node that was removed from the cluster stays a voter until the shard is repaired.
+static bool survives_restart(const Lightcone__V1__Shard *shard,
+                             const Lightcone__V1__NodeListResponse *nodes) {
+    size_t voters = 0;
+    size_t listed = 0;
+    for (size_t i = 0; i < shard->n_replicas; i++) {
+        const Lightcone__V1__ShardReplica *replica = shard->replicas[i];
+        if (replica->role != LIGHTCONE__V1__REPLICA_ROLE__REPLICA_ROLE_VOTER) { continue; }
+        voters++;
+        listed += is_listed(nodes, replica->node);
+    }
+    return listed > voters / 2 + 1;
 }
 
 // One node's view of the cluster.
@@ -239,6 +252,10 @@ struct check {
 
 // Returns false also if the shards cannot be listed.
 static bool all_redundant(const struct check *self) {
+    const Lightcone__V1__NodeListResponse *nodes =
+        CALL(self->session, NodeList, NULL, NULL, .direct = true, .address = self->address,
+             .timeout_ms = WAIT_CALL_MS);
+    if (nodes == NULL) { return false; }
     Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
     for (const size_t mark = arena_mark();;) {
         const Lightcone__V1__ShardListResponse *page =
@@ -246,7 +263,7 @@ static bool all_redundant(const struct check *self) {
                  .timeout_ms = WAIT_CALL_MS);
         if (page == NULL) { return false; }
         for (size_t i = 0; i < page->n_shards; i++) {
-            if (!is_redundant(page->shards[i])) { return false; }
+            if (!survives_restart(page->shards[i], nodes)) { return false; }
         }
         if (!page->more) { return true; }
         request.resume = page->resume;

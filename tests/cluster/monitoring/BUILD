@@ -12,6 +12,7 @@ cluster_suite(
             "VerdictTest.test_a_lock_is_stuck",
             "VerdictTest.test_wait_healthy_does_not_wait_for_more_nodes",
             "VerdictTest.test_wait_healthy_waits_for_an_under_replicated_shard",
+            "VerdictTest.test_wait_healthy_waits_until_a_removed_voter_is_replaced",
             "VerdictTest.test_a_replica_falls_behind",
             "VerdictTest.test_a_wrong_clock_and_cluster_time_that_is_ahead",
             "VerdictTest.test_a_wrong_clock_hides_no_slow_disk",

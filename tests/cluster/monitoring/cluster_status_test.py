@@ -118,6 +118,27 @@ class VerdictTest(unittest.TestCase):
         self.command("shard place 16 --voters 1,2,3 --wait")
         self.command("cluster status --wait-healthy --timeout 60s")
 
+    # Regression: --wait-healthy counted a voter that a recovery had removed from the cluster.
+    def test_wait_healthy_waits_until_a_removed_voter_is_replaced(self):
+        first = self.begin(5)[0]
+        nodes = self.cluster.node_ids(first)
+        self.command("cluster settings repair=off")
+        self.command("keyspace create lost")
+        for shard, voters in (16, "1,2,3"), (17, "1,2,3"), (18, "1,2,3"), (19, "2,3,4"):
+            self.command(f"shard place {shard} --voters {voters} --wait")
+        nodes[3].kill()
+        nodes[4].kill()
+        recovery = "shard unsafe-recover --gone 3,4 --format json"
+        wait(lambda: self.command(recovery, check=False).returncode == 0, 60, "a plan")
+        self.command(f"{recovery} --confirm {json.loads(self.command(recovery).stdout)['token']} --reason test")
+        self.command("keyspace delete lost")
+        self.command("keyspace erase lost")
+        wait(lambda: all("under-replicated" in text for text in self.expect("degraded", replication="16")), 60, "no other finding")
+        waited = self.command("cluster status --wait-healthy --timeout 3s", check=False)
+        self.assertRegex(waited.stderr, "timed out.*under-replicated")
+        self.command("cluster settings repair=on")
+        self.command("cluster status --wait-healthy --timeout 60s")
+
     # Regression: --wait-healthy hung on a cluster with fewer nodes than a keyspace wants replicas.
     def test_wait_healthy_does_not_wait_for_more_nodes(self):
         self.options = []
