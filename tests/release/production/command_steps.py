@@ -5,7 +5,7 @@ import os
 import tarfile
 from typing import Any
 
-from deployment import BACKUPS, FOLLOWER, Deployment
+from deployment import BACKUPS, FOLLOWER, NEW_HOME_REPORT, Deployment
 from programs import PATIENCE_S, run, until
 
 # These contact no node, or only those of a development cluster.
@@ -62,6 +62,7 @@ def keyspaces(site: Deployment) -> None:
     site.shell(f"lightcone keyspace delete copy; lightcone keyspace erase copy; lightcone cluster purge --erased --wait-seconds {PATIENCE_S}")
     code = until("a search that no deleted file interrupts", lambda: {site.attempt(search).returncode} - {2})
     assert code == {1}, "the purge has left a copy"
+    site.expected_errors.append(NEW_HOME_REPORT)
     site.cli("keyspace create carts --everywhere")
     site.cli("kv add carts@eu ada book")
     site.shows("kv count carts@ap", "^1$")

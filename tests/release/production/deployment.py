@@ -20,6 +20,8 @@ BACKUPS = "/var/lib/lightcone-backup"
 FOLLOWER = "lightcone-backup@--all"
 # What the follower may rightly say while nodes are down.
 OUTAGE_REPORTS = ("lightcone backup follow: .*retrying: ", "warning: the catalog may be out of date", "warning: this follower's node has lost the")
+# A new home counts as catching up until it has heard from another, and the follower may back it up before that.
+NEW_HOME_REPORT = r"warning: carts@\w+ is catching up"
 
 
 class Machine:

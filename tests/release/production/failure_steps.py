@@ -2,7 +2,7 @@
 """Failures, from one process to the whole cluster, and the recovery from each."""
 import re
 
-from deployment import BACKUPS, FOLLOWER, Deployment, Machine
+from deployment import BACKUPS, FOLLOWER, NEW_HOME_REPORT, Deployment, Machine
 from log_lines import parse
 from packages import VERSION, made
 from programs import run, until
@@ -88,6 +88,7 @@ def cluster_restore(site: Deployment) -> None:
     site.cli(f"backup restore {BACKUPS} --all --until latest")
     assert site.cli("kv export notes") == notes
     assert site.cli("kv members carts@ap grace") == "pen\n"
+    site.expected_errors.append(NEW_HOME_REPORT)
     open_shop(site)
     site.app.wait_for_messages()
 

@@ -76,9 +76,10 @@ class Checklist(Reader):
 
 
 def spans_regions(site: Deployment, keyspace: str) -> bool:
+    """Returns whether the catalog and the keyspace's shards have a voter in each region."""
     regions = {it.id: it.region for it in site.machines}
     return all(not shard.get("targets") and {regions.get(it["node"]) for it in shard["replicas"] if it["role"] == "voter"} == set(REGIONS)
-               for shard in site.json(f"shard list {keyspace}")["shards"])
+               for shard in [site.json("shard show 1")["shard"], *site.json(f"shard list {keyspace}")["shards"]])
 
 
 def restart_drained(site: Deployment, machine: Machine) -> None:
