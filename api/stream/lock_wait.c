@@ -5,6 +5,9 @@
 // A resent request may find the lock taken by its own earlier attempt, or by a successor. It
 // therefore looks up its id before waiting, and again whenever its own owner appears. If the id has
 // an outcome, the commit returns that.
+//
+// A distant waiter may hear of a release and the next owner together. It then commits in vain,
+// because the leader gives turns only to gateways that have lost (participant_handoff.c).
 #include "api/stream/lock_wait.h"
 
 #include "dataplane/base/assert.h"
@@ -52,9 +55,9 @@ static void learn(struct lock_wait *self, const struct command_row *row, struct 
         is_held ? slice_make(row->value.data, LOCK_OWNER_DIGITS) : SLICE_EMPTY;
     if (self->turns == 0 || !slice_equal(owner, lock_value_owner(&self->holder))) {
         self->turns++;
-        if (self->id == LOCK_ID_UNUSED && slice_equal(owner, lock_value_owner(&self->mine))) {
-            self->id = LOCK_ID_UNCHECKED;
-        }
+        const bool is_mine = slice_equal(owner, lock_value_owner(&self->mine));
+        if (self->id == LOCK_ID_UNUSED && is_mine) { self->id = LOCK_ID_UNCHECKED; }
+        self->was_passed = self->turns > 1 && is_held && !is_mine;
     }
     self->at = at;
     self->state = is_held ? LOCK_HELD : row->found ? LOCK_FOREIGN : LOCK_FREE;
@@ -113,8 +116,8 @@ enum lock_step lock_wait_next(struct lock_wait *self, uint64_t now_ns, struct hl
                               uint64_t *out_wake_ns) {
     ASSERT(self->attempt != LOCK_TRYING);
     const bool may_try = self->mine.size > 0 && self->attempt == LOCK_UNTRIED;
-    if (may_try &&
-        (self->state == LOCK_FREE || self->id == LOCK_ID_USED || now_ns >= self->until_ns)) {
+    if (may_try && (self->state == LOCK_FREE || self->was_passed || self->id == LOCK_ID_USED ||
+                    now_ns >= self->until_ns)) {
         self->attempt = LOCK_TRYING;
         return LOCK_COMMIT;
     }

@@ -51,6 +51,7 @@ struct lock_wait {
     // Private.
     enum { LOCK_ID_UNCHECKED, LOCK_ID_UNUSED, LOCK_ID_USED } id;
     enum { LOCK_UNTRIED, LOCK_TRYING, LOCK_TRIED } attempt;
+    bool was_passed;     // another waiter has taken the lock during the wait
     uint64_t reread_ns;  // an overdue expiry is not checked again before this
 };
 

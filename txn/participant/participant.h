@@ -126,6 +126,18 @@ struct participant_proposed;
 typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
                                          const struct command_response *response);
 
+// What a commit does with a client's lock.
+struct participant_lock_use {
+    enum {
+        PARTICIPANT_NO_LOCK,
+        PARTICIPANT_ACQUIRES,
+        PARTICIPANT_RENEWS,
+        PARTICIPANT_RELEASES
+    } kind;
+    uint32_t ttl_ms;
+    uint64_t hash;  // of the key
+};
+
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,
 // or a job reads its rows.
@@ -140,7 +152,7 @@ struct participant_exec {
     bool alone;                  // PREPARE: the attempt is nowhere else yet
     struct txn_id proposed_txn;  // of a pending commit or prepare
     bool latched;                // what waiter.txn prepares is latched, while it is pending
-    uint64_t lock_hash;          // of the key, once the commit is known to acquire a client's lock
+    struct participant_lock_use lock;
     struct shard_id shard;
     uint64_t epoch;        // of the descriptor that the gateway used
     struct slice payload;  // empty once it is gone: what was answered cannot be executed again

@@ -203,7 +203,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
                             : UINT64_MAX;
     self->hasty = false;
     self->latched = false;
-    self->lock_hash = 0;
+    self->lock.kind = PARTICIPANT_NO_LOCK;
     self->contact = HLC_ZERO;
     self->met_expired = false;
     self->waiter.txn = (struct txn_id){{0}};

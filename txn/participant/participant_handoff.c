@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a client's lock is released, all waiters race to put its key, and those nearest to the
+// When a client's lock becomes free, all waiters race to put its key, and those nearest to the
 // leader would always win. So the gateways that have lost a race take turns, in the order of their
-// node ids. Attempts through other gateways wait until the next one's attempt is decided, or has
-// had time to arrive.
+// node ids. The leader follows the commits of such a lock, and holds back attempts like this:
+//
+//   held | being released | next gateway hears of it | its commit arrives | anyone
+//        |<-------- all attempts wait -------------->|<-- others wait --->|
 //
 // Waiters cannot be queued themselves, because clients use a new owner and id for each attempt.
 // Those that share a gateway are proposed in random order.
@@ -14,33 +16,47 @@
 #include <string.h>
 
 enum {
-    REACTION_NS = 5000000,  // of a gateway, apart from the network
+    REACTION_NS = 2000000,  // of a gateway, apart from the network
+    MARGIN_NS = 3000000,
     SHUFFLE_NS = 100000,
-    // A waiter that has just lost is back within this time, plus this many windows.
+    RELEASE_NS_MAX = 1000000000,
+    // A waiter that has just lost is back within this time, plus this many round trips.
     RETRY_NS = 2000000000,
-    RETRY_WINDOWS = 4,
+    RETRY_TRIPS = 10,
 };
 
-// Returns a hash of the key if the commit only acquires a lock, and otherwise 0.
-static uint64_t lock_hash_of(struct command_commit_reader commit) {
-    struct command_condition condition;
-    struct command_mutation put;
-    const bool acquires = commit.read_count == 0 && commit.condition_count == 1 &&
-                          commit.mutation_count == 1 &&
-                          command_commit_next_condition(&commit, &condition) == STATUS_OK &&
-                          condition.kind == COMMAND_ABSENT && command_commit_each(&commit, &put) &&
-                          put.kind == COMMAND_PUT && lock_value_is_marked(put.value);
-    return acquires ? participant__place(put.key) : 0;
+static struct participant_lock_use use_of(struct command_commit_reader commit) {
+    struct command_condition test;
+    struct command_mutation write;
+    struct participant_lock_use use = {PARTICIPANT_NO_LOCK, .hash = 0};
+    if (commit.read_count != 0 || commit.condition_count != 1 || commit.mutation_count != 1 ||
+        command_commit_next_condition(&commit, &test) != STATUS_OK ||
+        !command_commit_each(&commit, &write)) {
+        return use;
+    }
+    const bool puts_owner = write.kind == COMMAND_PUT && lock_value_is_marked(write.value);
+    const bool tests_owner = test.kind == COMMAND_VALUE_EQUALS && lock_value_is_marked(test.value);
+    if (puts_owner && test.kind == COMMAND_ABSENT) { use.kind = PARTICIPANT_ACQUIRES; }
+    if (tests_owner && puts_owner) { use.kind = PARTICIPANT_RENEWS; }
+    if (tests_owner && write.kind == COMMAND_DELETE) { use.kind = PARTICIPANT_RELEASES; }
+    if (use.kind == PARTICIPANT_NO_LOCK || !slice_equal(test.key, write.key)) {
+        return (struct participant_lock_use){PARTICIPANT_NO_LOCK, .hash = 0};
+    }
+    use.hash = participant__place(write.key);
+    if (puts_owner && write.expiry.kind == COMMAND_EXPIRES_AFTER) {
+        use.ttl_ms = (uint32_t)min_u64(write.expiry.ttl_ms, UINT32_MAX);
+    }
+    return use;
 }
 
 static struct txn_id line_of(const struct participant_exec *self) {
     struct txn_id name = {{0}};
-    memcpy(name.v, &self->lock_hash, sizeof(self->lock_hash));
+    memcpy(name.v, &self->lock.hash, sizeof(self->lock.hash));
     return name;
 }
 
 static struct participant_handoff *slot_of(const struct participant_exec *self) {
-    return &self->participant->handoffs[self->lock_hash % PARTICIPANT_HANDOFFS];
+    return &self->participant->handoffs[self->lock.hash % PARTICIPANT_HANDOFFS];
 }
 
 static struct node_id gateway_of(const struct participant_exec *self) {
@@ -48,63 +64,83 @@ static struct node_id gateway_of(const struct participant_exec *self) {
                          : ((const struct participant_served *)self)->from;
 }
 
-// A gateway needs a round trip to hear of a release and send its commit.
-static uint64_t window_ns(const struct participant *self, struct node_id gateway) {
-    const uint64_t trip_ns = self->config.round_trip_ns(self->config.ctx, gateway);
-    return REACTION_NS + trip_ns + trip_ns / 2;
+static uint64_t trip_ns(const struct participant_exec *self, struct node_id gateway) {
+    return self->participant->config.round_trip_ns(self->participant->config.ctx, gateway);
+}
+
+// Returns from when the attempt may be proposed.
+static uint64_t turn_ns(const struct participant_exec *self,
+                        const struct participant_handoff *handoff) {
+    const uint64_t next_trip_ns = trip_ns(self, handoff->next);
+    const uint64_t arrival_ns = handoff->free_ns + next_trip_ns + REACTION_NS;
+    return node_id_equal(gateway_of(self), handoff->next)
+               ? arrival_ns
+               : arrival_ns + next_trip_ns / 2 + MARGIN_NS;
 }
 
 bool participant__awaits_turn(struct participant_exec *self,
                               const struct command_commit_reader *commit) {
-    if (self->lock_hash != 0) { return false; }  // it has waited already
-    self->lock_hash = lock_hash_of(*commit);
+    const bool has_waited = self->lock.kind != PARTICIPANT_NO_LOCK;
+    self->lock = use_of(*commit);
     struct participant_handoff *handoff = slot_of(self);
-    if (handoff->lock_hash != self->lock_hash || handoff->next.v == 0) { return false; }
-    const uint64_t now_ns = participant__now(self->participant);
-    uint64_t turn_ns = now_ns;
-    if (!node_id_equal(gateway_of(self), handoff->next)) {
-        if (handoff->reserved_until_ns == 0) {
-            handoff->reserved_until_ns = now_ns + window_ns(self->participant, handoff->next);
-        }
-        turn_ns = max_u64(now_ns, handoff->reserved_until_ns);
-        MARK("participant.lock_reserved");
+    if (self->lock.kind == PARTICIPANT_NO_LOCK || handoff->lock_hash != self->lock.hash) {
+        return false;
     }
-    turn_ns += 1 + env_random(self->participant->config.env) % SHUFFLE_NS;
+    const uint64_t now_ns = participant__now(self->participant);
+    if (self->lock.kind == PARTICIPANT_RELEASES) {
+        handoff->held_until_ns = now_ns;
+        handoff->free_ns = now_ns + RELEASE_NS_MAX;
+    }
+    if (self->lock.kind != PARTICIPANT_ACQUIRES || handoff->next.v == 0 ||
+        now_ns < handoff->held_until_ns) {
+        return false;
+    }
     const uint64_t halfway_ns = self->arrived_ns + (self->deadline_ns - self->arrived_ns) / 2;
-    return turn_ns <= halfway_ns &&
-           participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self), turn_ns);
+    const uint64_t until_ns = min_u64(turn_ns(self, handoff), halfway_ns);
+    if (has_waited && now_ns >= until_ns) { return false; }
+    MARK("participant.awaits_lock_turn");
+    const uint64_t ticket_ns = 1 + env_random(self->participant->config.env) % SHUFFLE_NS;
+    return participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self),
+                                     max_u64(now_ns, until_ns) + ticket_ns);
 }
 
-static void note_loser(struct participant_handoff *self, struct node_id gateway) {
+static void note_loser(struct participant_handoff *self, const struct participant_exec *loser,
+                       uint64_t now_ns) {
+    const struct node_id gateway = gateway_of(loser);
     // The subtraction wraps around, which puts the previous gateway last.
     const uint32_t first = self->previous.v + 1;
-    if (self->next.v == 0 || (self->forfeit_ns == 0 && gateway.v - first < self->next.v - first)) {
-        self->next = gateway;
-    }
+    if (self->next.v != 0 && gateway.v - first >= self->next.v - first) { return; }
+    self->next = gateway;
+    self->forfeit_ns = now_ns + RETRY_NS + RETRY_TRIPS * trip_ns(loser, gateway);
 }
 
 // A gateway keeps a turn that it has missed, for as long as its waiter may need to try again.
-static void note_winner(struct participant_handoff *self, const struct participant_exec *winner) {
-    const uint64_t now_ns = participant__now(winner->participant);
-    if (self->next.v == 0) { return; }
-    if (self->forfeit_ns == 0) {
-        self->forfeit_ns =
-            now_ns + RETRY_NS + RETRY_WINDOWS * window_ns(winner->participant, self->next);
-    }
-    if (node_id_equal(gateway_of(winner), self->next) || now_ns >= self->forfeit_ns) {
-        *self = (struct participant_handoff){self->lock_hash, .previous = self->next};
+static void note_winner(struct participant_handoff *self, const struct participant_exec *winner,
+                        uint64_t now_ns) {
+    if (self->next.v != 0 &&
+        (node_id_equal(gateway_of(winner), self->next) || now_ns >= self->forfeit_ns)) {
+        self->previous = self->next;
+        self->next.v = 0;
     }
 }
 
-void participant__note_acquisition(const struct participant_exec *self, enum status applied) {
-    if (self->lock_hash == 0) { return; }
+void participant__note_lock_use(const struct participant_exec *self, enum status applied) {
+    if (self->lock.kind == PARTICIPANT_NO_LOCK) { return; }
     struct participant_handoff *handoff = slot_of(self);
-    if (applied == STATUS_CONDITION_FAILED && handoff->lock_hash != self->lock_hash) {
-        *handoff = (struct participant_handoff){.lock_hash = self->lock_hash};
+    const uint64_t now_ns = participant__now(self->participant);
+    if (self->lock.kind == PARTICIPANT_ACQUIRES && applied == STATUS_CONDITION_FAILED) {
+        if (handoff->lock_hash != self->lock.hash) {
+            *handoff = (struct participant_handoff){.lock_hash = self->lock.hash};
+        }
+        note_loser(handoff, self, now_ns);
     }
-    if (handoff->lock_hash != self->lock_hash) { return; }
-    if (applied == STATUS_CONDITION_FAILED) { note_loser(handoff, gateway_of(self)); }
-    if (applied == STATUS_OK) { note_winner(handoff, self); }
-    handoff->reserved_until_ns = 0;
+    if (handoff->lock_hash != self->lock.hash ||
+        (applied != STATUS_OK && self->lock.kind != PARTICIPANT_RELEASES)) {
+        return;
+    }
+    if (self->lock.kind == PARTICIPANT_ACQUIRES) { note_winner(handoff, self, now_ns); }
+    // The TTL, which is 0 for a release, began between the request's arrival and now.
+    handoff->held_until_ns = self->arrived_ns + self->lock.ttl_ms * UINT64_C(1000000);
+    handoff->free_ns = now_ns + self->lock.ttl_ms * UINT64_C(1000000);
     waitroom_pass(self->participant->room, self->shard, line_of(self));
 }

@@ -163,11 +163,12 @@ enum { PARTICIPANT_HANDOFFS = 1024 };
 
 // A client's lock that has been contended. A collision in the table only makes a race unfair.
 struct participant_handoff {
-    uint64_t lock_hash;          // 0 = the slot is free
-    struct node_id previous;     // the gateway that had the last turn
-    struct node_id next;         // 0 = none has lost a race since
-    uint64_t reserved_until_ns;  // other gateways wait until then; 0 = none waits yet
-    uint64_t forfeit_ns;         // `next` then loses a turn that it has missed; 0 = not missed
+    uint64_t lock_hash;       // 0 = the slot is free
+    struct node_id previous;  // the gateway that had the last turn
+    struct node_id next;      // 0 = none has lost a race since
+    uint64_t forfeit_ns;      // after this, `next` loses a turn that it misses
+    uint64_t held_until_ns;   // the lock is known to be held until then
+    uint64_t free_ns;         // and is free then, unless it is renewed
 };
 
 // A large result that was sent. A collision in the table costs only a copy.
@@ -354,7 +355,7 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
 // Takes a verified commit that has just been opened. Returns true if it now waits.
 NODISCARD bool participant__awaits_turn(struct participant_exec *self,
                                         const struct command_commit_reader *commit);
-void participant__note_acquisition(const struct participant_exec *self, enum status applied);
+void participant__note_lock_use(const struct participant_exec *self, enum status applied);
 
 // --- participant_read.c ---
 

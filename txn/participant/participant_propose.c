@@ -145,7 +145,7 @@ static void on_proposed(struct replica_proposal *proposal,
     if (applied && result->applied.status != STATUS_STALE_SHARD_MAP) {
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
-        participant__note_acquisition(self, result->applied.status);
+        participant__note_lock_use(self, result->applied.status);
         answer_applied(self, result, &response);
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }

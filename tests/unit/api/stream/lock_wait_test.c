@@ -87,6 +87,15 @@ static void test_renewals_cause_no_reads_and_a_release_a_commit(void **state) {
     expect(&wait, 4 * SECOND, LOCK_COMMIT);
 }
 
+// Regression: such a waiter never tried, so the leader never gave it a turn.
+static void test_a_waiter_that_missed_a_handoff_tries_anyway(void **state) {
+    struct lock_wait wait = waiter(0);
+    (void)state;
+    changes(&wait, 2 * SECOND, NULL, 0);
+    changes(&wait, 3 * SECOND, THEIRS, 0);
+    expect(&wait, 3 * SECOND, LOCK_COMMIT);
+}
+
 static void test_an_expiry_is_confirmed_by_a_read(void **state) {
     struct lock_wait wait = waiter(3 * SECOND);
     (void)state;
@@ -151,6 +160,7 @@ int main(void) {
         cmocka_unit_test(test_a_value_has_the_stored_format),
         cmocka_unit_test(test_other_values_are_refused),
         cmocka_unit_test(test_renewals_cause_no_reads_and_a_release_a_commit),
+        cmocka_unit_test(test_a_waiter_that_missed_a_handoff_tries_anyway),
         cmocka_unit_test(test_an_expiry_is_confirmed_by_a_read),
         cmocka_unit_test(test_a_wait_ends_with_a_commit),
         cmocka_unit_test(test_a_resent_request_does_not_wait),

@@ -11,6 +11,7 @@
 
 #define OWNER "0123456789abcdef012310cc10cc10cc"
 enum { LEADER = 1, FOLLOWER = 2, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000, RACES = 30 };
+enum { TTL_MS = 6000 };
 
 static struct world *world;
 static uint64_t last_id;
@@ -31,7 +32,8 @@ static int teardown(void **state) {
 static void put_if_absent(struct world_call *call, uint32_t gateway, const char *value,
                           uint64_t timeout_ms) {
     const struct command_condition absent = {COMMAND_ABSENT, .key = KEY("a")};
-    const struct command_mutation put = {COMMAND_PUT, KEY("a"), .value = slice_from_string(value)};
+    const struct command_mutation put = {COMMAND_PUT, KEY("a"), .value = slice_from_string(value),
+                                         .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = TTL_MS}};
     const struct command_commit commit = {
         .condition_count = 1, .conditions = &absent, .mutation_count = 1, .mutations = &put};
     world_commit(world_node(world, gateway), call, ++last_id, timeout_ms, &commit);
@@ -48,12 +50,28 @@ static uint32_t finish(struct world_call *call) {
     return ms;
 }
 
-static void release(void) {
-    struct world_call call;
+static void begin_release(struct world_call *call, const char *value) {
+    const struct command_condition held = {COMMAND_VALUE_EQUALS, KEY("a"),
+                                           .value = slice_from_string(value)};
     const struct command_mutation remove = {COMMAND_DELETE, .key = KEY("a")};
-    world_commit(world_node(world, LEADER), &call, ++last_id, TIMEOUT_MS,
-                 &(struct command_commit){.mutation_count = 1, .mutations = &remove});
+    const struct command_commit commit = {
+        .condition_count = 1, .conditions = &held, .mutation_count = 1, .mutations = &remove};
+    world_commit(world_node(world, LEADER), call, ++last_id, TIMEOUT_MS, &commit);
+}
+
+static void release(const char *value) {
+    struct world_call call;
+    begin_release(&call, value);
     assert_in_range(finish(&call), 0, ROUND_TRIP_MS / 4);
+}
+
+// Returns after how many milliseconds an attempt through the gateway has the result.
+static uint32_t attempt(uint32_t gateway, enum status result) {
+    struct world_call call;
+    put_if_absent(&call, gateway, OWNER, TIMEOUT_MS);
+    const uint32_t ms = finish(&call);
+    assert_int_equal(call.status, result);
+    return ms;
 }
 
 struct race {
@@ -79,7 +97,7 @@ static size_t run(struct race race) {
     }
     assert_int_equal(winners, 1);
     world_run(world, race.hold_ms);
-    release();
+    release(race.value);
     return winner;
 }
 
@@ -90,7 +108,7 @@ static bool is_delayed(const char *value, uint64_t timeout_ms) {
     put_if_absent(&call, LEADER, value, timeout_ms);
     const uint32_t ms = finish(&call);
     assert_int_equal(call.status, STATUS_OK);
-    release();
+    release(value);
     return ms > ROUND_TRIP_MS / 4;
 }
 
@@ -110,9 +128,9 @@ static void expect_rotation(uint64_t round_trip_ms, uint64_t hold_ms) {
 // Regression: the first commit to reach the leader won, so a waiter on another node starved.
 static void test_gateways_take_turns(void **state) {
     (void)state;
-    const uint64_t before = mark_count("participant.lock_reserved");
+    const uint64_t before = mark_count("participant.awaits_lock_turn");
     expect_rotation(ROUND_TRIP_MS, 0);
-    assert_true(mark_count("participant.lock_reserved") > before);
+    assert_true(mark_count("participant.awaits_lock_turn") > before);
 }
 
 // Regression: no attempt waited longer than a forwarded request may, so such a gateway starved.
@@ -148,10 +166,48 @@ static void test_a_missed_turn_is_kept_for_the_retry(void **state) {
 static void test_a_gateway_that_stays_away_forfeits_its_turn(void **state) {
     (void)state;
     give_distant_gateway_next_turn();
-    assert_true(is_delayed(OWNER, TIMEOUT_MS));
     world_run(world, 3000);
-    assert_true(is_delayed(OWNER, TIMEOUT_MS));
     assert_false(is_delayed(OWNER, TIMEOUT_MS));
+    assert_false(is_delayed(OWNER, TIMEOUT_MS));
+}
+
+static void hold_while_distant_gateway_waits(void) {
+    (void)attempt(LEADER, STATUS_OK);
+    (void)attempt(DISTANT, STATUS_CONDITION_FAILED);
+    release(OWNER);
+    (void)attempt(LEADER, STATUS_OK);
+}
+
+static void expect_distant_gateway_to_beat(struct world_call *poll) {
+    world_run(world, ROUND_TRIP_MS);
+    (void)attempt(DISTANT, STATUS_OK);
+    (void)finish(poll);
+    assert_int_equal(poll->status, STATUS_CONDITION_FAILED);
+}
+
+// Regression: attempts on a held lock used up the next gateway's time, and then won at the release.
+static void test_a_poller_does_not_take_the_turn_at_a_release(void **state) {
+    (void)state;
+    struct world_call released;
+    struct world_call poll;
+    hold_while_distant_gateway_waits();
+    assert_in_range(attempt(LEADER, STATUS_CONDITION_FAILED), 0, ROUND_TRIP_MS / 4);
+    release(OWNER);
+    (void)attempt(LEADER, STATUS_OK);  // the leader's turn
+    (void)attempt(DISTANT, STATUS_CONDITION_FAILED);
+    begin_release(&released, OWNER);
+    put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
+    (void)finish(&released);
+    expect_distant_gateway_to_beat(&poll);
+}
+
+static void test_a_turn_is_kept_at_an_expiry(void **state) {
+    (void)state;
+    struct world_call poll;
+    hold_while_distant_gateway_waits();
+    world_run(world, TTL_MS + 2);
+    put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
+    expect_distant_gateway_to_beat(&poll);
 }
 
 static void test_an_uncontended_lock_is_not_delayed(void **state) {
@@ -174,7 +230,7 @@ static void test_other_values_are_not_delayed(void **state) {
 static void test_a_short_timeout_is_met(void **state) {
     (void)state;
     give_distant_gateway_next_turn();
-    assert_false(is_delayed(OWNER, UINT64_C(2) * ROUND_TRIP_MS));
+    (void)is_delayed(OWNER, ROUND_TRIP_MS);  // fails unless it acquires the lock
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -187,6 +243,8 @@ int main(void) {
         TEST(test_waiters_on_one_gateway_share_its_turns),
         TEST(test_a_missed_turn_is_kept_for_the_retry),
         TEST(test_a_gateway_that_stays_away_forfeits_its_turn),
+        TEST(test_a_poller_does_not_take_the_turn_at_a_release),
+        TEST(test_a_turn_is_kept_at_an_expiry),
         TEST(test_an_uncontended_lock_is_not_delayed),
         TEST(test_other_values_are_not_delayed),
         TEST(test_a_short_timeout_is_met),
