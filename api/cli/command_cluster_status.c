@@ -8,6 +8,7 @@
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
+#include "dataplane/shard/shard.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -240,7 +241,8 @@ static bool survives_restart(const Lightcone__V1__Shard *shard,
         voters++;
         listed += is_listed(nodes, replica->node);
     }
-    return listed > voters / 2 + 1;
+    // A setting may keep the catalog at one voter.
+    return listed > voters / 2 + 1 || (shard->id == SHARD_CATALOG.v && voters == 1);
 }
 
 // One node's view of the cluster.
@@ -255,7 +257,14 @@ static bool all_redundant(const struct check *self) {
     const Lightcone__V1__NodeListResponse *nodes =
         CALL(self->session, NodeList, NULL, NULL, .direct = true, .address = self->address,
              .timeout_ms = WAIT_CALL_MS);
-    if (nodes == NULL) { return false; }
+    Lightcone__V1__ShardShowRequest show = LIGHTCONE__V1__SHARD_SHOW_REQUEST__INIT;
+    show.shard = SHARD_CATALOG.v;
+    const Lightcone__V1__ShardShowResponse *catalog =
+        CALL(self->session, ShardShow, &show, NULL, .direct = true, .address = self->address,
+             .timeout_ms = WAIT_CALL_MS);
+    if (nodes == NULL || catalog == NULL || !survives_restart(catalog->shard, nodes)) {
+        return false;
+    }
     Lightcone__V1__ShardListRequest request = LIGHTCONE__V1__SHARD_LIST_REQUEST__INIT;
     for (const size_t mark = arena_mark();;) {
         const Lightcone__V1__ShardListResponse *page =

@@ -71,7 +71,8 @@ release 0.1, [finalize the upgrade](../how-to/upgrade.md) before changing a sett
 Durations and sizes accept [units](configuration.md#units). JSON output always has bare numbers.
 """
 CLUSTER_NOTES = """
-`catalog.grow_after_ms` does not apply when the catalog needs the node to replace a lost voter, or to survive the loss of a zone or region.
+`catalog.grow_after_ms` does not apply when the catalog needs the node to survive the loss of a zone or region,
+or while a voter is removed or has been down for `catalog.replace_after_ms`.
 
 For background, see [scaling](../how-to/scaling.md), [placement](../how-to/placement.md) and
 [access control](../how-to/access-control.md).

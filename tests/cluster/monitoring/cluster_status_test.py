@@ -134,8 +134,11 @@ class VerdictTest(unittest.TestCase):
         self.command("keyspace delete lost")
         self.command("keyspace erase lost")
         wait(lambda: all("under-replicated" in text for text in self.expect("degraded", replication="16")), 60, "no other finding")
-        waited = self.command("cluster status --wait-healthy --timeout 3s", check=False)
-        self.assertRegex(waited.stderr, "timed out.*under-replicated")
+        self.assertRegex(self.command("cluster status --wait-healthy --timeout 3s", check=False).stderr, "timed out.*under-replicated")
+        for shard in 16, 17, 18:
+            self.command(f"shard place {shard} --voters 1,2,5 --wait")
+        self.expect("degraded", replication="1 shard under-replicated: 1$")
+        self.assertRegex(self.command("cluster status --wait-healthy --timeout 3s", check=False).stderr, "timed out.*under-replicated")
         self.command("cluster settings repair=on")
         self.command("cluster status --wait-healthy --timeout 60s")
 
