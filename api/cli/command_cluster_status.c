@@ -241,7 +241,7 @@ static bool survives_restart(const Lightcone__V1__Shard *shard,
         voters++;
         listed += is_listed(nodes, replica->node);
     }
-    // A setting may keep the catalog at one voter.
+    // The catalog may have one voter, by a setting or until it grows.
     return listed > voters / 2 + 1 || (shard->id == SHARD_CATALOG.v && voters == 1);
 }
 

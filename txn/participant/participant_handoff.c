@@ -114,7 +114,7 @@ static void note_loser(struct participant_handoff *self, const struct participan
     self->forfeit_ns = now_ns + RETRY_NS + RETRY_TRIPS * trip_ns(loser, gateway);
 }
 
-// A gateway keeps a turn that it has missed, for as long as its waiter may need to try again.
+// A gateway that has just lost keeps a turn that it misses, because its waiter is still retrying.
 static void note_winner(struct participant_handoff *self, const struct participant_exec *winner,
                         uint64_t now_ns) {
     if (self->next.v != 0 &&
