@@ -589,8 +589,9 @@ static void on_removal_result(struct router_call *call, const struct router_resu
     node_home_change_on_result(&self->change, result);
 }
 
-// Removes A through node 1. Once its shards are sealed, A delays each message by `delay_ms`.
-static struct err remove_slow_home(uint32_t delay_ms, uint64_t timeout_ms) {
+// Removes A through node 1. During that phase, A delays each message by `delay_ms`.
+static struct err remove_slow_home(enum node_home_phase phase, uint32_t delay_ms,
+                                   uint64_t timeout_ms) {
     struct fleet_node *node = &fleet->nodes[1];
     const struct node_home_order order = {.command = {homes.keyspaces[B], .regions = "r1"},
                                           .deadline_ns = fleet->now_ns + timeout_ms * 1000000};
@@ -606,7 +607,7 @@ static struct err remove_slow_home(uint32_t delay_ms, uint64_t timeout_ms) {
             self.is_calling = true;
             gateway_start(node_core_gateway(node->core), &self.call);
         }
-        fleet->nodes[node_of(A)].delay_ms = self.change.phase == NODE_HOME_RECOUNT ? delay_ms : 0;
+        fleet->nodes[node_of(A)].delay_ms = self.change.phase == phase ? delay_ms : 0;
         node->touched = true;
         fleet_run(fleet, FLEET_STEP_MS);
     }
@@ -618,13 +619,16 @@ static struct err remove_slow_home(uint32_t delay_ms, uint64_t timeout_ms) {
 static void test_a_slow_removal_asks_for_more_time(void **state) {
     (void)state;
     create(2, 1, tiny);
-    assert_string_equal(remove_slow_home(10000, 8000).message,
+    assert_string_equal(remove_slow_home(NODE_HOME_RECOUNT, 10000, 8000).message,
                         "cannot remove the home in r0 without losing data: it is unreachable; "
                         "retry once it is back, or accept the loss with --force");
-    assert_string_equal(remove_slow_home(1500, 2500).message,
+    assert_string_equal(remove_slow_home(NODE_HOME_RECOUNT, 1500, 2500).message,
                         "removing the home in r0 needs more time: retry with a longer --timeout, "
                         "or through a node in that region");
-    assert_int_equal(remove_slow_home(1500, 20000).status, STATUS_OK);
+    // Regression: a wait for the heir that the deadline had cut short was blamed on lag alone.
+    assert_non_null(
+        strstr(remove_slow_home(NODE_HOME_DRAIN, 1500, 2000).message, "--timeout once"));
+    assert_int_equal(remove_slow_home(NODE_HOME_RECOUNT, 1500, 20000).status, STATUS_OK);
 }
 
 int main(void) {

@@ -265,6 +265,15 @@ static uint32_t find_heir(const struct node_home_change *self) {
     return 0;
 }
 
+// A wait gets at most half of the remaining time, which a large, distant home may have used up.
+static void refuse_lagging(struct node_home_change *self) {
+    const bool was_short = self->order.deadline_ns < self->wait_end_ns + WAIT_NS;
+    refuse(self, was_short ? "no remaining home has all its commits; retry with a longer --timeout "
+                             "once `keyspace show` reports little lag"
+                           : "no remaining home has all its commits; retry "
+                             "once `keyspace show` reports little lag");
+}
+
 bool node_home_change_poll(struct node_home_change *self) {
     if (self->phase == NODE_HOME_SURVEY) {
         if (!is_surveyed(self) && now_ns(self) < self->wait_end_ns) { return false; }
@@ -276,9 +285,7 @@ bool node_home_change_poll(struct node_home_change *self) {
         self->order.command.heirs[shard_home_number(leaving(self))] = heir;
         enter(self, self->phase == NODE_HOME_DRAIN ? NODE_HOME_RECOUNT : NODE_HOME_COUNT);
     } else if (now_ns(self) >= self->wait_end_ns) {
-        refuse(
-            self,
-            "no remaining home has all its commits; retry once `keyspace show` reports little lag");
+        refuse_lagging(self);
     } else {
         return false;
     }
