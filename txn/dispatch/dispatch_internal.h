@@ -58,12 +58,13 @@ struct dispatch_queue {
     uint64_t opens_ns;  // until then consumers reclaim what they hold, and nothing is sent
     // Its walks.
     struct timer timer;
-    struct bytes *walk_key;  // the walk goes on at this key; NULL = none is under way
-    uint32_t walk_topic;     // and behind this topic
-    uint64_t due_ns;         // of the next one
-    uint64_t rested_ns;      // it begins no earlier
-    uint64_t walk_era;       // of the strays, when the latest walk began
-    uint64_t walked_era;     // and when the latest complete one did; 0 = none
+    struct bytes *walk_key;     // the walk goes on at this key; NULL = none is under way
+    uint32_t walk_topic;        // and behind this topic
+    struct hlc_ts walk_latest;  // it takes the effects up to this
+    uint64_t due_ns;            // of the next one
+    uint64_t rested_ns;         // it begins no earlier
+    uint64_t walk_era;          // of the strays, when the latest walk began
+    uint64_t walked_era;        // and when the latest complete one did; 0 = none
 };
 
 // A shard that this node leads, in one term.

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks find the keys that no line stands for: those of a new leader, and those that found no room.
 // A walk goes in slices, waits while the list is full, and rests when it has ended.
+//
+// A walk leaves effects that were committed after its start to the next one. Otherwise new keys
+// could keep it from ending, and the keys behind it would starve.
 #include "txn/dispatch/dispatch_internal.h"
 
 enum {
@@ -33,10 +36,16 @@ void dispatch__walk_by(struct dispatch_queue *queue, struct slice key, uint64_t 
 static enum status visit(struct dispatch_queue *queue, struct outbox_walk *walk) {
     const struct dispatch *self = queue->dispatch;
     struct dispatch_line *line = dispatch__line(queue, walk->at.key);
+    if (line != NULL && (line->state != DISPATCH_IDLE || dispatch__is_empty(line))) {
+        return STATUS_OK;
+    }
+    if (hlc_before(queue->walk_latest, walk->at.position.commit)) {
+        if (line == NULL) { dispatch__stray(queue, walk->at.key); }
+        dispatch__walk_by(queue, SLICE_EMPTY, 0);
+        return STATUS_OK;
+    }
     if (line != NULL) {
-        if (line->state == DISPATCH_IDLE && !dispatch__is_empty(line)) {
-            dispatch__move(line, DISPATCH_READY);
-        }
+        dispatch__move(line, DISPATCH_READY);
         return STATUS_OK;
     }
     struct slice record;
@@ -86,6 +95,7 @@ void dispatch__walk(void *ctx) {
     if (queue->walk_key == NULL) {
         queue->walk_key = bytes_ref(queue->lead->start);
         queue->walk_topic = 0;
+        queue->walk_latest = apply_latest(self->config.apply, queue->lead->shard);
         queue->walk_era = self->era;
         queue->due_ns = UINT64_MAX;
         queue->rested_ns = began_ns + REST_NS_MIN;

@@ -293,6 +293,24 @@ static void test_keys_without_room_are_found_by_walks(void **state) {
     assert_int_equal(strlen(after(3000)), 1000);
 }
 
+// Regression: a walk went on for as long as new keys came, and left the keys before it waiting.
+static void test_a_backlog_of_new_keys_starves_no_other(void **state) {
+    (void)state;
+    enum { BACKLOG = 40, WARMUP = 20 };
+    make_tight();
+    subscribe(&one, GATEWAY, 1, 0);
+    emit_many('b', BACKLOG, 0);
+    emit(KEY("c"), "x");  // the last key is not a new one
+    for (uint32_t i = 0; i < WARMUP + 3 * BACKLOG; i++) {
+        const uint8_t key[KEY_SIZE] = {0, 0, 0, 1, 'b', 1, (uint8_t)i};
+        emit(slice_make(key, sizeof(key)), "x");
+        if (i == WARMUP) { emit(KEY("a"), "a"); }
+        assert_int_equal(strlen(after(30)), i + 1);
+        answer(&one, i, COMMAND_DONE);
+    }
+    assert_non_null(strchr(one.got, 'a'));
+}
+
 static void test_parked_keys_without_room_come_at_their_time(void **state) {
     (void)state;
     make_tight();
@@ -769,6 +787,7 @@ int main(void) {
         CASE(test_a_lost_page_comes_again_and_a_new_leader_sends_anew),
         CASE(test_a_removal_that_a_failed_transfer_refused_is_made_later),
         CASE(test_keys_without_room_are_found_by_walks),
+        CASE(test_a_backlog_of_new_keys_starves_no_other),
         CASE(test_parked_keys_without_room_come_at_their_time),
         CASE(test_skip_frees_a_parked_key_and_pause_holds_all),
         CASE(test_not_before_follows_a_step_of_the_clock),
