@@ -25,9 +25,8 @@ enum {
     TEXT_SIZE = 320,
     SECOND_US = 1000000,
     TIME_AHEAD_US_MAX = 10 * SECOND_US,
-    // The thresholds of the alerts StuckLock and ReplicaBehind.
+    // The threshold of the alert StuckLock.
     LOCK_US_MAX = 10 * SECOND_US,
-    LAG_MAX = 10000,
     HOME_LAG_US_MAX = 30 * SECOND_US,
 };
 
@@ -320,10 +319,8 @@ static void check_replicas(struct node_verdict *self, struct node *node,
                   "rejecting writes while the leader's clock is unconfirmed");
     report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &survey->incomplete,
                   "with a replica awaiting a snapshot");
-    if (survey->worst.replication_lag > LAG_MAX || survey->worst.apply_lag > LAG_MAX) {
-        report(self, NODE_CHECK_LAG, NODE_WARNING,
-               "node %" PRIu32 " reports a replica more than %d entries behind", id, LAG_MAX);
-    }
+    report_shards(self, NODE_CHECK_LAG, NODE_WARNING, &survey->behind,
+                  "with a replica over a second behind");
     if (participant_stats(node_core_participant(node->core)).locks.oldest_age_us > LOCK_US_MAX) {
         report(self, NODE_CHECK_LOCKS, NODE_WARNING,
                "keys on node %" PRIu32 " have been locked for over %d s", id,

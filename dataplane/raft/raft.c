@@ -158,6 +158,7 @@ static void raft_step_begin(struct raft_core *core, const struct raft_event *eve
     core->persist_item = UINT32_MAX;
     core->now_ns = max_u64(core->now_ns, event->now_ns);
     core->random = event->random;
+    raft__note_pace(core);
     // What the last step's actions pointed at may go now, and only now.
     raft__catchup_release(core);
     raft__log_evict(&core->log, raft_soft_pin(core), raft_event_need(event));
@@ -328,8 +329,7 @@ const struct log_entry *raft_entry(const struct raft_core *core, uint64_t index)
     return raft__entry(core, index);
 }
 
-static const struct raft_progress *raft_find_peer(const struct raft_core *core,
-                                                  struct node_id node) {
+const struct raft_progress *raft__find_peer(const struct raft_core *core, struct node_id node) {
     for (uint32_t i = 0; i < core->peer_count; i++) {
         if (node_id_equal(core->peers[i].node, node)) { return &core->peers[i]; }
     }
@@ -339,13 +339,13 @@ static const struct raft_progress *raft_find_peer(const struct raft_core *core,
 uint64_t raft_match_index(const struct raft_core *core, struct node_id peer) {
     if (core->role != RAFT_LEADER) { return 0; }
     if (node_id_equal(peer, core->config.self)) { return core->log.durable; }
-    const struct raft_progress *found = raft_find_peer(core, peer);
+    const struct raft_progress *found = raft__find_peer(core, peer);
     return found == NULL ? 0 : found->match;
 }
 
 enum raft_copy raft_copy_of(const struct raft_core *core, struct node_id peer) {
     const struct raft_progress *found =
-        core->role == RAFT_LEADER ? raft_find_peer(core, peer) : NULL;
+        core->role == RAFT_LEADER ? raft__find_peer(core, peer) : NULL;
     if (found == NULL || found->heard_ns == 0) { return RAFT_COPY_UNKNOWN; }
     if (found->wants) { return RAFT_COPY_GONE; }
     return found->match < core->log.trim_index ? RAFT_COPY_OUTRUN : RAFT_COPY_WHOLE;
@@ -353,37 +353,26 @@ enum raft_copy raft_copy_of(const struct raft_core *core, struct node_id peer) {
 
 bool raft_can_restore(const struct raft_core *core, struct node_id peer) {
     if (raft_copy_of(core, peer) != RAFT_COPY_GONE) { return false; }
-    return raft_find_peer(core, peer)->wanted_index <= core->applied;
+    return raft__find_peer(core, peer)->wanted_index <= core->applied;
 }
 
-uint64_t raft_lag(const struct raft_core *core, struct node_id node) {
-    // A peer that keeps up with 100 000 entries per second has this many in flight.
-    enum { STEP_NS = 10000000, ENTRIES_PER_STEP = 1000 };
-    const uint64_t missing = core->log.last - raft_match_index(core, node);
-    const struct raft_progress *peer = raft_find_peer(core, node);
-    const struct support_peer *link = support_find(core->config.support, node);
-    if (peer == NULL || link == NULL || peer->state != RAFT_REPLICATE) { return missing; }
-    const uint64_t in_flight = min_u64(missing, peer->next - 1 - peer->match);
-    return missing -
-           min_u64(in_flight, distance_steady_ns(&link->distance) / STEP_NS * ENTRIES_PER_STEP);
-}
-
-bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag) {
+bool raft_is_ready(const struct raft_core *core, struct node_id node, enum raft_need need) {
     if (core->role != RAFT_LEADER) { return false; }
     if (node_id_equal(node, core->config.self)) { return core->voter; }
-    const struct raft_progress *peer = raft_find_peer(core, node);
-    return peer != NULL && peer->voter && raft__can_take_over(core, peer, lag);
+    const struct raft_progress *peer = raft__find_peer(core, node);
+    return peer != NULL && peer->voter && raft__can_take_over(core, peer, need);
 }
 
 bool raft__can_take_over(const struct raft_core *core, const struct raft_progress *peer,
-                         uint64_t lag) {
+                         enum raft_need need) {
     const struct node_id node = peer->node;
     if (peer->wants || peer->state != RAFT_REPLICATE) { return false; }
     if (!raft__is_present(core, peer, core->now_ns)) { return false; }
     // A node that can send but not receive is present too, and a transfer to it only stops writes.
     const bool answers = support_is_answering(core->config.support, node, core->now_ns) ||
                          core->now_ns < raft__add(peer->heard_ns, raft__window_ns(core));
-    const bool keeps_up = peer->match >= core->log.last || (lag > 0 && raft_lag(core, node) <= lag);
+    const bool keeps_up = need == RAFT_NEED_EVERY_ENTRY ? peer->match >= core->log.last
+                                                        : raft_keeps_up(core, node, core->now_ns);
     return answers && keeps_up;
 }
 

@@ -329,12 +329,14 @@ bool raft_snapshot_members(const struct raft_core *core, uint64_t applied,
 // Changes of learners alone take one step; changes of voters go through a joint membership, which
 // the driver leaves by a second entry as soon as it is committed.
 
-// Returns the entries that a peer has not acknowledged, less those in flight that its round trip
-// explains (leader only).
-uint64_t raft_lag(const struct raft_core *core, struct node_id node);
-// Ready to lead: a voter of the newer configuration, answering, whole, replicating, at most lag
-// entries behind by raft_lag; with lag 0, it has acknowledged every entry (leader only).
-bool raft_is_ready(const struct raft_core *core, struct node_id node, uint64_t lag);
+// The one test of lag, for health, transfers, splits and membership changes. Returns whether a peer
+// has stored (leader only), or this replica has applied, all that was committed a second ago. That
+// time grows with the peer's distance, and with the duration of a sync.
+bool raft_keeps_up(const struct raft_core *core, struct node_id node, uint64_t now_ns);
+enum raft_need { RAFT_NEED_PACE, RAFT_NEED_EVERY_ENTRY };  // the first as in raft_keeps_up
+// Ready to lead: a voter of the newer configuration that is answering, whole and replicating, and
+// meets the need (leader only).
+bool raft_is_ready(const struct raft_core *core, struct node_id node, enum raft_need need);
 // Has applied, in this boot, everything that was committed when a leader of the present term last
 // spoke to it, or when it became leader itself. Only a commit of the leader's own term counts: what
 // a new leader believes committed before that may be old.

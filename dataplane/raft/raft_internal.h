@@ -114,6 +114,7 @@ struct raft_core {
     uint64_t commit;     // committed by a quorum
     uint64_t announced;  // min(commit, durable): what the driver was told
     uint64_t applied;
+    struct raft_pace apply_pace;
     uint64_t verified;  // follower: the log equals that of the term's leader up to here
 
     uint64_t heard_ns;        // follower: latest append of the leader
@@ -260,7 +261,10 @@ void raft__config_use(struct raft_core *core);
 bool raft__member_is_self(const struct raft_core *core, const struct raft_member *member);
 // Like raft_is_ready, whatever the role of the peer.
 bool raft__can_take_over(const struct raft_core *core, const struct raft_progress *peer,
-                         uint64_t lag);
+                         enum raft_need need);
+const struct raft_progress *raft__find_peer(const struct raft_core *core, struct node_id node);
+// Call it before a step can raise the commit index.
+void raft__note_pace(struct raft_core *core);
 // Whole, and a voter of a membership that may still decide. Or it relays its log.
 bool raft__may_lead(const struct raft_core *core);
 

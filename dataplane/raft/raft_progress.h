@@ -33,6 +33,13 @@ struct raft_window {
     uint64_t size;      // likewise, by raft_flow_size
 };
 
+// How recently a replica had everything that was committed; see raft_pace.c.
+struct raft_pace {
+    uint64_t goal;  // the commit index at goal_ns
+    uint64_t goal_ns;
+    uint64_t current_ns;  // it has all that was committed until then; 0 = unknown
+};
+
 struct raft_progress {
     struct node_id node;
     uint64_t incarnation;
@@ -58,6 +65,7 @@ struct raft_progress {
     uint64_t fort_epoch;         // support epoch under which it fortifies this leader; 0 = none
     uint64_t read_round;         // latest round it confirmed
     struct raft_window window;
+    struct raft_pace pace;  // of `match`
     // Snapshots. What it says of itself counts in the order of its own messages.
     bool wants;  // it asks for one that reaches wanted_index
     uint64_t wanted_index;

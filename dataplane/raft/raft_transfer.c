@@ -18,7 +18,7 @@ enum status raft__on_transfer(struct raft_core *core, struct node_id target) {
     struct raft_progress *peer = raft__progress(core, target);
     if (peer == NULL || !peer->voter) { return STATUS_INVALID_ARGUMENT; }
     if (core->transfer.target.v != 0) { return STATUS_UNAVAILABLE; }
-    if (!raft_is_ready(core, target, RAFT_APPEND_ENTRIES_MAX)) {
+    if (!raft_is_ready(core, target, RAFT_NEED_PACE)) {
         MARK("raft.transfer.target_not_ready");
         return STATUS_FAILED_PRECONDITION;
     }
@@ -55,7 +55,9 @@ static const struct raft_progress *raft_best_successor(const struct raft_core *c
     const struct raft_progress *outgoing = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct raft_progress *peer = &core->peers[i];
-        if (!raft__counts(peer) || !raft__can_take_over(core, peer, 0)) { continue; }
+        if (!raft__counts(peer) || !raft__can_take_over(core, peer, RAFT_NEED_EVERY_ENTRY)) {
+            continue;
+        }
         if (peer->voter) { return peer; }
         outgoing = peer;
     }
@@ -104,7 +106,7 @@ void raft__transfer_expire(struct raft_core *core) {
     const uint64_t started_ns = core->transfer.started_ns;
     const bool may_extend = started_ns >= core->transfer_cooldown_ns;
     if (may_extend && raft__awaits_syncs(core, started_ns) &&
-        raft_is_ready(core, core->transfer.target, RAFT_APPEND_ENTRIES_MAX)) {
+        raft_is_ready(core, core->transfer.target, RAFT_NEED_PACE)) {
         core->transfer.deadline_ns = raft__add(core->now_ns, raft_transfer_ns(core));
         // It sends no heartbeats meanwhile, so the silence says nothing about its quorum.
         if (core->transfer.told) { core->worried_since_ns = UINT64_MAX; }

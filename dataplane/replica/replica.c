@@ -122,6 +122,10 @@ uint64_t replica_match(const struct replica *self, struct node_id peer) {
     return raft_match_index(self->raft, peer);
 }
 
+bool replica_keeps_up(const struct replica *self, struct node_id node) {
+    return raft_keeps_up(self->raft, node, replica__now(self));
+}
+
 uint32_t replica_incomplete(const struct replica *self, struct node_id *out) {
     const struct raft_membership *members = raft_members(self->raft);
     uint32_t count = 0;

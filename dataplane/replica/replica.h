@@ -170,6 +170,8 @@ const struct shard_descriptor *replica_descriptor(const struct replica *self);
 void replica_frontiers(const struct replica *self, struct replica_frontiers *out);
 // Leader only: match index of a peer.
 uint64_t replica_match(const struct replica *self, struct node_id peer);
+// As raft_keeps_up.
+bool replica_keeps_up(const struct replica *self, struct node_id node);
 // Leader only: members that lack a whole copy and wait for a snapshot, into out, which has room for
 // RAFT_MEMBERS_MAX; how many.
 uint32_t replica_incomplete(const struct replica *self, struct node_id *out);

@@ -28,11 +28,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum {
-    // Entries that a learner may lack when it becomes a voter: about what is in flight under load.
-    MEMBERS_LAG_MAX = 1000,
-    MEMBERS_ENTRY_SIZE_MAX = 1 << 12,
-};
+enum { MEMBERS_ENTRY_SIZE_MAX = 1 << 12 };
 // A leader that is to go and finds nobody to lead leaves by itself after this.
 #define MEMBERS_TRANSFER_NS UINT64_C(10000000000)
 
@@ -208,7 +204,7 @@ static bool plan_catch_up(const struct replica_members_view *view,
                    "waiting for node %" PRIu32 ": it has not started copying data", member->node.v);
             return true;
         }
-        if (node.lag > MEMBERS_LAG_MAX) {
+        if (node.is_behind) {
             decide(out, REPLICA_MEMBERS_CATCH_UP,
                    "waiting for node %" PRIu32 ": %" PRIu64 " entries behind", member->node.v,
                    node.lag);
@@ -343,8 +339,9 @@ static void look_at(void *ctx, struct node_id node, struct replica_members_node 
     const struct replica *self = ctx;
     out->alive = support_is_answering(self->table->config.support, node, replica__now(self));
     uint64_t match = raft_match_index(self->raft, node);
-    out->lag = match == 0 ? UINT64_MAX : raft_lag(self->raft, node);
-    out->ready = raft_is_ready(self->raft, node, MEMBERS_LAG_MAX);
+    out->lag = match == 0 ? UINT64_MAX : raft_last_index(self->raft) - match;
+    out->is_behind = !replica_keeps_up(self, node);
+    out->ready = raft_is_ready(self->raft, node, RAFT_NEED_PACE);
     out->gone = raft_copy_of(self->raft, node) == RAFT_COPY_GONE;
     uint64_t config_index = 0;
     (void)raft_members_committed(self->raft, &config_index);

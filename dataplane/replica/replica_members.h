@@ -42,6 +42,7 @@ struct replica_members_progress {
 struct replica_members_node {
     bool alive;        // it supports this node, or is this node
     uint64_t lag;      // entries that it lacks; UINT64_MAX = unknown
+    bool is_behind;    // see raft_keeps_up
     bool ready;        // to lead
     bool gone;         // it has said that its state is lost
     bool unfit;        // to lead, by its own report

@@ -19,9 +19,6 @@
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/shard/shard_home.h"
 
-// A target may be so many entries behind when there is time to wait for it.
-enum { RESIGN_LAG_MAX = 1024 };
-
 bool replica_has_other_voter(const struct replica *self) {
     const struct raft_membership *members = raft_members(self->raft);
     bool other = false;
@@ -39,14 +36,14 @@ enum replica_fitness replica_table_fitness(const struct replica_table *table, st
 
 // Targets are drawn by the shard's number, so that one node does not get them all; hashed, since
 // leaders of a keyspace were given out in turn by just that number.
-static bool offer_up_to(struct replica *self, enum replica_fitness worst, uint64_t lag,
+static bool offer_up_to(struct replica *self, enum replica_fitness worst, enum raft_need need,
                         bool spares_burdened) {
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
         uint64_t at = (hash64_u64(self->descriptor.id.v) + i) % members->count;
         struct node_id node = members->members[at].node;
         if (node_id_equal(node, self->table->config.self) ||
-            !raft_is_ready(self->raft, node, lag) ||
+            !raft_is_ready(self->raft, node, need) ||
             replica_table_fitness(self->table, node) > worst ||
             (spares_burdened && replica__is_burdened(self->table, node))) {
             continue;
@@ -59,9 +56,9 @@ static bool offer_up_to(struct replica *self, enum replica_fitness worst, uint64
 }
 
 // An unfit voter is the last resort, of a leader that cannot stay.
-static bool offer(struct replica *self, uint64_t lag, bool spares_burdened) {
-    return offer_up_to(self, REPLICA_FIT, lag, spares_burdened) ||
-           (!spares_burdened && offer_up_to(self, REPLICA_IMPAIRED, lag, false));
+static bool offer(struct replica *self, enum raft_need need, bool spares_burdened) {
+    return offer_up_to(self, REPLICA_FIT, need, spares_burdened) ||
+           (!spares_burdened && offer_up_to(self, REPLICA_IMPAIRED, need, false));
 }
 
 static bool has_burdened_voter(const struct replica *self) {
@@ -115,7 +112,7 @@ void replica__resign_all(struct replica_table *self, bool sick) {
         if (!can_leave(replica)) { continue; }
         replica->events.leave = sick ? RAFT_REASON_DISK : RAFT_REASON_STOP;
         // Whoever has everything hears of it before the release, and wins without a rival.
-        (void)offer(replica, 0, false);
+        (void)offer(replica, RAFT_NEED_EVERY_ENTRY, false);
         step_down(replica);
     }
     self->resign_due_ns = 0;
@@ -131,7 +128,7 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
         if (!can_leave(replica)) { continue; }
         uint64_t patience = raft_transfer_ns(replica->raft);
         if (patience > longest) { longest = patience; }
-        const bool offered = offer(replica, RESIGN_LAG_MAX, spares);
+        const bool offered = offer(replica, RAFT_NEED_PACE, spares);
         if (!offered && spares && has_burdened_voter(replica)) {
             MARK("replica.resign.others_are_burdened");
             stays = true;
@@ -153,9 +150,9 @@ bool replica_table_give_away(struct replica_table *self, enum raft_reason reason
 // A transfer pauses writes, and a voter with a bad clock ignores it. A home commits without one.
 static bool offer_again(struct replica *self) {
     if (shard_key_is_in_home(bytes_slice(self->descriptor.start))) {
-        return offer_up_to(self, REPLICA_FIT, 0, false);
+        return offer_up_to(self, REPLICA_FIT, RAFT_NEED_EVERY_ENTRY, false);
     }
-    return offer(self, 0, false);
+    return offer(self, RAFT_NEED_EVERY_ENTRY, false);
 }
 
 void replica_table_offer(struct replica_table *self, enum raft_reason reason) {

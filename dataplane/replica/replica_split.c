@@ -19,7 +19,7 @@
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 
-enum { LAG_MAX = 4096, MEMBERSHIP_SIZE_MAX = 4096 };
+enum { MEMBERSHIP_SIZE_MAX = 4096 };
 
 // A SPLIT that was applied in this turn.
 struct replica_halves {
@@ -45,7 +45,7 @@ enum status replica_may_split(const struct replica *self, struct err *err) {
         if (members->members[i].role == RAFT_VOTER &&
             support_is_answering(self->table->config.support, node, replica__now(self)) &&
             !node_id_equal(node, self->table->config.self) &&
-            !raft_is_ready(self->raft, node, LAG_MAX)) {
+            !raft_is_ready(self->raft, node, RAFT_NEED_PACE)) {
             return err_set(err, STATUS_ABORTED_RETRY, "node %u is still catching up", node.v);
         }
     }

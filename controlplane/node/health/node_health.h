@@ -85,6 +85,7 @@ enum { NODE_SURVEY_STEP = 1000, NODE_SURVEY_NAMED = 5 };
 // Zeros stand for all that is well, or that only another node can see.
 struct node_trouble {
     bool leaderless;
+    bool is_behind;            // the replica here, or a member that its leader hears
     uint32_t voters_short;     // leader: voters that are not heard, or lack a complete copy
     uint64_t replication_lag;  // leader: entries that the slowest member that is heard lacks
     uint64_t apply_lag;        // committed entries that the replica here has not applied
@@ -112,6 +113,7 @@ struct node_survey {
     struct node_shards unwritable;        // no quorum is left once full disks are discounted
     struct node_shards under_replicated;  // fewer voters are heard and able than are wanted
     struct node_shards incomplete;        // led here, with a replica that awaits a snapshot
+    struct node_shards behind;            // as in node_trouble
     uint32_t fenced_keyspace;  // one that a restore has fenced, going by the shards led here
     uint32_t fenced_by;
     uint32_t sealed_keyspace;  // likewise, one that waits to be replaced

@@ -39,6 +39,7 @@ static void survey_members(const struct replica *leader, uint64_t last,
         if (node_hearing_has(hearing, node) && !is_among(node, incomplete, incomplete_count)) {
             out->replication_lag =
                 max_u64(out->replication_lag, excess(last, replica_match(leader, node)));
+            out->is_behind |= !replica_keeps_up(leader, node);
         } else if (members->members[i].role != RAFT_LEARNER) {
             out->voters_short++;
         }
@@ -55,6 +56,7 @@ void node_survey_shard(struct node_core *core, const struct node_hearing *hearin
     if (at.role == RAFT_LEADER) { survey_members(replica, at.last, hearing, out); }
     if (at.health != RAFT_WHOLE) { return; }
     out->apply_lag = excess(at.commit, at.applied);
+    out->is_behind |= !replica_keeps_up(replica, hearing->self);
     // On an idle shard `closed` rests at the ceiling, and its age says nothing.
     if (at.closed.v != 0 && hlc_before(at.closed, at.ceiling)) {
         out->closed_age_us = excess(node_host_wall_us(core), hlc_wall_us(at.closed));
@@ -205,6 +207,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
             add_backups(self, core, shard->id);
         }
         if (wanted > 0 && is_unabsorbed(core, replica)) { note(&self->unabsorbed, shard->id); }
+        if (trouble.is_behind) { note(&self->behind, shard->id); }
         add(self, replica, &trouble);
         if (!deleted || !trouble.leaderless) { add_voters(self, shard, wanted, &hearing, &disks); }
     }

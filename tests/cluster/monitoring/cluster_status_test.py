@@ -286,6 +286,7 @@ class VerdictTest(unittest.TestCase):
         self.assertRegex(self.command("node list").stdout, r"(?m)^ *3 +live .* quarantined +slow ")
         self.assertRegex(self.command("node drain 2 --plan", check=False).stdout, "no majority: .* full or slow disks")
 
+    # Regression: a replica counted as caught up until it lacked 10,000 entries, whatever their size.
     def test_a_replica_falls_behind(self):
         one, _, three = self.begin(slow_disks=True)
         self.command("cluster settings leaders=off")
@@ -293,12 +294,9 @@ class VerdictTest(unittest.TestCase):
         for shard in (1, 16, 17, 18, 19):
             transfer(self.cluster, shard, 1)
         delay_syncs(three, 400000)
-
-        def lags():
-            self.command("bench --seconds 1 --warmup 0 --value-size 8 --outstanding 256")
-            return series(one)["replication_lag_entries"] > 10000
-        wait(lags, 180, "10 000 entries")
-        self.expect("degraded", lag="node 1 reports a replica more than 10000 entries behind")
+        put(one, "bench", b"key", b"value")
+        self.expect("degraded", lag="1 shard with a replica over a second behind: 19$")
+        self.assertEqual(self.command("cluster status --wait-healthy --timeout 1s", check=False).returncode, 1)
         delay_syncs(three, 0)
         self.expect("healthy")
 

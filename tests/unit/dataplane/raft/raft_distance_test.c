@@ -244,15 +244,54 @@ static void test_raft_entries_in_flight_to_a_far_follower_are_not_lag(void **sta
         struct world_node *leader = settled_leader(w);
         const struct node_id other = {leader->number % 3 + 1};
         assert_int_equal(world_propose(leader, 60, 16), STATUS_OK);
-        assert_int_equal(raft_lag(leader->core, other), way_ms > 0 ? 0 : 60);
-        assert_int_equal(raft_is_ready(leader->core, other, 10), way_ms > 0);
-        assert_false(raft_is_ready(leader->core, other, 0));
+        assert_true(raft_is_ready(leader->core, other, RAFT_NEED_PACE));
+        assert_false(raft_is_ready(leader->core, other, RAFT_NEED_EVERY_ENTRY));
         world_destroy(w);
     }
 }
 
+static bool keeps_up(struct world_node *leader, uint32_t peer) {
+    return raft_keeps_up(leader->core, (struct node_id){peer}, world_node_now(leader));
+}
+
+// Regression: lag was counted in entries, so a replica could lack any number of bytes.
+static void test_raft_a_peer_is_behind_once_it_lacks_an_old_entry(void **state) {
+    (void)state;
+    struct world *w = make_world(3, 5);
+    struct world_node *leader = settled_leader(w);
+    const uint32_t other = leader->number % 3 + 1;
+    world_crash(world_at(w, other));
+    world_live(w, 5000);
+    assert_true(keeps_up(leader, other));
+    assert_int_equal(world_propose(leader, 1, 16), STATUS_OK);
+    world_live(w, 500);
+    assert_true(keeps_up(leader, other));
+    world_live(w, 1000);
+    assert_false(keeps_up(leader, other));
+    assert_true(keeps_up(leader, other % 3 + 1));
+    assert_true(keeps_up(leader, leader->number));
+    world_destroy(w);
+}
+
+static void test_raft_far_followers_keep_up_under_steady_load(void **state) {
+    (void)state;
+    struct world *w = make_world(3, 5);
+    set_ways(w, 200);
+    struct world_node *leader = settled_leader(w);
+    for (uint32_t ms = 0; ms < 5000; ms += 10) {
+        assert_int_equal(world_propose(leader, 1, 16), STATUS_OK);
+        world_live(w, 10);
+        for (uint32_t node = 1; node <= 3; node++) {
+            assert_true(keeps_up(leader, node));
+        }
+    }
+    world_destroy(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_raft_a_peer_is_behind_once_it_lacks_an_old_entry),
+        cmocka_unit_test(test_raft_far_followers_keep_up_under_steady_load),
         cmocka_unit_test(test_raft_far_voters_elect_within_two_round_trips),
         cmocka_unit_test(test_raft_far_voters_elect_soon_after_the_quiet_time),
         cmocka_unit_test(test_raft_five_regions_elect_though_links_work_one_way),

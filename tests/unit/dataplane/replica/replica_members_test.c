@@ -30,6 +30,7 @@ static void look(void *ctx, struct node_id node, struct replica_members_node *ou
     assert_true(node.v >= 1 && node.v <= NODES);
     out->alive = !sight->dead[node.v];
     out->lag = sight->lag[node.v];
+    out->is_behind = out->lag > 1000;
     out->ready = out->alive && out->lag < 1000 && !sight->unfit[node.v];
     out->gone = sight->gone[node.v];
     out->impaired = sight->impaired[node.v];
