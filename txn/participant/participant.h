@@ -103,6 +103,8 @@ struct participant_peers {
     enum participant_belief (*follow)(void *ctx, struct node_id from, struct hlc_ts hlc);
     // Returns the longest round trip from here to a replica of the shard.
     uint64_t (*farthest_ns)(void *ctx, struct shard_id shard);
+    // Returns whether the peer's wall clock was measured to be close to this node's.
+    bool (*wall_agrees)(void *ctx, struct node_id node);
     void *ctx;
 };
 // Must be called before the first request.

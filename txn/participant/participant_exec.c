@@ -143,13 +143,19 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
 
 // A prepare timestamp is this node's clock: when that leads the gateway's by more than clocks may
 // differ, the transaction would commit at a time which the others refuse to follow.
+// The request's timestamp has aged on its way. This node's wall clock stands in for the gateway's
+// if they were measured to agree.
 static bool clock_leads(const struct participant_exec *self,
                         const struct command_request *request) {
+    if (self->kind != COMMAND_PREPARE) { return false; }
     const struct participant *participant = self->participant;
     const struct hlc_clock *hlc = participant->config.hlc;
-    return self->kind == COMMAND_PREPARE &&
-           hlc_before(hlc_add_us(request->hlc, hlc->lead_us_max),
-                      hlc_peek(hlc, participant__wall(participant)));
+    const uint64_t wall_us = participant__wall(participant);
+    const bool agrees =
+        participant->peers.wall_agrees(participant->peers.ctx, participant__gateway(self));
+    const struct hlc_ts theirs =
+        agrees ? hlc_larger(request->hlc, hlc_from_wall(wall_us)) : request->hlc;
+    return hlc_before(hlc_add_us(theirs, hlc->lead_us_max), hlc_peek(hlc, wall_us));
 }
 
 // TTLs, outcomes and pins count from their entry's timestamp. If that lags, they expire early.
@@ -218,7 +224,7 @@ bool participant_execute(struct participant_exec *self, const struct command_req
         *out = (struct command_response){0};
         participant__refuse(
             out, STATUS_CLOCK_AHEAD,
-            "clock skew plus network delay from the gateway exceeds clock.max_lead_ms");
+            "the leader's clock is more than clock.max_lead_ms ahead of the gateway's; see `node skew`");
         return true;
     }
     const bool ended = participant__exec_again(self, out);

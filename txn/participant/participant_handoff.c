@@ -59,11 +59,6 @@ static struct participant_handoff *slot_of(const struct participant_exec *self) 
     return &self->participant->handoffs[self->lock.hash % PARTICIPANT_HANDOFFS];
 }
 
-static struct node_id gateway_of(const struct participant_exec *self) {
-    return self->lasting ? self->participant->config.self
-                         : ((const struct participant_served *)self)->from;
-}
-
 static uint64_t trip_ns(const struct participant_exec *self, struct node_id gateway) {
     return self->participant->config.round_trip_ns(self->participant->config.ctx, gateway);
 }
@@ -73,7 +68,7 @@ static uint64_t turn_ns(const struct participant_exec *self,
                         const struct participant_handoff *handoff) {
     const uint64_t next_trip_ns = trip_ns(self, handoff->next);
     const uint64_t arrival_ns = handoff->free_ns + next_trip_ns + REACTION_NS;
-    return node_id_equal(gateway_of(self), handoff->next)
+    return node_id_equal(participant__gateway(self), handoff->next)
                ? arrival_ns
                : arrival_ns + next_trip_ns / 2 + MARGIN_NS;
 }
@@ -106,7 +101,7 @@ bool participant__awaits_turn(struct participant_exec *self,
 
 static void note_loser(struct participant_handoff *self, const struct participant_exec *loser,
                        uint64_t now_ns) {
-    const struct node_id gateway = gateway_of(loser);
+    const struct node_id gateway = participant__gateway(loser);
     // The subtraction wraps around, which puts the previous gateway last.
     const uint32_t first = self->previous.v + 1;
     if (self->next.v != 0 && gateway.v - first >= self->next.v - first) { return; }
@@ -118,7 +113,7 @@ static void note_loser(struct participant_handoff *self, const struct participan
 static void note_winner(struct participant_handoff *self, const struct participant_exec *winner,
                         uint64_t now_ns) {
     if (self->next.v != 0 &&
-        (node_id_equal(gateway_of(winner), self->next) || now_ns >= self->forfeit_ns)) {
+        (node_id_equal(participant__gateway(winner), self->next) || now_ns >= self->forfeit_ns)) {
         self->previous = self->next;
         self->next.v = 0;
     }

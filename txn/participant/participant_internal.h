@@ -234,6 +234,10 @@ static inline uint64_t participant__farthest_ns(const struct participant *self,
                                                 struct shard_id shard) {
     return self->peers.farthest_ns(self->peers.ctx, shard);
 }
+static inline struct node_id participant__gateway(const struct participant_exec *self) {
+    return self->lasting ? self->participant->config.self
+                         : ((const struct participant_served *)self)->from;
+}
 static inline bool participant__has_lease(const struct replica *replica) {
     struct replica_frontiers frontiers;
     replica_frontiers(replica, &frontiers);

@@ -63,8 +63,8 @@ struct router *router_create(const struct router_config *config) {
     self->boot = env_random(config->env) | 1;  // not zero
     self->rotor = (uint32_t)env_random(config->env);
     init_slots(self);
-    participant_set_peers(config->participant,
-                          &(struct participant_peers){follow, farthest_ns, self});
+    participant_set_peers(config->participant, &(struct participant_peers){
+                                                   follow, farthest_ns, router__wall_agrees, self});
     return self;
 }
 

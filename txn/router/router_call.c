@@ -597,27 +597,6 @@ static bool refused_as_old(const struct hlc_clock *hlc, struct hlc_ts now, enum 
            !hlc_before(hlc_add_us(response->hlc, lead_us), now);
 }
 
-// A large prepare that is too old again and again would fill its link until the deadline, and make
-// the prepares behind it too old as well. The coordinator aborts before it reports any refusal, so
-// unanswered attempts do not matter. Returns true if the call has ended.
-static bool ends_as_too_slow(struct router_slot *slot, const struct command_response *response) {
-    enum { LARGE_SIZE_MIN = 256 << 10, LATE_ARRIVALS_MAX = 3 };
-    if (slot->call->payload.size < LARGE_SIZE_MIN) { return false; }
-    const struct hlc_clock *hlc = slot->router->config.hlc;
-    const struct hlc_ts now = hlc_peek(hlc, router__wall(slot->router));
-    if (!refused_as_old(hlc, now, slot->call->kind, response)) { return false; }
-    // Copies that waited for a connection arrive together, and count as one.
-    const uint64_t now_ns = router__now(slot->router);
-    if (now_ns < slot->late_ns) { return false; }
-    slot->late_ns = now_ns + hlc->lead_us_max * 1000;
-    slot->late_arrivals++;
-    if (slot->late_arrivals < LATE_ARRIVALS_MAX) { return false; }
-    router__finish_text(slot, STATUS_UNAVAILABLE,
-                        "the transaction takes longer than clock.max_lead_ms to reach one of its "
-                        "shards; write less at once, or raise that setting");
-    return true;
-}
-
 // An answer from a clock that this node refuses to follow. A certified commit is what it is; a read
 // carries a timestamp that no other leader would serve from. True: *response is another one now.
 static bool refused_clock(struct router *self, const struct router_slot *slot, struct node_id from,
@@ -675,7 +654,6 @@ enum status router_on_response(struct router *self, struct node_id from, struct 
         on_probe_response(self, from, &response);
         return STATUS_OK;
     }
-    if (ends_as_too_slow(slot, &response)) { return STATUS_OK; }
     const bool refused = refused_clock(self, slot, from, &response);
     const bool present = slot->state == ROUTER_SLOT_REMOTE && response.id == request_id(slot) &&
                          node_id_equal(from, slot->target);

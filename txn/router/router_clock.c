@@ -66,6 +66,10 @@ static bool is_off(const struct router *self, struct node_id node) {
     return wall_of(self, node) == ROUTER_WALL_OFF;
 }
 
+bool router__wall_agrees(void *router, struct node_id node) {
+    return wall_of(router, node) == ROUTER_WALL_NEAR;
+}
+
 static void ask(struct router *self, const struct node_id *nodes, uint32_t count) {
     static const uint8_t any[sizeof(struct txn_id)] = {1};
     MARK("router.clocks_asked");

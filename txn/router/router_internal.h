@@ -55,11 +55,9 @@ struct router_slot {
     struct participant_transit transit;  // of its request
     struct router_probes probes;
     uint64_t patient_ns;  // TXN_STATUS: the caller hears by then that there is no outcome
-    uint64_t late_ns;     // late arrivals count again from then on
     uint32_t attempts;
     uint32_t hops;
     uint32_t waits;
-    uint32_t late_arrivals;  // of a large prepare
     bool maybe_applied;
     bool anywhere;            // any replica may serve it, and none has refused yet
     enum status last_status;  // of the last answer, for the text at the deadline
@@ -135,6 +133,7 @@ NODISCARD bool router__probe_note_response(struct router_slot *slot, struct node
 // Moves this node's clock to the peer's, if that is to be followed.
 NODISCARD enum participant_belief router__follow(struct router *self, struct node_id from,
                                                  struct hlc_ts hlc);
+bool router__wall_agrees(void *router, struct node_id node);
 // The answer to that question.
 void router__clock_said(struct router *self, struct node_id from, struct hlc_ts hlc);
 

@@ -177,14 +177,11 @@ static void start_large_prepare(void) {
     world_prepare(world_node(world, GATEWAY), &call, &part, 60000);
 }
 
-// Regression: each copy was too old on arrival, and the next one followed until the deadline.
-static void test_a_prepare_that_cannot_arrive_in_time_fails(void **state) {
+// Regression: a prepare that took longer than clock.max_lead_ms to arrive was refused as skewed.
+static void test_a_slow_prepare_crosses_once(void **state) {
     (void)state;
     start_large_prepare();
-    run_links(27000);
-    assert_int_equal(slow.copies, 3);
-    assert_int_equal(call.status, STATUS_UNAVAILABLE);
-    assert_non_null(strstr(call.detail, "clock.max_lead_ms"));
+    expect_success(9000, 1);
 }
 
 static struct env_queue no_connection(void *ctx, struct node_id peer, bool direct) {
@@ -216,7 +213,7 @@ int main(void) {
         TEST(test_each_lost_result_is_resent_once),
         TEST(test_probes_find_the_next_leader),
         TEST(test_an_unanswered_commit_stays_unknown),
-        TEST(test_a_prepare_that_cannot_arrive_in_time_fails),
+        TEST(test_a_slow_prepare_crosses_once),
         TEST(test_a_large_prepare_survives_a_reconnection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
