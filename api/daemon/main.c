@@ -153,6 +153,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                 .admission = {.slow = (uint32_t)config->admission_slow_percent * 10,
                               .stop = (uint32_t)config->admission_stop_percent * 10},
                 .disk_reserve_size = config->disk_reserve_mb << 20,
+                .log_size = config->disk_log_mb << 20,
                 .read_threads = (uint32_t)config->read_threads,
                 .read_waiting_max = (uint32_t)config->read_waiting_max,
                 .calls_max = (uint32_t)config->max_inflight_calls,

@@ -74,6 +74,7 @@ struct node_config {
     uint64_t disk_stop_ms;
     uint64_t disk_recover_ms;
     uint64_t disk_reserve_mb;
+    uint64_t disk_log_mb;
     uint64_t admission_slow_percent;
     uint64_t admission_stop_percent;
     bool admission_fair_sharing;

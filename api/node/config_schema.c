@@ -146,6 +146,9 @@ const struct config__setting CONFIG__SETTINGS[] = {
     {NUMBER("disk.reserve_mb", disk_reserve_mb, 0, 1 << 20),
      .help = "Free space on the data and log disks below which commits are rejected; 0 disables "
              "the check."},
+    {NUMBER("disk.log_mb", disk_log_mb, 4, 1 << 20),
+     .help =
+         "Raft log that the node keeps for peers that are down; beyond it they need snapshots."},
     {NUMBER("admission.slow_percent", admission_slow_percent, 1, 99),
      .help = "Compaction backlog at which write throttling begins."},
     {NUMBER("admission.stop_percent", admission_stop_percent, 2, 100),
@@ -189,6 +192,7 @@ void node_config_defaults(struct node_config *self) {
                                  .disk_stop_ms = 10000,
                                  .disk_recover_ms = 10000,
                                  .disk_reserve_mb = 256,
+                                 .disk_log_mb = 1024,
                                  .admission_slow_percent = 50,
                                  .admission_stop_percent = 90,
                                  .admission_fair_sharing = true,

@@ -47,6 +47,7 @@ struct node_options {
     struct node_watchdog_config disk;       // 0 = the defaults
     struct replica_brake_limits admission;  // stop 0 = the defaults
     uint64_t disk_reserve_size;             // bytes that are kept free; 0 = no bound
+    uint64_t log_size;                      // kept for peers that are down; 0 = the default
     uint64_t shard_bytes_max;               // proposals in flight of one shard
     uint32_t spoken_version;                // the newest cluster version it claims; 0 = no cap
     // Loop, all optional: the node got its identity and its core (once); the catalogue changed; the

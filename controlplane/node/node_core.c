@@ -64,7 +64,6 @@ void node_core_config_defaults(struct node_core_config *config) {
         .samples_heat = true,
         .shard_pending_max = 4096,
         .shard_pending_size_max = 64 << 20,
-        .trim_lag_max = REPLICA_TRIM_LAG_MAX,
         .digest_interval_ns = 10000000000,
         .digest_bytes_per_s = REPLICA_DIGEST_BYTES_PER_S,
         .dispatch = DISPATCH_LIMITS,
@@ -593,10 +592,11 @@ void node_core_flush_done(struct node_core *self, bool flushed) {
     }
     replica_table_flush_done(self->table, flushed);
     node_tombstones_flush_done(self, flushed);
-    // The log indexes every entry in memory, so many shards cannot each keep the full lag.
+    // The log indexes every entry in memory, and that index has a budget.
+    enum { ENTRIES_KEPT = 65536 };
     struct engine *log = self->config.log_engine;
     if (flushed && log != NULL && engine_memtable_percent(log) >= 100) {
-        replica_table_shrink_logs(self->table, self->config.trim_lag_max);
+        replica_table_shrink_logs(self->table, ENTRIES_KEPT);
     }
     if (self->removal_waits) { node_core__place_again(self); }
     self->removal_waits = false;

@@ -67,9 +67,8 @@ struct node_core_config {
     bool samples_heat;           // for `shard hot`
     uint32_t shard_pending_max;  // proposals in flight per shard
     uint64_t shard_pending_size_max;
-    uint64_t memory_mb;  // see memory_shares.h; 0 = no limit
-    // Entries that logs keep for replicas that lag or are away; beyond that they get snapshots.
-    uint64_t trim_lag_max;
+    uint64_t memory_mb;     // see memory_shares.h; 0 = no limit
+    uint64_t trim_lag_max;  // see replica_table_config
     struct replica_budgets budgets;
     uint64_t snapshot_bytes_per_s;     // 0 = no bound
     uint32_t snapshot_chunk_size;      // 0 = the default

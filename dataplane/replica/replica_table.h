@@ -48,8 +48,7 @@ struct replica_table_config {
     uint64_t frontier_interval_ns;  // side channel: 20 ms
     uint32_t pending_max;           // proposals in flight per shard
     uint64_t pending_size_max;      // bytes of proposals in flight per shard
-    // Entries that the log keeps for a replica that lags or is away; whoever is further behind
-    // gets a snapshot. 0 = REPLICA_TRIM_LAG_MAX.
+    // Tests use this to cause snapshots: the log keeps only so many entries for a peer. 0 = all.
     uint64_t trim_lag_max;
     struct replica_budgets budgets;
     uint64_t snapshot_bytes_per_s;  // of all outgoing snapshots together; 0 = no bound
@@ -85,7 +84,6 @@ struct replica_table_config {
 };
 
 enum {
-    REPLICA_TRIM_LAG_MAX = 65536,
     REPLICA_DIGEST_SLICE_SIZE = 64 << 10,
     REPLICA_DIGEST_LAG_SIZE = 64 << 20,
     REPLICA_DIGEST_BYTES_PER_S = 1 << 20,
@@ -151,8 +149,7 @@ void replica_table_flush_done(struct replica_table *self, bool flushed);
 bool replica_table_flush_wanted(const struct replica_table *self);
 // The trim certificate of one shard: a finished flush covered everything applied up to `flushed`
 // (captured before the flush began).
-// Drops what no replica needs any more, or what only those need that are more than trim_lag_max
-// entries behind. The last entry always stays, because it carries the ceiling.
+// Drops what no replica needs any more. The last entry always stays, because it carries the ceiling.
 void replica_table_trim(struct replica_table *self, struct shard_id shard, uint64_t flushed);
 // Gives every leadership away (sick disk, shutdown) and, when sick, asks for no support and never
 // campaigns, until replica_table_set_sick says otherwise.

@@ -2,10 +2,9 @@
 // replica_trim.c - which entries of a log may go: those that a flush covers and that nobody is to
 // be sent any more.
 //
-// A replica that lags is served from the log as long as it lacks at most trim_lag_max entries,
-// whether it is there or away: a restart of some seconds must not cost a copy of the shard. Whoever
-// is further behind gets a snapshot, which bounds the log whatever a peer does. Rejected: to trim
-// at once past a peer that is away; every short absence would end in a transfer of everything.
+// A replica that lags is served from the log, whether it is there or away: a restart must not cost
+// a copy of the shard. Only the node's budgets cut entries that a peer still needs: the one for the
+// disk (replica_log_budget.c), and the one for the log's index in memory.
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -85,10 +84,9 @@ uint64_t replica__bound_by_snapshots(const struct replica *self, uint64_t safe) 
 
 uint64_t replica__trim_safe(const struct replica *self) {
     ASSERT(raft_is_leader(self->raft));
-    uint64_t lag_max = self->table->config.trim_lag_max;
-    if (lag_max == 0) { lag_max = REPLICA_TRIM_LAG_MAX; }
+    const uint64_t lag_max = self->table->config.trim_lag_max;
     const uint64_t durable = raft_durable_index(self->raft);
-    const uint64_t lag_floor = durable > lag_max ? durable - lag_max : 0;
+    const uint64_t lag_floor = lag_max != 0 && durable > lag_max ? durable - lag_max : 0;
     uint64_t safe = durable;
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {

@@ -5,11 +5,11 @@ import json
 import subprocess
 from typing import Any, Iterator
 
-from cluster import LIGHTCONE, ROOT, Cluster, Node, cli, free_ports, wait
+from cluster import LIGHTCONE, LIGHTCONED, ROOT, Cluster, Node, cli, free_ports, wait
 from stubs import pb
 
 BENCH = ROOT / "bazel-bin/tests/bench"
-ROWS = 70000  # more entries than a log keeps for a replica that is away
+ROWS = 70000  # more entries than releases up to 0.4 keep for a replica that is away
 
 
 def start_relay(*words: str) -> subprocess.Popen[bytes]:
@@ -63,11 +63,22 @@ def replica_of(cluster: Cluster, node: Node) -> Any:
     return next((item for item in replicas if item["node"] == number), {})
 
 
-def outrun(cluster: Cluster, leader: Node, follower: Node, value_size: int) -> None:
-    """Stops the follower, and writes ROWS rows, after which the others have trimmed what the follower needs."""
-    last = replica_of(cluster, follower)["last"]
+def write_without(leader: Node, follower: Node, value_size: int) -> None:
+    """Stops the follower, writes ROWS rows, and makes the others flush."""
     follower.stop()
     subprocess.run([str(BENCH / "load"), "--address", leader.rpc, "--op", "get", "--preload", "--keys", str(ROWS), "--value-size",
                     str(value_size), "--outstanding", "2048", "--seconds", "1"], check=True, stdout=subprocess.DEVNULL)
     leader.admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="flushes", replicas=1), timeout=30)
+
+
+def outrun(cluster: Cluster, leader: Node, follower: Node, value_size: int) -> None:
+    """Stops the follower, and writes ROWS rows, after which the others have trimmed what the follower needs."""
+    for node in cluster.nodes:
+        if node is not follower and node.program == LIGHTCONED:
+            node.stop()
+            node.config.write_text(node.config.read_text() + "disk.log_mb: 4\n")
+            node.start()
+            cluster.wait_until_whole()
+    last = replica_of(cluster, follower)["last"]
+    write_without(leader, follower, value_size)
     wait(lambda: all(replica_of(cluster, node)["trim"] > last + 100 for node in cluster.nodes if node.alive), 90, "trimmed logs")

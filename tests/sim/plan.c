@@ -77,7 +77,7 @@ static void draw_cluster(struct sim_plan *self, struct prng *prng) {
         self->busy ? prng_between(prng, 4000, 12000) * MS : prng_between(prng, 10000, 40000) * MS;
     self->support_ns = prng_chance(prng, 1, 2) ? 1000 * MS : prng_between(prng, 250, 800) * MS;
     self->frontier_ns = prng_between(prng, 10, 60) * MS;
-    self->trim_lag = prng_chance(prng, 1, 3) ? 65536 : prng_between(prng, 1, 60);
+    self->trim_lag = prng_chance(prng, 1, 3) ? 0 : prng_between(prng, 1, 60);
     self->digest_ns = prng_chance(prng, 1, 2) ? 0 : prng_between(prng, 300, 10000) * MS;
     // Not drawn by itself, so that all other draws of a seed stay. Small ones let a walk meet
     // writes, crashes, snapshots and removals.
@@ -383,7 +383,7 @@ void sim_plan_ordinary(struct sim_plan *self) {
     self->support_ns = 1000 * MS;
     self->frontier_ns = 20 * MS;
     self->fault_ns = 120000 * MS;
-    self->trim_lag = 65536;
+    self->trim_lag = 0;
     self->digest_ns = 10000 * MS;
     self->snapshot_bytes_per_s = 0;
     self->disk_slow_ns = 500 * MS;

@@ -3,7 +3,7 @@
 """Real processes that are far apart: leases, scans, and a replica that returns by a snapshot."""
 import unittest
 
-from apart import ROWS, cluster_apart, outrun, replica_of, roles
+from apart import ROWS, cluster_apart, outrun, replica_of, roles, write_without
 from cluster import put, wait
 from stubs import pb
 
@@ -36,6 +36,16 @@ class DistanceTest(unittest.TestCase):
                 self.assertEqual([len(page.rows) for page in pages], [7] * 21 + [3])
                 self.assertEqual([page.resume for page in pages[:-1]], order[6 if reverse else 7:150:7])
                 self.assertLessEqual(len({page.header.certificate.timestamp for page in pages}), 2)
+
+    # Regression: the log kept only 65,536 entries for a replica, however small they were.
+    def test_a_replica_that_missed_many_small_commits_needs_no_snapshot(self):
+        with cluster_apart(1) as cluster:
+            leader, follower = roles(cluster)
+            write_without(leader, follower, 8)
+            wait(lambda: sum(it.stat().st_size for it in leader.data.rglob("*.sst")) > 8 * ROWS, 60, "a flush")
+            follower.start()
+            wait(lambda: replica_of(cluster, follower).get("applied", 0) > ROWS, 120, "the replica's return")
+            self.assertNotIn("replica.snapshot.receive", follower.log_text())
 
     def test_a_replica_keeps_its_state_through_a_snapshot_that_breaks_off(self):
         with cluster_apart(50) as cluster:

@@ -293,6 +293,7 @@ static const struct {
     {"clock", "doubt_ms", 1000, 86400000},
     {"disk", "recover_ms", 10, 3600000},
     {"disk", "reserve_mb", 0, 1 << 20},
+    {"disk", "log_mb", 4, 1 << 20},
 };
 
 static void range_text(size_t i, uint64_t value, char out[128]) {
