@@ -35,6 +35,12 @@ script_test(
 )
 
 script_test(
+    name = "receipts_test",
+    src = "receipts.py",
+    tags = ["full"],
+)
+
+script_test(
     name = "revisions_test",
     src = "revisions.py",
     tags = ["full"],
