@@ -156,6 +156,9 @@ static void check_replica(struct node_core *self, struct replica *replica, uint6
     } else if (!self->time.confirmed) {
         return;
     }
+    if (self->gateway != NULL && apply_watermark_due(self->apply, shard->id, wall_us)) {
+        gateway_raise_watermark(self->gateway, shard->id);
+    }
     if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
         may_propose(self, shard->id) && !is_held(self, recovered, bytes_slice(shard->start))) {
         // Neither writes nor expiries pull the GC threshold into the retention period.

@@ -118,4 +118,5 @@ enum cluster_version {
     CLUSTER_VERSION_FULL_VOTERS = CLUSTER_VERSION_12,   // appends that a full follower must store
 
     CLUSTER_VERSION_SPAN_DIGESTS = CLUSTER_VERSION_13,  // consistency checks compare each span
+    CLUSTER_VERSION_RECEIPTS = CLUSTER_VERSION_13,  // entries carry the version; no FORGET phase
 };

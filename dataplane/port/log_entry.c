@@ -17,7 +17,10 @@ static_assert(LOG_ENTRY_HEADER_SIZE + LOG_ENTRY_PAYLOAD_SIZE_MAX <= BYTES_SIZE_M
 
 // What holds for each entry, before it is sealed and after it is decoded.
 static bool fields_are_sound(const struct log_entry *entry) {
-    return entry->index > 0 && entry->term > 0 && (unsigned)entry->kind < LOG_ENTRY_KIND_COUNT &&
+    return (entry->cluster_version == 0 ||
+            (entry->cluster_version >= LOG_ENTRY_CLUSTER_VERSION_MIN &&
+             entry->cluster_version <= CLUSTER_VERSION_MAX)) &&
+           entry->index > 0 && entry->term > 0 && (unsigned)entry->kind < LOG_ENTRY_KIND_COUNT &&
            entry->payload.size <= LOG_ENTRY_PAYLOAD_SIZE_MAX &&
            hlc_before(entry->timestamp, HLC_MAX) && hlc_before(entry->closed, HLC_MAX) &&
            hlc_before(entry->ceiling, HLC_MAX);
@@ -28,7 +31,7 @@ void log_entry_seal(struct log_entry *self) {
     const size_t size = LOG_ENTRY_HEADER_SIZE + self->payload.size;
     struct bytes *owner = bytes_create(size);
     uint8_t *body = owner->data + LOG_ENTRY_PREFIX_SIZE;
-    body[0] = LOG_ENTRY_VERSION;
+    body[0] = self->cluster_version != 0 ? self->cluster_version : LOG_ENTRY_VERSION;
     body[1] = (uint8_t)self->kind;
     const uint64_t fields[] = {self->index,       self->term,     self->shard_epoch,
                                self->timestamp.v, self->closed.v, self->ceiling.v};
@@ -57,6 +60,7 @@ static enum status decode_body(struct slice body, struct log_entry *out) {
     struct codec_reader r;
     codec_reader_init(&r, body);
     const uint8_t version = codec_get_u8(&r);
+    out->cluster_version = version == LOG_ENTRY_VERSION ? 0 : version;
     out->kind = (enum log_entry_kind)codec_get_u8(&r);
     out->index = codec_get_u64(&r);
     out->term = codec_get_u64(&r);
@@ -65,7 +69,7 @@ static enum status decode_body(struct slice body, struct log_entry *out) {
     out->closed = get_timestamp(&r);
     out->ceiling = get_timestamp(&r);
     out->payload = codec_get_raw(&r, codec_remaining(&r));
-    if (version != LOG_ENTRY_VERSION || !fields_are_sound(out)) { codec_fail(&r); }
+    if (version == 0 || !fields_are_sound(out)) { codec_fail(&r); }
     return codec_finish(&r);
 }
 

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "dataplane/base/bytes.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/codec/codec.h"
 #include "dataplane/hlc/hlc.h"
 
@@ -29,6 +30,7 @@ struct log_entry {
     struct hlc_ts closed;
     struct hlc_ts ceiling;
     enum log_entry_kind kind;
+    uint8_t cluster_version;  // that its proposer had; 0 = below LOG_ENTRY_CLUSTER_VERSION_MIN
     struct slice payload;
     struct slice record;
     struct bytes *owner;
@@ -37,10 +39,11 @@ struct log_entry {
 // A record, little-endian:
 //
 //   u32 size of the body | u32 crc32c of the body | body
-//   body: u8 version (1) | u8 kind | u64 index | u64 term | u64 shard_epoch
+//   body: u8 version (1, or the cluster version) | u8 kind | u64 index | u64 term | u64 shard_epoch
 //         | u64 timestamp | u64 closed | u64 ceiling | payload
 enum {
     LOG_ENTRY_VERSION = 1,
+    LOG_ENTRY_CLUSTER_VERSION_MIN = CLUSTER_VERSION_RECEIPTS,
     LOG_ENTRY_PREFIX_SIZE = 4 + 4,
     LOG_ENTRY_HEADER_SIZE = LOG_ENTRY_PREFIX_SIZE + 2 + 6 * 8,  // the payload begins here
     LOG_ENTRY_PAYLOAD_SIZE_MAX = 17 << 20,

@@ -10,6 +10,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_internal.h"
 
 #include <string.h>
@@ -68,6 +69,8 @@ static void gather(struct replica *self, enum log_entry_kind kind, struct slice 
     entry->term = raft_term(self->raft);
     entry->shard_epoch = self->descriptor.epoch;
     entry->kind = kind;
+    const uint64_t version = min_u64(env_version(self->table->config.env), CLUSTER_VERSION_MAX);
+    if (version >= LOG_ENTRY_CLUSTER_VERSION_MIN) { entry->cluster_version = (uint8_t)version; }
     entry->payload = payload;
     entry->timestamp = timestamp;
     replica__stamp(self, entry, is_tracked);

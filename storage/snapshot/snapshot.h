@@ -49,6 +49,8 @@ struct state_export *snapshot_export_open_with(const struct snapshot_range *rang
 // Before the first chunk: leaves out the versions that do not count under that frontier. They fill
 // a chunk as if they were in it, so a chunk may have no record.
 void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc);
+// Likewise leaves out records without a value, which a cursor shows in place of a long gap.
+void snapshot_export_skip_empty(struct state_export *self);
 // As state_machine.export_next. STATUS_RESOURCE_EXHAUSTED when the buffer may not grow as needed:
 // the same chunk may be asked for again. After an error of the store, or the last chunk, close.
 NODISCARD enum status snapshot_export_next(struct state_export *self, uint32_t size_max,

@@ -25,6 +25,7 @@ struct state_export {
     uint64_t count;   // of the records in chunks so far
     uint64_t sum;
     bool ended;
+    bool skips_empty;
     struct mvcc_sieve sieve;
     // The last record of the latest chunk: its key lies in payload, before end_at.
     uint32_t end_span;
@@ -89,6 +90,10 @@ void snapshot_export_set_gc(struct state_export *self, struct hlc_ts gc) {
     self->sieve.gc = gc;
 }
 
+void snapshot_export_skip_empty(struct state_export *self) {
+    self->skips_empty = true;
+}
+
 void snapshot_export_close(struct state_export *self) {
     if (self == NULL) { return; }
     for (uint32_t i = 0; i < self->spans.count; i++) {
@@ -134,8 +139,9 @@ static enum status fill(struct state_export *self, uint32_t size_max, struct cod
             return STATUS_OK;
         }
         in_chunk++;
-        if (self->spans.items[self->span].family == ENGINE_VERSION &&
-            !mvcc_sieve_counts(&self->sieve, key, value)) {
+        if (self->spans.items[self->span].family == ENGINE_VERSION
+                ? !mvcc_sieve_counts(&self->sieve, key, value)
+                : self->skips_empty && value.size == 0) {
             left_out += key.size + value.size;
             engine_cursor_next(cursor);
             continue;

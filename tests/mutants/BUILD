@@ -69,6 +69,7 @@ PROGRAMS = [
     "//tests/unit/txn/apply:apply_effect_test",
     "//tests/unit/txn/apply:apply_expiry_test",
     "//tests/unit/txn/apply:apply_flatten_test",
+    "//tests/unit/txn/apply:apply_receipt_test",
     "//tests/unit/txn/apply:apply_name_test",
     "//tests/unit/txn/apply:apply_range_test",
     "//tests/unit/txn/apply:apply_recent_test",

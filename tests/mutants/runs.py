@@ -68,7 +68,7 @@ class Case(NamedTuple):
         else:
             variables |= {"LD_PRELOAD": "bazel-bin/tests/mutants/one_case.so", "LIGHTCONE_CASE": self.name}
         code, output = execute(command, variables)
-        if (count := output.count("[ RUN      ]")) != 1:
+        if (count := len(set(re.findall(r"\[ RUN      \] (.*)", output)))) != 1:  # a case may run in several formats
             raise NoVerdict(f"{self} selects {count} cases of {self.program}")
         if code == 0 and "[       OK ]" in output:
             return ""

@@ -47,7 +47,8 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     *out = (struct apply_result){.status = STATUS_OK, .payload = SLICE_EMPTY};
     self->applying = id;
     if (entry->index == 1) { shard->expiry_bound_known = true; }  // a log starts with no versions
-    self->effects_at = entry->timestamp;
+    self->now = self->effects_at = entry->timestamp;
+    self->entry_version = entry->cluster_version;
     if (shard->walks != NULL && apply__waits(self, shard)) {  // the replica was reopened
         out->status = STATUS_NOT_CACHED;
         return;
@@ -159,6 +160,8 @@ struct apply *apply_create(struct engine *engine) {
     self->reader = mvcc_reader_create(engine);
     self->budget.skips = skip_cache_create(engine, self->batch);
     buf_init(&self->scratch, LOCAL_VALUE_SIZE_MAX);
+    buf_init(&self->receipts.stored, APPLY_RECEIPTS_SIZE_MAX);
+    buf_init(&self->receipts.set, APPLY_RECEIPTS_SIZE_MAX);
     buf_init(&self->result, RESULT_SIZE_MAX);
     buf_init(&self->resolved, RESOLVED_SIZE_MAX);
     self->kept_us = APPLY_OUTCOME_KEPT_US;
@@ -191,6 +194,8 @@ void apply_destroy(struct apply *self) {
     apply_decided_deinit(&self->decided);
     apply_merged_clear(&self->merged);
     buf_deinit(&self->scratch);
+    buf_deinit(&self->receipts.stored);
+    buf_deinit(&self->receipts.set);
     buf_deinit(&self->result);
     buf_deinit(&self->resolved);
     mvcc_reader_destroy(self->reader);

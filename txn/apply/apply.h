@@ -184,6 +184,8 @@ struct command_backup apply_backup_status(struct apply *self, struct shard_id id
 // every version; the entry then only lets the shard's outcomes grow old.
 bool apply_frontier_due(struct apply *self, struct shard_id id, uint64_t wall_us,
                         uint64_t retention_us, struct hlc_ts *out_want);
+// Returns whether the leader should ask for a watermark now (gateway_raise_watermark).
+bool apply_watermark_due(struct apply *self, struct shard_id id, uint64_t wall_us);
 // Call these around each flush: the store's filters drop only what a finished one covers.
 void apply_flush_begin(struct apply *self);
 void apply_flush_done(struct apply *self, bool flushed);

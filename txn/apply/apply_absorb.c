@@ -61,6 +61,7 @@ struct pair {
     struct apply_shard *left;
     struct apply_shard *right;
     struct hlc_ts now;
+    uint64_t left_space;  // before the ABSORB
     struct command_resolution *resolutions;
     uint32_t count;
 };
@@ -100,7 +101,8 @@ static bool add_resolution(void *ctx, const struct lock_holder *holder) {
         .attempt = holder->attempt,
         .begin = holder->begin,
         .decision = COMMAND_DECIDE_ABORT,
-        .commit = apply__record_commit_of(self->apply, self->right, holder->txn, holder->attempt)};
+        .commit = apply__record_commit_of(self->apply, self->right, holder->txn, holder->attempt,
+                                          self->now)};
     if (item->commit.v == 0) { return true; }
     item->decision = COMMAND_DECIDE_COMMIT;
     struct command_outcome outcome;
@@ -139,26 +141,10 @@ static void resolve_crossing(struct pair *self) {
     mem_free(self->resolutions);
 }
 
-// Locks are loaded from the open space alone. The original is permanently hidden, but would keep
-// the values of the transaction beyond a purge.
+// Locks are loaded from the open space alone.
 static bool move_prepared(void *ctx, const struct lock_holder *holder) {
     const struct pair *self = ctx;
-    struct apply__lookup lookup = {APPLY_LOCAL_TXN, holder->txn, 1};
-    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    struct apply_record record;
-    struct buf value;
-    buf_init(&value, APPLY_RECORD_SIZE_MAX);
-    if (apply__space_get(self->apply, self->left, &lookup, &value) != STATUS_OK ||
-        apply__record_decode(buf_slice(&value), &record) != STATUS_OK) {
-        FATAL("shard %" PRIu64 ": cannot read a prepared transaction", self->left->id.v);
-    }
-    self->left->has_rivals = self->left->has_rivals || record.has_rivals;
-    engine_put(self->apply->batch, ENGINE_LOCAL,
-               apply__space_key(APPLY_LOCAL_TXN, self->left->space, holder->txn, key),
-               buf_slice(&value));
-    engine_remove(self->apply->batch, ENGINE_LOCAL,
-                  apply__space_key(APPLY_LOCAL_TXN, self->left->closed[0].name, holder->txn, key));
-    buf_deinit(&value);
+    apply__record_move(self->apply, self->left, holder, self->left_space);
     return true;
 }
 
@@ -182,6 +168,7 @@ static const struct apply_shard *further_aged(const struct pair *self) {
 static void join_spaces(const struct pair *self) {
     apply__space_close(self->apply, self->left);
     apply__space_close(self->apply, self->right);
+    apply__receipts_inherit(self->apply, self->right, self->left);
     const struct hlc_ts aging = MUTANT(ABSORB_AGES_OUTCOMES)
                                     ? self->now
                                     : apply__aging(self->apply, further_aged(self), self->now);
@@ -199,6 +186,11 @@ static void join_held(const struct pair *self) {
     const struct command_held *right = &self->right->held;
     if (!MUTANT(ABSORB_KEEPS_GC)) { held->gc = hlc_larger(held->gc, right->gc); }
     held->merged = self->now;
+    held->receipts =
+        (struct command_receipts){held->receipts.are_used || right->receipts.are_used,
+                                  hlc_larger(held->receipts.watermark, right->receipts.watermark),
+                                  hlc_larger(held->receipts.awaited, right->receipts.awaited),
+                                  mvcc_sooner(held->receipts.due, right->receipts.due)};
     held->gaps = apply__gaps_at(self->apply, further_aged(self), self->now);
     apply__pins_absorb(held, right);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);
@@ -209,7 +201,8 @@ static void join_held(const struct pair *self) {
 static struct apply_horizon lower_horizon(struct apply_horizon a, struct apply_horizon b) {
     if (MUTANT(ABSORB_KEEPS_HORIZON)) { return a; }
     return (struct apply_horizon){hlc_smaller(a.gc, b.gc), hlc_smaller(a.timestamp, b.timestamp),
-                                  true, hlc_smaller(a.aging, b.aging)};
+                                  true, hlc_smaller(a.aging, b.aging),
+                                  hlc_smaller(a.watermark, b.watermark)};
 }
 
 // Until the next flush, a crash brings both shards back. A sweep finds the expiry times again.
@@ -244,7 +237,8 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
                         struct shard_id right) {
     struct apply *self = ctx;
     struct apply_shard *left = apply__shard(self, id);
-    struct pair pair = {self, left, apply__shard(self, right), .now = entry->timestamp};
+    struct pair pair = {self, left, apply__shard(self, right), .now = entry->timestamp,
+                        .left_space = left->space};
     ASSERT(!left->hollow && !left->held.ceded && entry->shard_epoch == left->epoch);
     ASSERT(!pair.right->hollow && pair.right->held.ceded);
     ASSERT(hlc_before(pair.right->timestamp, entry->timestamp));

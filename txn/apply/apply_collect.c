@@ -181,6 +181,10 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
     skip_cache_tick(self->budget.skips);
     self->ticks++;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        apply__receipts_expire(self, self->ranged[i]);
+    }
+    apply__write_batch(self);
     static const uint8_t end[] = {APPLY_LOCAL_TXN + 1};
     static const uint8_t first[] = {APPLY_LOCAL_OUTCOME};
     const bool resumed = self->collect_after.size > 0;

@@ -522,7 +522,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
                      .reason = (uint8_t)reason_of(verdict.status),
                      .value = entry->timestamp.v,
                  });
-    apply__outcome_put(self, shard->id, reader.txn, &outcome);
+    apply__outcome_put(self, shard, reader.txn, &outcome, request.commit);
     apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
     if (verdict.cause != 0) { outcome.failed_condition = verdict.cause; }
     give_outcome(self, &outcome, verdict.key, out);

@@ -19,7 +19,8 @@ struct apply_decided {
     struct apply_decided_item *items;
     uint32_t count;
     uint32_t capacity;
-    bool open;  // an entry is under way
+    struct buf receipts;  // of the items
+    bool open;            // an entry is under way
 };
 
 void apply_decided_deinit(struct apply_decided *self);
@@ -31,6 +32,9 @@ void apply_decided_put_record(struct apply_decided *self, struct txn_id txn,
                               const struct apply_record *record);
 void apply_decided_put_outcome(struct apply_decided *self, struct txn_id txn,
                                const struct command_outcome *outcome);
+void apply_decided_put_receipts(struct apply_decided *self, struct txn_id txn, struct slice set);
+// Returns an empty slice if the entry has put none.
+struct slice apply_decided_receipts(const struct apply_decided *self, struct txn_id txn);
 bool apply_decided_record(const struct apply_decided *self, struct txn_id txn,
                           struct apply_record *out);
 bool apply_decided_outcome(const struct apply_decided *self, struct txn_id txn,

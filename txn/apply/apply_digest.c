@@ -63,7 +63,8 @@ static uint64_t fence_digest(const struct command_fence *fence) {
 static uint64_t held_digest(const struct command_held *held) {
     uint64_t digest = held->gc.v + held->journal.after.v + held->journal.imported.v +
                       held->journal.moved.v + held->merged.v + held->ceded + held->gaps.older_us +
-                      held->gaps.newer_us + held->gaps.due.v;
+                      held->gaps.newer_us + held->gaps.due.v + held->receipts.are_used +
+                      held->receipts.watermark.v + held->receipts.awaited.v + held->receipts.due.v;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);
@@ -105,6 +106,7 @@ void apply__digest_stale(struct state_digest *state) {
 static bool counts(struct state_digest *state, struct slice key, struct slice value) {
     if (state->span == APPLY_SPAN_EFFECTS || state->span == APPLY_SPAN_JOURNAL) { return true; }
     if (state->span == APPLY_SPAN_VERSIONS) { return mvcc_sieve_counts(&state->sieve, key, value); }
+    if (state->span == APPLY_SPAN_RECEIPTS) { return value.size > 0; }
     return !apply__is_forgotten(&state->age, key.data[0], value);
 }
 
@@ -114,7 +116,10 @@ static void add(struct state_digest *state, struct slice key, struct slice value
     state->digest = hash64_u64(hash64(key, state->digest + state->span) + key.size);
     state->digest = hash64(value, state->digest);
     // The total cannot be derived from these: it must equal that of earlier releases.
-    uint64_t *span = &state->span_digests.of[state->span];
+    const uint32_t named = state->span == APPLY_SPAN_RECEIPTS   ? STATE_SPAN_OUTCOMES
+                           : state->span == APPLY_SPAN_PREPARED ? STATE_SPAN_TRANSACTIONS
+                                                                : state->span;
+    uint64_t *span = &state->span_digests.of[named];
     *span = hash64(value, hash64(key, *span));
 }
 

@@ -77,6 +77,8 @@ static void sort_rows(struct rows *rows) {
     uint32_t kept = 1;
     for (uint32_t i = 1; i < rows->count; i++) {
         if (slice_equal(bytes_slice(rows->items[i].low), bytes_slice(rows->items[kept - 1].low))) {
+            struct hlc_ts *watermark = &rows->items[kept - 1].age.watermark;
+            *watermark = hlc_smaller(*watermark, rows->items[i].age.watermark);
             row_deinit(&rows->items[i]);
         } else {
             memmove(&rows->items[kept++], &rows->items[i], sizeof(*rows->items));
@@ -169,7 +171,8 @@ static void add_space(struct rows *rows, uint8_t kind, uint64_t name, struct app
     uint8_t high[APPLY_SHARD_KEY_SIZE];
     struct row *row = add_row(rows, apply__shard_key(kind, (struct shard_id){name}, low),
                               apply__shard_key(kind, (struct shard_id){name + 1}, high));
-    row->age = (struct apply__age){age.kept_us, age.now, bytes_ref(age.start), bytes_ref(age.end)};
+    row->age = (struct apply__age){age.kept_us, age.now, bytes_ref(age.start), bytes_ref(age.end),
+                                   age.watermark};
 }
 
 // A dead record may hide an older one in a closed space, so it stays while a crash could bring
@@ -183,6 +186,13 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     if (MUTANT(FILTER_UNFLUSHED) && horizon.gc.v != 0) { horizon.gc = shard->held.gc; }
     if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.aging = horizon.timestamp = shard->timestamp; }
     struct apply__age age = apply__age_of(self, shard, horizon.aging);
+    age.watermark = horizon.watermark;
+    for (uint32_t i = 0; i < shard->receipts.count; i++) {
+        add_space(&table->local, APPLY_LOCAL_RECEIPTS, shard->receipts.inherited[i].name, age);
+    }
+    if (shard->held.receipts.are_used && horizon.timestamp.v != 0) {
+        add_space(&table->local, APPLY_LOCAL_RECEIPTS, shard->space, age);
+    }
     // An outcome that won a merge may expire before the one that lost, which must stay hidden.
     if (shard->lineage != NULL && !MUTANT(FILTER_IGNORES_MERGE) &&
         !apply__is_old(self->kept_us, shard->held.merged, age.now)) {
@@ -217,9 +227,9 @@ void apply_flush_begin(struct apply *self) {
     self->is_flushing = true;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
-            it->garbage.flushing =
-                (struct apply_horizon){it->held.gc, it->timestamp, it->closed_count > 0,
-                                       apply__aging(self, it, it->timestamp)};
+            it->garbage.flushing = (struct apply_horizon){
+                it->held.gc, it->timestamp, it->closed_count > 0,
+                apply__aging(self, it, it->timestamp), it->held.receipts.watermark};
         }
     }
 }
@@ -250,7 +260,8 @@ void apply__filters_revoke(struct apply *self, struct apply_shard *shard) {
     if (self->filters == NULL) { return; }
     struct apply__spans spans;
     apply__spans(shard, &spans);
-    for (uint32_t i = 0; i < spans.count && i != APPLY_SPAN_EFFECTS; i++) {
+    for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
+        if (i != APPLY_SPAN_RECEIPTS && (i >= spans.count || i >= APPLY_SPAN_EFFECTS)) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         struct rows *rows =
             span->family == ENGINE_VERSION ? &self->filters->versions : &self->filters->local;

@@ -18,6 +18,7 @@ struct apply_horizon {
     struct hlc_ts timestamp;
     bool has_closed;      // it lists closed spaces
     struct hlc_ts aging;  // see apply__aging
+    struct hlc_ts watermark;
 };
 
 // What this store knows of a shard's garbage. It is not replicated.
@@ -34,6 +35,7 @@ struct apply_garbage {
     // and the last expiry. Zero = there are none.
     struct hlc_ts expiry_due;
     struct hlc_ts expiry_last;
+    struct hlc_ts requested;  // a watermark, most recently
     struct command_census census;
     bool is_urgent;           // see apply_sweep_urge
     bool versions_compacted;  // their latest sweep was urgent

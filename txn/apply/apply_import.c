@@ -3,7 +3,6 @@
 // id that has an outcome keeps it.
 #include "dataplane/base/assert.h"
 #include "txn/apply/apply_backup.h"
-#include "txn/apply/apply_garbage.h"
 
 #include <string.h>
 
@@ -17,13 +16,12 @@ static void import_effect(struct apply *self, const struct apply_shard *shard,
     apply__set_effect(self, shard, &effect, SLICE_EMPTY, value);
 }
 
-static void import_outcome(struct apply *self, const struct apply_shard *shard,
+// A backup has the ranges of its shards, not the keys of each request.
+static void import_outcome(struct apply *self, struct apply_shard *shard,
                            const struct command_fact *fact, struct hlc_ts now) {
-    struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, fact->txn, 0};
-    const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
+    struct command_outcome known;
     if (apply__is_old(self->kept_us, fact->created, now) ||
-        (apply__space_get(self, shard, &lookup, &self->scratch) == STATUS_OK &&
-         !apply__is_forgotten(&age, APPLY_LOCAL_OUTCOME, buf_slice(&self->scratch)))) {
+        apply__outcome_find(self, shard->id, fact->txn, now, &known) == STATUS_OK) {
         return;
     }
     const struct command_outcome outcome = {.status = STATUS_OK,
@@ -31,7 +29,7 @@ static void import_outcome(struct apply *self, const struct apply_shard *shard,
                                             .request_hash = fact->request_hash,
                                             .counters = fact->counters,
                                             .origin = fact->origin};
-    apply__outcome_put(self, shard->id, fact->txn, &outcome);
+    apply__outcome_put(self, shard, fact->txn, &outcome, SLICE_EMPTY);
     apply__journal_outcome(self, shard, fact->txn, &outcome, now);
 }
 

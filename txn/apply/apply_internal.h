@@ -16,6 +16,7 @@
 #include "txn/apply/apply_lineage.h"
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_reads.h"
+#include "txn/apply/apply_receipt.h"
 #include "txn/apply/apply_record.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_txn.h"
@@ -25,21 +26,24 @@
 enum {
     APPLY_LOCAL_APPLIED = 0x10,
     APPLY_LOCAL_OUTCOME = 0x11,
-    APPLY_LOCAL_HOLLOW = 0x12,   // there while a snapshot is being taken in
-    APPLY_LOCAL_BASE = 0x13,     // of the latest snapshot that was
-    APPLY_LOCAL_TXN = 0x14,      // what became of an attempt of a transaction over several shards
-    APPLY_LOCAL_SEAL = 0x15,     // there while a complete stage is moved into place
-    APPLY_LOCAL_STAGE = 0x16,    // a snapshot beside the state
-    APPLY_LOCAL_RANGE = 0x18,    // of a shard that has met a split
-    APPLY_LOCAL_HELD = 0x19,     // frontier and pins
-    APPLY_LOCAL_JOURNAL = 0x1C,  // changes of effects and outcomes, for backups
-    APPLY_LOCAL_PROOFS = 0x1D,   // state_machine.proofs
-    APPLY_LOCAL_FORMAT = 1,      // first byte of each value
+    APPLY_LOCAL_HOLLOW = 0x12,    // there while a snapshot is being taken in
+    APPLY_LOCAL_BASE = 0x13,      // of the latest snapshot that was
+    APPLY_LOCAL_TXN = 0x14,       // what became of an attempt of a transaction over several shards
+    APPLY_LOCAL_SEAL = 0x15,      // there while a complete stage is moved into place
+    APPLY_LOCAL_STAGE = 0x16,     // a snapshot beside the state
+    APPLY_LOCAL_RANGE = 0x18,     // of a shard that has met a split
+    APPLY_LOCAL_HELD = 0x19,      // frontier and pins
+    APPLY_LOCAL_JOURNAL = 0x1C,   // changes of effects and outcomes, for backups
+    APPLY_LOCAL_PROOFS = 0x1D,    // state_machine.proofs
+    APPLY_LOCAL_RECEIPTS = 0x1E,  // these two replace OUTCOME and TXN from cluster version 13
+    APPLY_LOCAL_PREPARED = 0x1F,
+    APPLY_LOCAL_INHERITED = 0x20,  // the closed spaces that hold a shard's receipts
+    APPLY_LOCAL_FORMAT = 1,        // first byte of each value
     APPLY_SHARD_KEY_SIZE = 1 + sizeof(uint64_t),
     APPLY_OUTCOME_KEY_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(struct txn_id),
     APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
-enum { LOCAL_VALUE_SIZE_MAX = 256 + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX };
+enum { LOCAL_VALUE_SIZE_MAX = 512 + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX };
 
 struct apply {
     struct engine *engine;
@@ -55,6 +59,7 @@ struct apply {
     uint64_t lives;           // of shards, given out so far
     struct apply_decided decided;
     struct apply_merged merged;
+    struct apply_receipt_cache receipts;
     struct apply_shard *shards;      // uthash by id
     struct apply_shard *last_shard;  // found last: entries of a shard come in runs
     struct apply_shard **ranged;     // those with a record of their range
@@ -70,6 +75,8 @@ struct apply {
     struct apply_observer observer;
     bool splitting;              // the observer has been told of the range change in progress
     struct shard_id applying;    // of the present entry
+    struct hlc_ts now;           // its timestamp
+    uint8_t entry_version;       // its cluster version
     struct slice writer;         // of the commit in apply__mutate; empty = it has no stamp
     struct hlc_ts effects_at;    // the timestamp at which it changes effects
     struct trace *trace;         // may be NULL
@@ -98,6 +105,14 @@ struct apply_space {
     bool needed;  // the pass of apply_collect under way has found something that counts
 };
 
+// What an ingest has seen of transactions, which saves reading them again.
+struct apply_ingested {
+    struct buf prepared_keys;
+    struct txn_id largest;
+    bool has_receipts;
+    bool has_legacy;
+};
+
 // What is known of one shard. Loaded from the store at first contact, kept from then on.
 struct apply_shard {
     struct shard_id id;
@@ -105,6 +120,9 @@ struct apply_shard {
     bool ranged;     // the store has a record of its range, which nothing told overrides
     bool removed;    // and has not been told its range since
     uint64_t space;  // name of the open space, which its outcomes and records are written to
+    struct apply_receipt_spaces receipts;
+    // Outcomes and records of cluster version 12 and below:
+    bool has_legacy;             // its open space may have some
     struct apply_space *closed;  // the newest first
     uint32_t closed_count;
     struct bytes *lineage;  // how the closed spaces combine after a merge; NULL = the newest wins
@@ -138,7 +156,7 @@ struct apply_shard {
     struct outbox_index *effects;  // NULL until a page of them is asked for
     struct apply_walks *walks;     // results for the next entry; may be NULL
     struct apply_middle *middle;   // see apply_middle_poll; may be NULL
-    struct buf prepared_keys;      // of the records that the ingest has seen prepared
+    struct apply_ingested ingested;
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
@@ -178,6 +196,8 @@ enum {
     APPLY_SPAN_VERSIONS = STATE_SPAN_ROWS,
     APPLY_SPAN_EFFECTS = STATE_SPAN_OUTBOX,
     APPLY_SPAN_JOURNAL = STATE_SPAN_JOURNAL,
+    APPLY_SPAN_RECEIPTS,
+    APPLY_SPAN_PREPARED,
     APPLY_SPAN_COUNT
 };
 
@@ -185,10 +205,7 @@ enum {
 struct apply__spans {
     struct snapshot_span items[APPLY_SPAN_COUNT];
     uint32_t count;
-    uint8_t outcomes_low[APPLY_SHARD_KEY_SIZE];
-    uint8_t outcomes_high[APPLY_OUTCOME_KEY_SIZE + 1];
-    uint8_t txns_low[APPLY_SHARD_KEY_SIZE];
-    uint8_t txns_high[APPLY_OUTCOME_KEY_SIZE + 1];
+    uint8_t id_bounds[APPLY_SPAN_COUNT][APPLY_OUTCOME_KEY_SIZE + 1];  // of those in a space
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
     uint8_t journal_low[APPLY_JOURNAL_BOUND_SIZE];
@@ -234,7 +251,12 @@ void apply__middle_drop(struct apply_shard *shard);
 uint64_t apply__space_name(struct shard_id shard, uint64_t epoch);
 struct slice apply__space_key(uint8_t kind, uint64_t name, struct txn_id txn,
                               uint8_t out[APPLY_OUTCOME_KEY_SIZE]);
-// Where a shard looks for an outcome or a record. Place 0 is its open space, i the closed one i -
+// Reads one id of one space. STATUS_NOT_FOUND; a store that fails ends the process.
+NODISCARD enum status apply__space_read(struct apply *self, uint8_t kind, uint64_t name,
+                                        struct txn_id txn, struct buf *out);
+// Finds out what the shard's open space holds.
+void apply__space_load(struct apply *self, struct apply_shard *shard);
+// Where a shard looks for a legacy outcome or record. Place 0 is its open space, i the closed one i -
 // 1.
 struct apply__lookup {
     uint8_t kind;
@@ -251,12 +273,14 @@ const struct apply_space *apply__space_find(const struct apply_shard *shard, uin
 void apply__space_close(struct apply *self, struct apply_shard *shard);
 // Removes what a space holds, in the batch.
 void apply__space_clear(struct apply *self, uint64_t name);
-// The same for the names in [first, end).
+// The same for the names in [first, end), or for one kind of their records.
+void apply__kind_clear(struct apply *self, uint8_t kind, uint64_t first, uint64_t end);
 void apply__spaces_clear(struct apply *self, uint64_t first, uint64_t end);
 // Empties the list of closed spaces, and clears those that no other shard lists.
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard);
 // Returns a cursor that shows the newest record of each id as if it lay in the open space; NULL
-// when the shard lists no closed space. It moves forward only.
+// when the shard lists no closed space. It moves forward only. For receipts it shows those that
+// count, and an empty value for an id that has none.
 struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply_shard *shard,
                                           uint8_t kind);
 // The same, but it also stops at ids that a lineage gives no value, and shows an empty one.
@@ -299,8 +323,11 @@ void apply__digest_stale(struct state_digest *state);
 NODISCARD enum status apply__outcome_find(struct apply *self, struct shard_id shard,
                                           struct txn_id txn, struct hlc_ts now,
                                           struct command_outcome *out);
-void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id txn,
-                        const struct command_outcome *outcome);
+// Stores the outcome of a request with the keys of `commit`, which is empty if they are unknown.
+void apply__outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                        const struct command_outcome *outcome, struct slice commit);
+void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                               const struct command_outcome *outcome);
 
 // Evaluates one command entry; effects go to the batch.
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,

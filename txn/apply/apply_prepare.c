@@ -171,7 +171,7 @@ static enum status prepare_anew(struct apply *self, struct apply_shard *shard,
     if (verdict != STATUS_OK) {
         record.state = COMMAND_TXN_ABORTED;
         record.ended = entry->timestamp;
-        apply__record_put(self, shard, prepare->txn, &record);
+        apply__record_put(self, shard, prepare->txn, &record, prepare->part);
         return STATUS_OK;
     }
     if (MUTANT(SEND_PREPARED)) { emit_early(self, shard, prepare->part, entry->timestamp); }
@@ -180,14 +180,15 @@ static enum status prepare_anew(struct apply *self, struct apply_shard *shard,
     record.until = out->until;
     record.counters = out->counters;
     record.prepare = entry->payload;
-    apply__record_put(self, shard, prepare->txn, &record);
+    apply__record_put(self, shard, prepare->txn, &record, prepare->part);
     const struct lock_holder holder = {.txn = prepare->txn,
                                        .attempt = prepare->attempt,
                                        .begin = prepare->begin,
                                        .prepared = entry->timestamp,
                                        .until = out->until,
                                        .counters = out->counters,
-                                       .prepare = entry->payload};
+                                       .prepare = entry->payload,
+                                       .is_legacy = !shard->held.receipts.are_used};
     lock_table_add(shard->locks, &holder);
     return STATUS_OK;
 }

@@ -114,7 +114,10 @@ void apply__range_load(struct apply *self, struct apply_shard *shard) {
         FATAL("shard %llu: cannot read its range: %s", (unsigned long long)shard->id.v,
               status_text(st));
     }
-    if (st == STATUS_OK) { note_ranged(self, shard); }
+    if (st == STATUS_OK) {
+        note_ranged(self, shard);
+        apply__receipts_load(self, shard);
+    }
     buf_deinit(&value);
 }
 
@@ -221,6 +224,7 @@ void apply_hold_nothing(struct apply *self, struct shard_id id, struct slice sta
     ASSERT(!shard->ranged && start.size > 0);
     apply__forget_state(self, shard);
     apply__space_release(self, shard->space);
+    apply__receipts_release(self, shard->space);
     apply__range_set(self, shard, &(struct shard_range){0, start, start});
     apply__become_hollow(self, shard);
 }
@@ -264,6 +268,7 @@ void apply__rerange(struct apply *self, struct apply_shard *shard,
         apply__erase(self, held.end, range->end);
     }
     apply__space_clear(self, shard->space);
+    apply__receipts_release(self, shard->space);
     apply__range_set(self, shard, range);
     ASSERT_SLOW(overlaps_no_other(self, shard));
 }
@@ -347,6 +352,7 @@ void apply__inherit(struct apply *self, const struct apply_shard *from, struct a
             to->closed[i].needed = true;
         }
     }
+    apply__receipts_inherit(self, from, to);
     to->timestamp = from->timestamp;
     apply__range_set(self, to, range);
     apply__held_split(self, from, to);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Records of transactions over several shards: one per id and shard, of the latest attempt.
+// Records of transactions over several shards: one per id and shard, of the latest attempt. From
+// cluster version 13 only a prepared attempt has one, and a receipt replaces it (apply_receipt.h).
 //
 //   u8 format | u8 state | u64 number, u32 tag | u64 begin | u64 p | u64 c | u64 ended
 //   | u8 flags | [u64 until] | [counters] | [slice rivals: (u64 number, u32 tag | u64 c)*]
@@ -86,12 +87,14 @@ bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, 
 
 struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
                                 struct hlc_ts now) {
-    return (struct apply__age){self->kept_us, now, shard->range_start, shard->range_end};
+    return (struct apply__age){self->kept_us, now, shard->range_start, shard->range_end,
+                               shard->held.receipts.watermark};
 }
 
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value) {
     struct command_outcome outcome;
     struct apply_record record;
+    if (kind == APPLY_LOCAL_RECEIPTS) { return apply__receipts_are_expired(value, age); }
     if (kind == APPLY_LOCAL_OUTCOME) {
         return apply__outcome_decode(value, &outcome) == STATUS_OK &&
                apply__is_old(age->kept_us, outcome.timestamp, age->now);
@@ -153,24 +156,9 @@ void apply__rival_encode(struct codec_writer *w, const struct apply_record *reco
     codec_put_u64(w, record->commit.v);
 }
 
-struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_shard *shard,
-                                      struct txn_id txn, struct txn_attempt attempt) {
-    struct apply_record record = {0};
-    struct buf value;
-    struct codec_reader r;
-    (void)record_read(self, shard, txn, &value, &record);
-    codec_reader_init(&r, record.rivals);
-    while (!txn_attempt_equal(record.attempt, attempt) && codec_remaining(&r) > 0) {
-        record.attempt.number = codec_get_u64(&r);
-        record.attempt.tag = codec_get_u32(&r);
-        record.commit.v = codec_get_u64(&r);
-    }
-    buf_deinit(&value);
-    return txn_attempt_equal(record.attempt, attempt) ? record.commit : HLC_ZERO;
-}
-
-enum status apply__record_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+static enum status legacy_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                                struct hlc_ts now, struct apply_record *out) {
+    if (!shard->has_legacy && shard->closed_count == 0) { return STATUS_NOT_FOUND; }
     struct apply_record record = {0};
     enum status st = STATUS_OK;
     if (!apply_decided_record(&self->decided, txn, &record)) {
@@ -183,6 +171,50 @@ enum status apply__record_find(struct apply *self, struct apply_shard *shard, st
     }
     if (st == STATUS_OK) { *out = record; }
     return st;
+}
+
+enum status apply__record_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                               struct hlc_ts now, struct apply_record *out) {
+    const bool found = legacy_find(self, shard, txn, now, out) == STATUS_OK;
+    const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
+    return apply__receipts_record(apply__receipts_of(self, shard, txn, now), &age, found, out)
+               ? STATUS_OK
+               : STATUS_NOT_FOUND;
+}
+
+static struct hlc_ts rival_commit_of(struct apply *self, const struct apply_shard *shard,
+                                     struct txn_id txn, struct txn_attempt attempt) {
+    struct apply_record record = {0};
+    struct hlc_ts commit = HLC_ZERO;
+    struct buf value;
+    struct codec_reader r;
+    (void)record_read(self, shard, txn, &value, &record);
+    for (codec_reader_init(&r, record.rivals); commit.v == 0 && codec_remaining(&r) > 0;) {
+        record.attempt.number = codec_get_u64(&r);
+        record.attempt.tag = codec_get_u32(&r);
+        record.commit.v = codec_get_u64(&r);
+        if (txn_attempt_equal(record.attempt, attempt)) { commit = record.commit; }
+    }
+    buf_deinit(&value);
+    return commit;
+}
+
+struct hlc_ts apply__record_commit_of(struct apply *self, struct apply_shard *shard,
+                                      struct txn_id txn, struct txn_attempt attempt,
+                                      struct hlc_ts now) {
+    struct codec_reader r;
+    codec_reader_init(&r, apply__receipts_of(self, shard, txn, now));
+    for (struct apply_receipt it; apply__receipt_next(&r, &it);) {
+        if (it.state == COMMAND_TXN_COMMITTED && txn_attempt_equal(it.attempt, attempt)) {
+            return it.outcome.timestamp;
+        }
+    }
+    struct apply_record record;
+    if (legacy_find(self, shard, txn, now, &record) == STATUS_OK &&
+        txn_attempt_equal(record.attempt, attempt)) {
+        return record.commit;
+    }
+    return shard->has_rivals ? rival_commit_of(self, shard, txn, attempt) : HLC_ZERO;
 }
 
 static void encode_head(struct codec_writer *w, const struct apply_record *record) {
@@ -230,28 +262,112 @@ static void put_with_rivals(struct apply *self, const struct apply_shard *shard,
     buf_deinit(&before);
 }
 
-static void put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                const struct apply_record *record, bool keeps_rivals) {
+static void put_as(struct apply *self, const struct apply_shard *shard, uint8_t kind,
+                   struct txn_id txn, const struct apply_record *record) {
     ASSERT((record->state == COMMAND_TXN_PREPARED) == (record->prepare.size > 0));
-    if (keeps_rivals) {
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    struct codec_writer w = codec_rewrite(&self->scratch);
+    encode_head(&w, record);
+    ASSERT(w.status == STATUS_OK);
+    engine_put_parts(self->batch, ENGINE_LOCAL, apply__space_key(kind, shard->space, txn, key),
+                     buf_slice(&self->scratch), tail_of(record));
+}
+
+static void legacy_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                       const struct apply_record *record, bool keeps_rivals) {
+    if (keeps_rivals && shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN)) {
         put_with_rivals(self, shard, txn, *record);
     } else {
-        uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-        struct codec_writer w = codec_rewrite(&self->scratch);
-        encode_head(&w, record);
-        ASSERT(w.status == STATUS_OK);
-        engine_put_parts(self->batch, ENGINE_LOCAL,
-                         apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
-                         buf_slice(&self->scratch), tail_of(record));
+        put_as(self, shard, APPLY_LOCAL_TXN, txn, record);
     }
+    shard->has_legacy = true;
     struct apply_record decided = *record;
     decided.anchor = SLICE_EMPTY;  // it lies in the lock, which goes
     apply_decided_put_record(&self->decided, txn, &decided);
 }
 
-void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                       const struct apply_record *record) {
-    put(self, shard, txn, record, shard->has_rivals && !MUTANT(RIVALS_OVERWRITTEN));
+static struct apply_receipt receipt_of(const struct apply_record *record) {
+    return (struct apply_receipt){.state = record->state,
+                                  .attempt = record->attempt,
+                                  .begin = record->begin,
+                                  .prepared = record->prepared,
+                                  .ended = record->ended};
+}
+
+void apply__record_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                       const struct apply_record *record, struct slice part) {
+    if (!apply__use_receipts(self, shard)) {
+        legacy_put(self, shard, txn, record, true);
+    } else if (record->state == COMMAND_TXN_PREPARED) {
+        put_as(self, shard, APPLY_LOCAL_PREPARED, txn, record);
+    } else {
+        apply__receipt_put(self, shard, txn, receipt_of(record), part);
+    }
+}
+
+static struct slice anchor_of(struct command_prepare_view prepare) {
+    struct slice anchor = SLICE_EMPTY;
+    for (uint32_t i = 0; i <= prepare.self; i++) {
+        const bool found = command_anchors_next(&prepare.participants, &anchor);
+        ASSERT(found);
+    }
+    return anchor;
+}
+
+static void remove_prepared(struct apply *self, uint8_t kind, uint64_t space, struct txn_id txn) {
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    engine_remove(self->batch, ENGINE_LOCAL, apply__space_key(kind, space, txn, key));
+}
+
+// A legacy record ends as one: removing it would reveal older ones, which only some replicas have.
+void apply__record_end(struct apply *self, struct apply_shard *shard,
+                       const struct lock_holder *holder, const struct command_outcome *outcome) {
+    const struct command_prepare_view prepare = command_prepare_of(holder->prepare);
+    struct apply_record record = {outcome != NULL ? COMMAND_TXN_COMMITTED : COMMAND_TXN_ABORTED,
+                                  holder->attempt, holder->begin, holder->prepared,
+                                  .ended = self->now};
+    if (!holder->is_legacy) {
+        struct apply_receipt receipt = receipt_of(&record);
+        receipt.has_outcome = outcome != NULL;
+        if (outcome != NULL) { receipt.outcome = *outcome; }
+        remove_prepared(self, APPLY_LOCAL_PREPARED, shard->space, holder->txn);
+        apply__receipt_put(self, shard, holder->txn, receipt, prepare.part);
+        return;
+    }
+    if (outcome != NULL) {
+        record.commit = outcome->timestamp;
+        if (shard->ranged) { record.anchor = anchor_of(prepare); }
+        if (apply__keeps_outcome(holder)) {
+            apply__legacy_outcome_put(self, shard, holder->txn, outcome);
+        }
+    }
+    legacy_put(self, shard, holder->txn, &record, true);
+}
+
+bool apply__keeps_outcome(const struct lock_holder *holder) {
+    if (!holder->is_legacy) { return true; }
+    const struct command_prepare_view prepare = command_prepare_of(holder->prepare);
+    return prepare.self == 0 || (prepare.known_everywhere && !MUTANT(KNOWN_AT_HOME_ALONE));
+}
+
+// The original is permanently hidden, but would keep the values of the transaction beyond a purge.
+void apply__record_move(struct apply *self, struct apply_shard *shard,
+                        const struct lock_holder *holder, uint64_t from) {
+    const uint8_t kind = holder->is_legacy ? APPLY_LOCAL_TXN : APPLY_LOCAL_PREPARED;
+    const struct apply_record record = {COMMAND_TXN_PREPARED,
+                                        holder->attempt,
+                                        holder->begin,
+                                        holder->prepared,
+                                        holder->until,
+                                        .prepare = holder->prepare,
+                                        .counters = holder->counters};
+    if (holder->is_legacy) {
+        (void)record_get(self, shard, holder->txn, &(struct apply_record){0});  // sets has_rivals
+        legacy_put(self, shard, holder->txn, &record, true);
+    } else {
+        put_as(self, shard, kind, holder->txn, &record);
+    }
+    remove_prepared(self, kind, from, holder->txn);
 }
 
 static bool are_rivals_resolved(struct apply *self, const struct apply_shard *shard,
@@ -264,15 +380,20 @@ static bool are_rivals_resolved(struct apply *self, const struct apply_shard *sh
     return !hlc_before(resolved, newest) || MUTANT(RIVAL_FORGOTTEN_EARLY);
 }
 
-void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                          struct apply_record record, struct hlc_ts resolved) {
+void apply__record_forget(struct apply *self, struct apply_shard *shard,
+                          const struct command_resolution *item) {
+    struct apply_record record;
+    if (legacy_find(self, shard, item->txn, self->now, &record) != STATUS_OK ||
+        !txn_attempt_equal(record.attempt, item->attempt)) {
+        return;
+    }
     const bool waits = record.state == COMMAND_TXN_COMMITTED && !record.forgotten;
     record.forgotten |= waits;
-    if (record.has_rivals && are_rivals_resolved(self, shard, txn, resolved)) {
+    if (record.has_rivals && are_rivals_resolved(self, shard, item->txn, item->commit)) {
         record.has_rivals = false;
-        put(self, shard, txn, &record, false);
+        legacy_put(self, shard, item->txn, &record, false);
     } else if (waits) {
-        apply__record_put(self, shard, txn, &record);
+        legacy_put(self, shard, item->txn, &record, true);
     }
 }
 
@@ -294,7 +415,8 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
                                  .prepared = record.prepared,
                                  .until = record.until,
                                  .counters = record.counters,
-                                 .prepare = record.prepare};
+                                 .prepare = record.prepare,
+                                 .is_legacy = key.data[0] == APPLY_LOCAL_TXN};
     memcpy(holder.txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(holder.txn.v));
     lock_table_add(shard->locks, &holder);
 }
@@ -303,8 +425,9 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
 static void load_listed_locks(struct apply *self, struct apply_shard *shard) {
     struct buf value;
     buf_init(&value, APPLY_RECORD_SIZE_MAX);
-    for (size_t at = 0; at < shard->prepared_keys.size; at += APPLY_OUTCOME_KEY_SIZE) {
-        const struct slice key = slice_make(shard->prepared_keys.data + at, APPLY_OUTCOME_KEY_SIZE);
+    const struct buf *keys = &shard->ingested.prepared_keys;
+    for (size_t at = 0; at < keys->size; at += APPLY_OUTCOME_KEY_SIZE) {
+        const struct slice key = slice_make(keys->data + at, APPLY_OUTCOME_KEY_SIZE);
         struct txn_id txn;
         memcpy(txn.v, key.data + APPLY_SHARD_KEY_SIZE, sizeof(txn.v));
         if (lock_table_find(shard->locks, txn) != NULL) { continue; }
@@ -316,26 +439,16 @@ static void load_listed_locks(struct apply *self, struct apply_shard *shard) {
     buf_deinit(&value);
 }
 
-// LIMIT: at startup this walks the finished records as well, of which there is one for each
-// transaction of the last 24 h.
-void apply__locks_load(struct apply *self, struct apply_shard *shard) {
-    ASSERT(lock_table_count(shard->locks) == 0);
-    if (shard->applied == 0) { return; }
-    if (shard->ingest != NULL) {
-        load_listed_locks(self, shard);
-        return;
-    }
+static void scan_locks(struct apply *self, struct apply_shard *shard, uint8_t kind) {
     uint8_t high[APPLY_SHARD_KEY_SIZE];
-    const struct slice end =
-        apply__shard_key(APPLY_LOCAL_TXN, (struct shard_id){shard->space + 1}, high);
+    const struct slice end = apply__shard_key(kind, (struct shard_id){shard->space + 1}, high);
     uint8_t low[APPLY_SHARD_KEY_SIZE];
-    const struct slice from =
-        apply__shard_key(APPLY_LOCAL_TXN, (struct shard_id){shard->space}, low);
+    const struct slice from = apply__shard_key(kind, (struct shard_id){shard->space}, low);
     struct engine_cursor *cursor = engine_cursor_create_below(self->engine, ENGINE_LOCAL, end);
     for (engine_cursor_seek(cursor, from); engine_cursor_valid(cursor);
          engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
-        if (key.size < from.size || memcmp(key.data, from.data, from.size) != 0) { break; }
+        if (!slice_has_prefix(key, from)) { break; }
         load_lock(shard, key, engine_cursor_value(cursor));
     }
     const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
@@ -344,6 +457,19 @@ void apply__locks_load(struct apply *self, struct apply_shard *shard) {
               status_text(st));
     }
     engine_cursor_destroy(cursor);
+}
+
+// LIMIT: until a day after the upgrade to cluster version 13, a start also walks finished records.
+void apply__locks_load(struct apply *self, struct apply_shard *shard) {
+    ASSERT(lock_table_count(shard->locks) == 0);
+    if (shard->applied == 0) { return; }
+    apply__space_load(self, shard);
+    if (shard->ingest != NULL) {
+        load_listed_locks(self, shard);
+        return;
+    }
+    if (shard->has_legacy) { scan_locks(self, shard, APPLY_LOCAL_TXN); }
+    if (shard->held.receipts.are_used) { scan_locks(self, shard, APPLY_LOCAL_PREPARED); }
 }
 
 void apply_txn_look(struct apply *self, struct shard_id id, struct txn_id txn,

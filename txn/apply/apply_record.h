@@ -38,12 +38,20 @@ NODISCARD enum status apply__record_decode(struct slice value, struct apply_reco
 NODISCARD enum status apply__record_find(struct apply *self, struct apply_shard *shard,
                                          struct txn_id txn, struct hlc_ts now,
                                          struct apply_record *out);
-void apply__record_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                       const struct apply_record *record);
-// Applies FORGET to a record from apply__record_find. It loses its duplicate commits if none is
-// above `resolved`.
-void apply__record_forget(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
-                          struct apply_record record, struct hlc_ts resolved);
+// Stores a new attempt, PREPARED or ABORTED. `part` is empty if its keys are unknown.
+void apply__record_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                       const struct apply_record *record, struct slice part);
+// Stores how a prepared attempt has ended: with the outcome of its commit, or aborted for NULL.
+void apply__record_end(struct apply *self, struct apply_shard *shard,
+                       const struct lock_holder *holder, const struct command_outcome *outcome);
+// Returns whether the shard will store the outcome if the attempt commits.
+bool apply__keeps_outcome(const struct lock_holder *holder);
+// Moves the record of a prepared attempt from that space to the shard's open one.
+void apply__record_move(struct apply *self, struct apply_shard *shard,
+                        const struct lock_holder *holder, uint64_t from);
+// Applies FORGET to a legacy record. It loses its duplicate commits if none is above item->commit.
+void apply__record_forget(struct apply *self, struct apply_shard *shard,
+                          const struct command_resolution *item);
 // Marks a record as forgotten whose anchor lies in another shard by now: FORGET goes there.
 void apply__record_place(const struct apply_shard *shard, struct apply_record *record);
 // True when no later entry of the shard can count it.
@@ -54,6 +62,7 @@ struct apply__age {
     struct hlc_ts now;
     struct bytes *start;  // the shard's range; NULL = unknown
     struct bytes *end;
+    struct hlc_ts watermark;
 };
 // Borrows the range.
 struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
@@ -64,9 +73,10 @@ bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slic
 // out->commit to its newest commit, which may be a duplicate.
 bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
                            struct apply_unforgotten *out);
-// Returns the timestamp at which the stored record shows the attempt committed, or zero.
-struct hlc_ts apply__record_commit_of(struct apply *self, const struct apply_shard *shard,
-                                      struct txn_id txn, struct txn_attempt attempt);
+// Returns the timestamp at which the shard knows the attempt to have committed, or zero.
+struct hlc_ts apply__record_commit_of(struct apply *self, struct apply_shard *shard,
+                                      struct txn_id txn, struct txn_attempt attempt,
+                                      struct hlc_ts now);
 void apply__record_encode(struct codec_writer *w, const struct apply_record *record);
 // Appends the record's attempt to a list of duplicate commits of its id.
 void apply__rival_encode(struct codec_writer *w, const struct apply_record *record);

@@ -53,7 +53,11 @@ static enum status take_outcome(struct paging *self, struct slice key, struct sl
     const struct command_export *request = self->request;
     struct command_outcome outcome;
     if (value.size == 0) { return STATUS_OK; }
-    if (key.size != APPLY_OUTCOME_KEY_SIZE || apply__outcome_decode(value, &outcome) != STATUS_OK) {
+    if (key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
+    if (key.data[0] == APPLY_LOCAL_RECEIPTS) {
+        const struct apply__age age = {.kept_us = self->apply->kept_us};
+        if (!apply__receipts_outcome(value, &age, false, &outcome)) { return STATUS_OK; }
+    } else if (apply__outcome_decode(value, &outcome) != STATUS_OK) {
         return STATUS_CORRUPT;
     }
     // An imported outcome came later than its timestamp says.
@@ -92,8 +96,10 @@ static struct snapshot_span rest_of(struct paging *self, uint8_t space[APPLY_OUT
         if (from.size == APPLY_OUTCOME_KEY_SIZE) {
             memcpy(txn.v, from.data + APPLY_SHARD_KEY_SIZE, sizeof(txn.v));
         }
-        span = self->spans.items[APPLY_SPAN_OUTCOMES];
-        span.start = apply__space_key(APPLY_LOCAL_OUTCOME, self->shard->space, txn, space);
+        const bool has_legacy = self->shard->has_legacy || self->shard->closed_count > 0;
+        const bool in_receipts = from.size > 0 ? from.data[0] == APPLY_LOCAL_RECEIPTS : !has_legacy;
+        span = self->spans.items[in_receipts ? APPLY_SPAN_RECEIPTS : APPLY_SPAN_OUTCOMES];
+        span.start = apply__space_key(span.start.data[0], self->shard->space, txn, space);
         return span;
     }
     if (self->pass == COMMAND_PASS_JOURNAL) {
@@ -130,7 +136,7 @@ static enum status fill(struct paging *self) {
     const struct snapshot_span span = rest_of(self, space);
     struct engine_cursor *cursor =
         self->pass == COMMAND_PASS_OUTCOMES
-            ? apply__space_cursor_with_gaps(self->apply, self->shard, APPLY_LOCAL_OUTCOME)
+            ? apply__space_cursor_with_gaps(self->apply, self->shard, span.start.data[0])
             : NULL;
     if (cursor == NULL) {
         cursor = engine_cursor_create_below(apply_loop_store(self->apply), span.family, span.end);
@@ -151,7 +157,12 @@ static enum status fill(struct paging *self) {
         if (!engine_cursor_valid(cursor) ||
             slice_compare(engine_cursor_key(cursor), span.end) >= 0) {
             st = engine_cursor_status(cursor);
-            leave_shard(self);
+            if (self->pass == COMMAND_PASS_OUTCOMES && span.start.data[0] == APPLY_LOCAL_OUTCOME &&
+                self->shard->held.receipts.are_used) {
+                continue_at(self, self->spans.items[APPLY_SPAN_RECEIPTS].start);
+            } else {
+                leave_shard(self);
+            }
             break;
         }
         const struct slice key = engine_cursor_key(cursor);

@@ -62,12 +62,7 @@ struct aborting {
 // No waiter or observer is notified: the shard's own replicas may yet commit the transaction.
 static bool record_abort(void *ctx, const struct lock_holder *holder) {
     const struct aborting *self = ctx;
-    const struct apply_record record = {.state = COMMAND_TXN_ABORTED,
-                                        .attempt = holder->attempt,
-                                        .begin = holder->begin,
-                                        .prepared = holder->prepared,
-                                        .ended = self->shard->timestamp};
-    apply__record_put(self->apply, self->shard, holder->txn, &record);
+    apply__record_end(self->apply, self->shard, holder, NULL);
     return true;
 }
 
@@ -81,6 +76,7 @@ void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct 
     // Later entries have later timestamps, and nothing commits below its prepare.
     const struct hlc_ts before_prepared = {lock_table_min_prepared(shard->locks).v - 1};
     const struct hlc_ts complete = hlc_smaller(shard->timestamp, before_prepared);
+    self->now = shard->timestamp;
     lock_table_each(shard->locks, record_abort, &(struct aborting){self, shard});
     apply__space_close(self, shard);
     create(self, shard, key, complete);

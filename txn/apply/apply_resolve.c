@@ -49,7 +49,7 @@ static void tell_outcome(struct resolving *self) {
 }
 
 static void keep_outcome(struct resolving *self, const struct command_outcome *outcome) {
-    apply__outcome_put(self->apply, self->shard->id, self->item->txn, outcome);
+    apply__outcome_put(self->apply, self->shard, self->item->txn, outcome, SLICE_EMPTY);
     self->answer.has_outcome = true;
     self->answer.outcome = *outcome;
 }
@@ -66,29 +66,9 @@ static void keep_refusal(struct resolving *self) {
     keep_outcome(self, &outcome);
 }
 
-static struct slice anchor_of(const struct lock_holder *holder) {
-    struct command_prepare_view prepare = command_prepare_of(holder->prepare);
-    struct slice anchor = SLICE_EMPTY;
-    for (uint32_t i = 0; i <= prepare.self; i++) {
-        const bool found = command_anchors_next(&prepare.participants, &anchor);
-        ASSERT(found);
-    }
-    return anchor;
-}
-
 // Ends what is prepared: the record says how, the locks go.
-static void end_prepared(struct resolving *self, enum command_txn_state state,
-                         struct hlc_ts commit) {
-    const struct lock_holder *holder = self->holder;
-    const bool anchored = state == COMMAND_TXN_COMMITTED && self->shard->ranged;
-    const struct apply_record record = {.state = state,
-                                        .anchor = anchored ? anchor_of(holder) : SLICE_EMPTY,
-                                        .attempt = holder->attempt,
-                                        .begin = holder->begin,
-                                        .prepared = holder->prepared,
-                                        .commit = commit,
-                                        .ended = self->now};
-    apply__record_put(self->apply, self->shard, self->item->txn, &record);
+static void end_prepared(struct resolving *self, const struct command_outcome *committed) {
+    apply__record_end(self->apply, self->shard, self->holder, committed);
     apply__resolved(self->apply, self->shard->id, self->item->txn);
     const bool held = lock_table_remove(self->shard->locks, self->item->txn);
     ASSERT(held);
@@ -104,16 +84,16 @@ static void commit_prepared(struct resolving *self) {
     const struct hlc_ts ts = MUTANT(COMMIT_TS_LOCAL) ? holder->prepared : commit;
     apply__mutate(self->apply, self->shard, prepare.part, ts,
                   MUTANT(PREPARED_TS_LOST) ? ts : holder->prepared);
-    const bool everywhere = prepare.known_everywhere && !MUTANT(KNOWN_AT_HOME_ALONE);
-    if (prepare.self == 0 || everywhere) {
-        const struct command_outcome outcome = {.status = STATUS_OK,
-                                                .timestamp = commit,
-                                                .request_hash = prepare.request_hash,
-                                                .counters = self->item->counters};
-        keep_outcome(self, &outcome);
+    const struct command_outcome outcome = {.status = STATUS_OK,
+                                            .timestamp = commit,
+                                            .request_hash = prepare.request_hash,
+                                            .counters = self->item->counters};
+    if (apply__keeps_outcome(holder)) {
+        self->answer.has_outcome = true;
+        self->answer.outcome = outcome;
         apply__journal_outcome(self->apply, self->shard, self->item->txn, &outcome, commit);
     }
-    if (!MUTANT(COMMIT_AGAIN)) { end_prepared(self, COMMAND_TXN_COMMITTED, commit); }
+    if (!MUTANT(COMMIT_AGAIN)) { end_prepared(self, &outcome); }
 }
 
 static void tell_committed(struct resolving *self) {
@@ -166,7 +146,7 @@ static void on_abort_of_prepared(struct resolving *self, bool probe) {
         self->answer.counters = self->holder->counters;
     } else {
         tell(self, COMMAND_TXN_ABORTED, COMMAND_REASON_SUPERSEDED);
-        end_prepared(self, COMMAND_TXN_ABORTED, HLC_ZERO);
+        end_prepared(self, NULL);
         keep_refusal(self);
     }
 }
@@ -202,17 +182,15 @@ static void on_abort(struct resolving *self, bool probe) {
                                             .attempt = self->item->attempt,
                                             .begin = self->item->begin,
                                             .ended = self->now};
-        apply__record_put(self->apply, self->shard, self->item->txn, &record);
+        apply__record_put(self->apply, self->shard, self->item->txn, &record, SLICE_EMPTY);
     }
     keep_refusal(self);
 }
 
 static void on_forget(struct resolving *self) {
     tell(self, COMMAND_TXN_NONE, COMMAND_REASON_NONE);
-    if (self->recorded && self->order == 0) {
-        apply__record_forget(self->apply, self->shard, self->item->txn, self->record,
-                             self->item->commit);
-    }
+    if (self->recorded) { apply__record_forget(self->apply, self->shard, self->item); }
+    apply__raise_watermark(self->apply, self->shard, self->item->commit);
 }
 
 static void on_settle(struct resolving *self) {
@@ -252,15 +230,15 @@ static void look(struct resolving *self) {
     if (self->recorded) { self->order = txn_attempt_compare(self->record.attempt, item->attempt); }
 }
 
-// Answers for a committed attempt whose record a merge has replaced.
+// Answers for a committed attempt that a merge has brought together with another one of its id.
 static bool tell_rival(struct resolving *self) {
     const struct command_resolution *item = self->item;
-    if (!self->shard->has_rivals || self->order == 0 || item->decision == COMMAND_DECIDE_FORGET ||
+    if (self->order == 0 || item->decision == COMMAND_DECIDE_FORGET ||
         item->decision == COMMAND_DECIDE_SETTLE) {
         return false;
     }
     self->answer.timestamp =
-        apply__record_commit_of(self->apply, self->shard, item->txn, item->attempt);
+        apply__record_commit_of(self->apply, self->shard, item->txn, item->attempt, self->now);
     if (self->answer.timestamp.v == 0) { return false; }
     tell(self, COMMAND_TXN_COMMITTED, COMMAND_REASON_NONE);
     return true;
@@ -353,6 +331,7 @@ bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
 void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
                             const struct command_resolution *items, uint32_t count,
                             struct hlc_ts now) {
+    self->now = now;
     apply_decided_open(&self->decided);
     for (uint32_t i = 0; i < count; i++) {
         resolve_one(

@@ -45,7 +45,8 @@ void apply__held_store(struct apply *self, const struct apply_shard *shard,
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
     if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
         shard->held.ceded || shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
-        shard->held.backup_count > 0 || command_fence_is_used(&shard->held.fence)) {
+        shard->held.backup_count > 0 || shard->held.receipts.are_used ||
+        command_fence_is_used(&shard->held.fence)) {
         apply__held_store(self, shard, HLC_ZERO);
     }
 }
@@ -82,6 +83,7 @@ void apply__held_split(struct apply *self, const struct apply_shard *left,
     right->held.gc = left->held.gc;
     right->held.merged = left->held.merged;
     right->held.gaps = left->held.gaps;
+    right->held.receipts = left->held.receipts;
     right->held.journal = left->held.journal;
     right->held.journal.moved = left->held.merged;
     if (left->held.pin_count > 0 && !MUTANT(PINS_NOT_SPLIT)) {
@@ -328,6 +330,7 @@ void apply_space(struct apply *self, struct shard_id id, struct command_space *o
                                   .outcomes_size = apply__space_size(self, shard->space),
                                   .census = shard->garbage.census};
     out->effects_size += span_size(self, &spans, APPLY_SPAN_JOURNAL);
+    out->outcomes_size += span_size(self, &spans, APPLY_SPAN_RECEIPTS);
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         out->outcomes_size += apply__space_size(self, shard->closed[i].name);
     }

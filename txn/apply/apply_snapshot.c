@@ -41,6 +41,12 @@ enum {
     LEVEL0_FILES_MAX = 12,  // RocksDB slows writers down at 20
 };
 
+// Of the spans that lie in the shard's open space.
+static const uint8_t kinds[APPLY_SPAN_COUNT] = {[APPLY_SPAN_OUTCOMES] = APPLY_LOCAL_OUTCOME,
+                                                [APPLY_SPAN_TXNS] = APPLY_LOCAL_TXN,
+                                                [APPLY_SPAN_RECEIPTS] = APPLY_LOCAL_RECEIPTS,
+                                                [APPLY_SPAN_PREPARED] = APPLY_LOCAL_PREPARED};
+
 // Sorts before all versions of the key.
 static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
     return mvcc_key_encode(key, HLC_MAX, out) - ENGINE_VERSION_SUFFIX_SIZE;
@@ -49,20 +55,13 @@ static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
 // Without a range, only the spans that do not depend on one.
 static void spans_of(struct shard_id id, struct shard_id space, const struct shard_range *range,
                      struct apply__spans *out) {
-    memset(out->outcomes_high, 0xFF, sizeof(out->outcomes_high));
-    (void)apply__shard_key(APPLY_LOCAL_OUTCOME, space, out->outcomes_high);
-    out->items[APPLY_SPAN_OUTCOMES] = (struct snapshot_span){
-        .family = ENGINE_LOCAL,
-        .start = apply__shard_key(APPLY_LOCAL_OUTCOME, space, out->outcomes_low),
-        .end = slice_make(out->outcomes_high, sizeof(out->outcomes_high)),
-    };
-    memset(out->txns_high, 0xFF, sizeof(out->txns_high));
-    (void)apply__shard_key(APPLY_LOCAL_TXN, space, out->txns_high);
-    out->items[APPLY_SPAN_TXNS] = (struct snapshot_span){
-        .family = ENGINE_LOCAL,
-        .start = apply__shard_key(APPLY_LOCAL_TXN, space, out->txns_low),
-        .end = slice_make(out->txns_high, sizeof(out->txns_high)),
-    };
+    for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
+        if (kinds[i] == 0) { continue; }
+        memset(out->id_bounds[i], 0xFF, sizeof(out->id_bounds[i]));
+        out->items[i] = (struct snapshot_span){
+            ENGINE_LOCAL, apply__shard_key(kinds[i], space, out->id_bounds[i]),
+            slice_make(out->id_bounds[i], sizeof(out->id_bounds[i]))};
+    }
     out->items[APPLY_SPAN_JOURNAL] = (struct snapshot_span){
         .family = ENGINE_LOCAL,
         .start = apply__journal_bound(id, HLC_ZERO, out->journal_low),
@@ -122,23 +121,23 @@ void apply_erase(struct apply *self, struct slice start, struct slice end) {
 }
 
 bool apply_has_state(struct apply *self, struct shard_id id) {
-    static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW};
+    static const uint8_t marks[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     bool has = false;
-    for (size_t i = 0; i < sizeof(kinds) && !has; i++) {
-        has = engine_get(self->engine, ENGINE_LOCAL, apply__shard_key(kinds[i], id, key),
+    for (size_t i = 0; i < sizeof(marks) && !has; i++) {
+        has = engine_get(self->engine, ENGINE_LOCAL, apply__shard_key(marks[i], id, key),
                          &self->scratch) != STATUS_NOT_FOUND;
     }
     return has;
 }
 
 static void forget_index(struct apply *self, struct apply_shard *shard) {
-    static const uint8_t kinds[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE,
+    static const uint8_t marks[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW, APPLY_LOCAL_BASE,
                                     APPLY_LOCAL_HELD};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     command_held_deinit(&shard->held);
-    for (size_t i = 0; i < sizeof(kinds); i++) {
-        engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(kinds[i], shard->id, key));
+    for (size_t i = 0; i < sizeof(marks); i++) {
+        engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(marks[i], shard->id, key));
     }
 }
 
@@ -174,8 +173,8 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
     // A shard that was removed before has no range record, so it seems to be in epoch 1 again.
     const bool inherited = !shard->ranged && apply__space_is_inherited(self, shard->id, 1);
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
-        if (i >= spans.count && i != APPLY_SPAN_JOURNAL) { continue; }
-        if (inherited && (i == APPLY_SPAN_OUTCOMES || i == APPLY_SPAN_TXNS)) { continue; }
+        if (i >= spans.count && i < APPLY_SPAN_JOURNAL) { continue; }
+        if (inherited && kinds[i] != 0) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
     }
@@ -196,6 +195,9 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
                          const struct apply__spans *spans, struct engine_cursor **out) {
     out[APPLY_SPAN_OUTCOMES] = apply__space_cursor(self, shard, APPLY_LOCAL_OUTCOME);
     out[APPLY_SPAN_TXNS] = apply__space_cursor(self, shard, APPLY_LOCAL_TXN);
+    if (spans->count > APPLY_SPAN_RECEIPTS) {
+        out[APPLY_SPAN_RECEIPTS] = apply__space_cursor(self, shard, APPLY_LOCAL_RECEIPTS);
+    }
     for (uint32_t i = 0; i < spans->count; i++) {
         const struct snapshot_span *span = &spans->items[i];
         if (out[i] == NULL) {
@@ -210,7 +212,7 @@ static void meta_encode(const struct apply_shard *shard, struct buf *out) {
         (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.backup_count > 0 ||
          shard->held.journal.imported.v != 0 || shard->held.merged.v != 0 ||
          shard->held.gaps.older_us != 0 || (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
-         command_fence_is_used(&shard->held.fence)) &&
+         shard->held.receipts.are_used || command_fence_is_used(&shard->held.fence)) &&
         !MUTANT(FRONTIER_NOT_SENT);
     struct codec_writer w;
     buf_init(out, SNAPSHOT_META_SIZE_MAX);
@@ -229,8 +231,10 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     // Programs of before version 3 know no span of effects, and none is emitted while one runs.
     const struct snapshot_range effects = {self->engine, SNAPSHOT_KIND,
                                            &spans.items[APPLY_SPAN_EFFECTS], 1};
-    // The same holds for the journal and version 11.
-    if (spans.count == APPLY_SPAN_COUNT && !apply__has_journal(shard)) { spans.count--; }
+    // The same holds for the journal and version 11, and for receipts and version 13.
+    if (spans.count == APPLY_SPAN_COUNT && !shard->held.receipts.are_used) {
+        spans.count = apply__has_journal(shard) ? APPLY_SPAN_JOURNAL + 1 : APPLY_SPAN_JOURNAL;
+    }
     if (spans.count == APPLY_SPAN_EFFECTS + 1 &&
         (!snapshot_range_has_records(&effects) || MUTANT(MOVE_FORGETS))) {
         spans.count--;
@@ -243,6 +247,7 @@ static struct state_export *port_export_open(void *ctx, struct shard_id id) {
     struct state_export *state = snapshot_export_open_with(&range, buf_slice(&meta), cursors);
     buf_deinit(&meta);
     snapshot_export_set_gc(state, shard->held.gc);
+    snapshot_export_skip_empty(state);
     return apply__export_of(state);
 }
 
@@ -280,12 +285,23 @@ static enum status check_txn(struct slice key, const struct apply_record *record
                              struct hlc_ts latest) {
     const struct hlc_ts last = hlc_larger(record->prepared, record->ended);
     if (hlc_before(latest, last)) { return STATUS_CORRUPT; }
-    if (record->state != COMMAND_TXN_PREPARED) { return STATUS_OK; }
+    if (record->state != COMMAND_TXN_PREPARED) {
+        return key.data[0] == APPLY_LOCAL_TXN ? STATUS_OK : STATUS_CORRUPT;
+    }
     struct command_prepare_view prepare;
     const enum status st = command_prepare_decode(record->prepare, &prepare);
     if (st != STATUS_OK) { return st; }
     const uint8_t *id = key.data + APPLY_SHARD_KEY_SIZE;
     return memcmp(id, prepare.txn.v, sizeof(prepare.txn.v)) == 0 ? STATUS_OK : STATUS_CORRUPT;
+}
+
+static enum status check_receipts(struct slice set, struct hlc_ts latest) {
+    struct codec_reader r;
+    codec_reader_init(&r, set);
+    for (struct apply_receipt it; apply__receipt_next(&r, &it);) {
+        if (hlc_before(latest, it.ended)) { return STATUS_CORRUPT; }
+    }
+    return set.size > 0 ? r.status : STATUS_CORRUPT;
 }
 
 // Each record as the code that reads it later wants it: that code ends the process when it meets
@@ -297,12 +313,14 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     struct hlc_ts latest;
     const enum status st = meta_decode(snapshot_ingest_meta(shard->ingest), &latest, NULL);
     if (st != STATUS_OK) { return st; }
+    if (kinds[span] != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
     switch (span) {
+    case APPLY_SPAN_RECEIPTS:
+        return check_receipts(value, latest);
     case APPLY_SPAN_OUTCOMES:
-        if (key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
         return apply__outcome_decode(value, &outcome);
     case APPLY_SPAN_TXNS:
-        if (key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
+    case APPLY_SPAN_PREPARED:
         if (apply__record_decode(value, &record) != STATUS_OK) { return STATUS_CORRUPT; }
         return check_txn(key, &record, latest);
     case APPLY_SPAN_EFFECTS:
@@ -325,7 +343,7 @@ void apply__put_hollow(struct apply *self, struct shard_id id) {
 void apply__set_hollow(struct apply *self, struct apply_shard *shard) {
     ASSERT(shard->digest == NULL);
     apply__filters_revoke(self, shard);
-    if (shard->closed_count > 0) {
+    if (shard->closed_count > 0 || shard->receipts.count > 0) {
         apply__spaces_leave(self, shard);
         apply__range_put(self, shard);
     }
@@ -342,13 +360,19 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
     apply__write_batch(self);
 }
 
-// Saves a scan of all records for the locks when the snapshot is complete.
-static void note_prepared(void *ctx, uint32_t span, struct slice key, struct slice value) {
-    struct apply_shard *shard = ctx;
+static void note_transaction(void *ctx, uint32_t span, struct slice key, struct slice value) {
+    struct apply_ingested *seen = &((struct apply_shard *)ctx)->ingested;
     struct apply_record record;
-    if (span == APPLY_SPAN_TXNS && key.size == APPLY_OUTCOME_KEY_SIZE &&
+    if (kinds[span] == 0 || key.size != APPLY_OUTCOME_KEY_SIZE) { return; }
+    const uint8_t *id = key.data + APPLY_SHARD_KEY_SIZE;
+    seen->has_legacy |= span == APPLY_SPAN_OUTCOMES || span == APPLY_SPAN_TXNS;
+    seen->has_receipts |= span == APPLY_SPAN_RECEIPTS;
+    if (span == APPLY_SPAN_RECEIPTS && memcmp(id, seen->largest.v, sizeof(seen->largest.v)) > 0) {
+        memcpy(seen->largest.v, id, sizeof(seen->largest.v));
+    }
+    if ((span == APPLY_SPAN_TXNS || span == APPLY_SPAN_PREPARED) &&
         apply__record_decode(value, &record) == STATUS_OK && record.state == COMMAND_TXN_PREPARED &&
-        buf_append(&shard->prepared_keys, key) != STATUS_OK) {
+        buf_append(&seen->prepared_keys, key) != STATUS_OK) {
         FATAL("out of memory for the locks of a snapshot");
     }
 }
@@ -357,9 +381,10 @@ static void note_prepared(void *ctx, uint32_t span, struct slice key, struct sli
 static void set_ingest(struct apply_shard *shard, const struct snapshot_range *range) {
     snapshot_ingest_destroy(shard->ingest);
     shard->ingest = range == NULL ? NULL : snapshot_ingest_create(range, check_record, shard);
-    buf_deinit(&shard->prepared_keys);
-    buf_init(&shard->prepared_keys, SIZE_MAX / 2);
-    if (range != NULL) { snapshot_ingest_observe(shard->ingest, note_prepared); }
+    buf_deinit(&shard->ingested.prepared_keys);
+    shard->ingested = (struct apply_ingested){0};
+    buf_init(&shard->ingested.prepared_keys, SIZE_MAX / 2);
+    if (range != NULL) { snapshot_ingest_observe(shard->ingest, note_transaction); }
 }
 
 static void port_ingest_begin(void *ctx, struct shard_id id) {

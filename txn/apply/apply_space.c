@@ -30,8 +30,20 @@ static struct slice start_of(uint8_t kind, uint64_t name, uint8_t out[APPLY_SHAR
     return apply__shard_key(kind, (struct shard_id){name}, out);
 }
 
+enum status apply__space_read(struct apply *self, uint8_t kind, uint64_t name, struct txn_id txn,
+                              struct buf *out) {
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    const enum status st =
+        engine_get(self->engine, ENGINE_LOCAL, apply__space_key(kind, name, txn, key), out);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        FATAL("cannot read the data store: %s", status_text(st));
+    }
+    return st;
+}
+
 static enum status get_next(struct apply *self, const struct apply_shard *shard,
                             struct apply__lookup *lookup, struct buf *out) {
+    if (lookup->place == 0 && !shard->has_legacy) { lookup->place++; }
     for (; lookup->place <= shard->closed_count; lookup->place++) {
         uint64_t name = shard->space;
         if (lookup->place > 0) {
@@ -40,12 +52,9 @@ static enum status get_next(struct apply *self, const struct apply_shard *shard,
             if (memcmp(lookup->txn.v, closed->largest.v, sizeof(lookup->txn.v)) > 0) { continue; }
             name = closed->name;
         }
-        uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-        const enum status st =
-            engine_get(self->engine, ENGINE_LOCAL,
-                       apply__space_key(lookup->kind, name, lookup->txn, key), out);
-        if (st == STATUS_OK) { return st; }
-        if (st != STATUS_NOT_FOUND) { FATAL("cannot read the data store: %s", status_text(st)); }
+        if (apply__space_read(self, lookup->kind, name, lookup->txn, out) == STATUS_OK) {
+            return STATUS_OK;
+        }
     }
     return STATUS_NOT_FOUND;
 }
@@ -124,6 +133,23 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
     return found;
 }
 
+void apply__space_load(struct apply *self, struct apply_shard *shard) {
+    struct apply_receipt_spaces *receipts = &shard->receipts;
+    if (shard->ingest != NULL) {
+        shard->has_legacy = shard->ingested.has_legacy;
+        receipts->has_own = shard->ingested.has_receipts;
+        receipts->own = (struct apply_inherited){.largest = shard->ingested.largest};
+        return;
+    }
+    struct txn_id largest = {0};
+    shard->has_legacy = find_largest(self, APPLY_LOCAL_OUTCOME, shard->space, &largest) ||
+                        find_largest(self, APPLY_LOCAL_TXN, shard->space, &largest);
+    receipts->own = (struct apply_inherited){0};
+    receipts->has_own =
+        shard->held.receipts.are_used &&
+        find_largest(self, APPLY_LOCAL_RECEIPTS, shard->space, &receipts->own.largest);
+}
+
 const struct apply_space *apply__space_find(const struct apply_shard *shard, uint64_t name) {
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         if (shard->closed[i].name == name) { return &shard->closed[i]; }
@@ -144,11 +170,15 @@ static bool is_listed(const struct apply *self, uint64_t name) {
 }
 
 bool apply__space_is_inherited(const struct apply *self, struct shard_id owner, uint64_t epoch) {
-    return is_listed_except(self, apply__space_name(owner, epoch), owner);
+    const uint64_t name = apply__space_name(owner, epoch);
+    return is_listed_except(self, name, owner) || apply__receipts_heirs(self, name, owner) > 0;
 }
 
 void apply__space_close(struct apply *self, struct apply_shard *shard) {
     ASSERT_SLOW(!is_listed(self, shard->space));
+    apply__receipts_close(self, shard);
+    if (!shard->has_legacy) { return; }
+    shard->has_legacy = false;
     struct apply_space space = {.name = shard->space, .needed = true};
     bool any = false;
     for (size_t i = 0; i < sizeof(kinds); i++) {
@@ -162,12 +192,16 @@ void apply__space_close(struct apply *self, struct apply_shard *shard) {
     self->collect_due = HLC_ZERO;  // it may hold old records
 }
 
+void apply__kind_clear(struct apply *self, uint8_t kind, uint64_t first, uint64_t end) {
+    uint8_t low[APPLY_SHARD_KEY_SIZE];
+    uint8_t high[APPLY_SHARD_KEY_SIZE];
+    engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kind, first, low),
+                 start_of(kind, end, high));
+}
+
 void apply__spaces_clear(struct apply *self, uint64_t first, uint64_t end) {
     for (size_t i = 0; i < sizeof(kinds); i++) {
-        uint8_t low[APPLY_SHARD_KEY_SIZE];
-        uint8_t high[APPLY_SHARD_KEY_SIZE];
-        engine_clear(self->engine, self->batch, ENGINE_LOCAL, start_of(kinds[i], first, low),
-                     start_of(kinds[i], end, high));
+        apply__kind_clear(self, kinds[i], first, end);
     }
 }
 
@@ -182,6 +216,7 @@ void apply__space_release(struct apply *self, uint64_t name) {
 }
 
 void apply__spaces_leave(struct apply *self, struct apply_shard *shard) {
+    apply__receipts_leave(self, shard);
     while (shard->closed_count > 0) {
         apply__space_release(self, shard->closed[--shard->closed_count].name);
     }
@@ -205,7 +240,8 @@ struct merged {
     const struct source *at;  // NULL = behind the last record
     struct bytes *lineage;    // may be NULL
     struct bytes *evaluated;  // by it, unless the open space has the id
-    uint64_t kept_us;
+    struct apply__age age;
+    struct buf receipts;  // of all sources
     bool shows_gaps;
     enum status status;
     uint32_t count;
@@ -264,8 +300,22 @@ static void evaluate(struct merged *self) {
     }
     bytes_unref(self->evaluated);
     self->evaluated =
-        apply__lineage_evaluate(self->lineage, self->key[0], self->kept_us, stored, count);
+        apply__lineage_evaluate(self->lineage, self->key[0], self->age.kept_us, stored, count);
     mem_free(stored);
+}
+
+static bool has_receipts(const struct merged *self) {
+    return self->key[0] == APPLY_LOCAL_RECEIPTS;
+}
+
+static void merge_receipts(struct merged *self) {
+    buf_reset(&self->receipts);
+    for (uint32_t i = 0; i < self->count && self->status == STATUS_OK; i++) {
+        if (!is_at_id(self, &self->sources[i])) { continue; }
+        self->status = apply__receipts_merge(
+            &self->receipts, engine_cursor_value(self->sources[i].cursor), &self->age);
+    }
+    if (self->status != STATUS_OK) { self->at = NULL; }
 }
 
 static void choose(struct merged *self) {
@@ -274,6 +324,7 @@ static void choose(struct merged *self) {
         if (self->evaluated != NULL || self->shows_gaps) { return; }
         leave_id(self);
     }
+    if (has_receipts(self) && self->at != NULL) { merge_receipts(self); }
 }
 
 static void merged_seek(struct engine_cursor *cursor, struct slice key) {
@@ -305,7 +356,7 @@ static void merged_refresh(struct engine_cursor *cursor) {
 // The sources often stand in the same blocks. Without the cache, each would hold its own copies.
 static void merged_reach(struct engine_cursor *cursor, enum engine_reach reach) {
     struct merged *self = (struct merged *)cursor;
-    if (reach == ENGINE_REACH_BULK) { return; }
+    if (reach == ENGINE_REACH_BULK && self->count > 1) { return; }
     for (uint32_t i = 0; i < self->count; i++) {
         engine_cursor_reach(self->sources[i].cursor, reach);
     }
@@ -321,6 +372,7 @@ static struct slice merged_key(const struct engine_cursor *cursor) {
 
 static struct slice merged_value(const struct engine_cursor *cursor) {
     const struct merged *self = (const struct merged *)cursor;
+    if (has_receipts(self)) { return buf_slice(&self->receipts); }
     return needs_lineage(self) ? bytes_slice(self->evaluated)
                                : engine_cursor_value(self->at->cursor);
 }
@@ -336,6 +388,9 @@ static void merged_destroy(struct engine_cursor *cursor) {
     }
     bytes_unref(self->evaluated);
     bytes_unref(self->lineage);
+    bytes_unref(self->age.start);
+    bytes_unref(self->age.end);
+    buf_deinit(&self->receipts);
     mem_free(self);
 }
 
@@ -350,16 +405,23 @@ static struct engine_cursor *merged_create(const struct apply *self, struct engi
                                                  .value = merged_value,
                                                  .status = merged_status,
                                                  .destroy = merged_destroy};
-    if (shard->closed_count == 0) { return NULL; }
-    const uint32_t count = shard->closed_count + 1;
+    const bool is_legacy = kind != APPLY_LOCAL_RECEIPTS;
+    if (is_legacy ? shard->closed_count == 0 : !shard->held.receipts.are_used) { return NULL; }
+    const uint32_t count = (is_legacy ? shard->closed_count : shard->receipts.count) + 1;
     struct merged *merged = mem_alloc(sizeof(*merged) + count * sizeof(merged->sources[0]));
     merged->cursor.ops = &ops;
     merged->count = count;
-    merged->lineage = bytes_ref(shard->lineage);
-    merged->kept_us = self->kept_us;
+    merged->lineage = is_legacy ? bytes_ref(shard->lineage) : NULL;
+    merged->age = apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
+    (void)bytes_ref(merged->age.start);
+    (void)bytes_ref(merged->age.end);
+    buf_init(&merged->receipts, APPLY_RECEIPTS_SIZE_MAX);
     (void)start_of(kind, shard->space, merged->key);
     for (uint32_t i = 0; i < count; i++) {
-        const uint64_t name = i == 0 ? shard->space : shard->closed[i - 1].name;
+        uint64_t name = shard->space;
+        if (i > 0) {
+            name = is_legacy ? shard->closed[i - 1].name : shard->receipts.inherited[i - 1].name;
+        }
         uint8_t high[APPLY_SHARD_KEY_SIZE];
         (void)start_of(kind, name, merged->sources[i].prefix);
         merged->sources[i].name = name;

@@ -12,6 +12,7 @@
 //   0x19 | be64 shard             -> its frontier and pins (apply_retain.c)
 //   0x1C | be64 shard | ...       -> its journal (apply_journal.c)
 //   0x1D | be64 shard             -> proofs of committed splits, opaque here
+//   0x1E to 0x20                  -> receipts, which replace 0x11 and 0x14 (apply_receipt_store.c)
 //
 // An outcome older than APPLY_OUTCOME_KEPT_US counts as absent, judged by the timestamps of the
 // entries alone, so that all replicas agree. Its removal then decides nothing and may happen at any
@@ -128,15 +129,17 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     struct shard_node *head = (struct shard_node *)self->shards;
     HASH_DEL(head, node);
     self->shards = head == NULL ? NULL : &head->shard;
+    self->receipts.shard = NULL;
     ASSERT(node->shard.digest == NULL);  // a walk that nobody closed
     bytes_unref(node->shard.range_start);
     bytes_unref(node->shard.range_end);
     bytes_unref(node->shard.move_next);
     mem_free(node->shard.closed);
+    mem_free(node->shard.receipts.inherited);
     bytes_unref(node->shard.lineage);
     command_held_deinit(&node->shard.held);
     snapshot_ingest_destroy(node->shard.ingest);
-    buf_deinit(&node->shard.prepared_keys);
+    buf_deinit(&node->shard.ingested.prepared_keys);
     lock_table_destroy(node->shard.locks);
     apply__forget(self, &node->shard);
     mem_free(node);
@@ -199,6 +202,7 @@ void apply__put_seal(struct apply *self, const struct apply_shard *shard) {
 }
 
 void apply__write_batch(struct apply *self) {
+    self->receipts.shard = NULL;
     if (engine_batch_count(self->batch) == 0) { return; }
     const enum status st = engine_write(self->engine, self->batch, false);
     const bool skips = st == STATUS_NO_SPACE && MUTANT(FULL_DISK_SKIPS);
@@ -235,54 +239,59 @@ bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
     return hlc_before(hlc_add_us(ended, kept_us), now);
 }
 
-static enum status outcome_get(struct apply *self, struct shard_id shard, struct txn_id txn,
-                               struct command_outcome *out) {
+static bool legacy_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                           struct command_outcome *out) {
     struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, txn, 0};
-    const enum status st =
-        apply__space_get(self, apply__shard(self, shard), &lookup, &self->scratch);
-    if (st != STATUS_OK) { return st; }
+    if (apply_decided_outcome(&self->decided, txn, out)) { return true; }
+    if (apply__space_get(self, shard, &lookup, &self->scratch) != STATUS_OK) { return false; }
     if (apply__outcome_decode(buf_slice(&self->scratch), out) != STATUS_OK) {
-        FATAL("shard %llu: cannot decode an outcome", (unsigned long long)shard.v);
+        FATAL("shard %llu: cannot decode an outcome", (unsigned long long)shard->id.v);
     }
-    return STATUS_OK;
+    return true;
 }
 
-enum status apply__outcome_find(struct apply *self, struct shard_id shard, struct txn_id txn,
+enum status apply__outcome_find(struct apply *self, struct shard_id id, struct txn_id txn,
                                 struct hlc_ts now, struct command_outcome *out) {
-    enum status st = STATUS_OK;
-    if (!apply_decided_outcome(&self->decided, txn, out)) {
-        st = outcome_get(self, shard, txn, out);
-    }
-    if (st == STATUS_OK && apply__is_old(self->kept_us, out->timestamp,
-                                         apply__aging(self, apply__shard(self, shard), now))) {
+    const struct apply_shard *shard = apply__shard(self, id);
+    const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
+    bool found = legacy_outcome(self, shard, txn, out);
+    if (found && apply__is_old(age.kept_us, out->timestamp, age.now)) {
         MARK("apply.outcome_too_old");
-        return STATUS_NOT_FOUND;
+        found = false;
     }
-    return st;
+    return apply__receipts_outcome(apply__receipts_of(self, shard, txn, now), &age, found, out)
+               ? STATUS_OK
+               : STATUS_NOT_FOUND;
 }
 
-void apply__outcome_put(struct apply *self, struct shard_id shard, struct txn_id txn,
-                        const struct command_outcome *outcome) {
+void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                               const struct command_outcome *outcome) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    const uint64_t space = apply__shard(self, shard)->space;
     struct codec_writer w = codec_rewrite(&self->scratch);
     codec_put_u8(&w, APPLY_LOCAL_FORMAT);
     command_outcome_encode(&w, outcome);
     ASSERT(w.status == STATUS_OK);
-    engine_put(self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_OUTCOME, space, txn, key),
+    engine_put(self->batch, ENGINE_LOCAL,
+               apply__space_key(APPLY_LOCAL_OUTCOME, shard->space, txn, key),
                buf_slice(&self->scratch));
     apply_decided_put_outcome(&self->decided, txn, outcome);
+    shard->has_legacy = true;
+}
+
+void apply__outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                        const struct command_outcome *outcome, struct slice commit) {
+    if (apply__use_receipts(self, shard)) {
+        const struct apply_receipt receipt = {.has_outcome = true, .outcome = *outcome};
+        apply__receipt_put(self, shard, txn, receipt, commit);
+    } else {
+        apply__legacy_outcome_put(self, shard, txn, outcome);
+    }
 }
 
 enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                           struct command_outcome *out) {
-    const struct apply_shard *state = apply__shard(self, shard);
     struct command_outcome found;
-    const enum status st = outcome_get(self, shard, txn, &found);
-    if (st == STATUS_OK && apply__is_old(self->kept_us, found.timestamp,
-                                         apply__aging(self, state, state->timestamp))) {
-        return STATUS_NOT_FOUND;
-    }
+    const enum status st = apply__outcome_find(self, shard, txn, apply_latest(self, shard), &found);
     if (st == STATUS_OK) { *out = found; }
     return st;
 }
@@ -305,7 +314,7 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     apply__range_remove(self, shard);
     apply__write_batch(self);
     snapshot_ingest_destroy(shard->ingest);
-    buf_deinit(&shard->prepared_keys);
+    buf_deinit(&shard->ingested.prepared_keys);
     apply__locks_clear(self, shard);
     apply__forget(self, shard);
     // What this node was told of the shard is no part of the replica: another one, that was told of

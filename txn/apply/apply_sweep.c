@@ -129,6 +129,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     sweep->life = shard->hollow ? 0 : apply_life(self, shard->id);
     apply__spans(shard, &sweep->spans);
     sweep->age = apply__age_of(self, shard, garbage->flushed.aging);
+    sweep->age.watermark = garbage->flushed.watermark;
     (void)bytes_ref(sweep->age.start);
     (void)bytes_ref(sweep->age.end);
     buf_init(&sweep->row, MVCC_KEY_SIZE_MAX);
@@ -141,7 +142,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
         garbage->versions_compacted = garbage->is_urgent;
     }
     if (outcomes_are_due(self, shard)) {
-        sweep->wanted[APPLY_SPAN_OUTCOMES] = true;
+        sweep->wanted[APPLY_SPAN_OUTCOMES] = sweep->wanted[APPLY_SPAN_RECEIPTS] = true;
         sweep->wanted[APPLY_SPAN_TXNS] = shard->closed_count == 0 && !garbage->flushed.has_closed;
         const uint64_t kept = hlc_add_us(HLC_ZERO, self->kept_us).v;
         ASSERT(garbage->flushed.aging.v > kept);

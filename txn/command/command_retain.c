@@ -4,7 +4,8 @@
 //   held:  u64 gc | [fence] | varint count | (u64 id | u64 at | u64 until | slice owner)*
 //          | if the count has HAS_JOURNAL: u64 mask of `effects` | u64 after | u64 imported
 //          | if it has MERGED: u64 merged
-//          | if it has HAS_BACKUPS, last: varint count | (u64 id | u64 saved | u64 due)*
+//          | if it has HAS_BACKUPS: varint count | (u64 id | u64 saved | u64 due)*
+//          | if it has HAS_RECEIPTS: u64 watermark | u64 awaited | u64 due
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -14,7 +15,7 @@
 
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
-enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800 };
+enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800, HAS_RECEIPTS = 0x400 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -114,7 +115,8 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
     codec_put_varint(w, self->pin_count | (has_journal(self) ? HAS_JOURNAL : 0) |
                             (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0) |
                             (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
-                            (self->backup_count > 0 ? HAS_BACKUPS : 0));
+                            (self->backup_count > 0 ? HAS_BACKUPS : 0) |
+                            (self->receipts.are_used ? HAS_RECEIPTS : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -132,6 +134,11 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_u64(w, self->gaps.due.v);
     }
     if (self->backup_count > 0) { put_backups(w, self); }
+    if (self->receipts.are_used) {
+        codec_put_u64(w, self->receipts.watermark.v);
+        codec_put_u64(w, self->receipts.awaited.v);
+        codec_put_u64(w, self->receipts.due.v);
+    }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
@@ -139,7 +146,7 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
     const uint64_t count =
-        head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS | HAS_BACKUPS);
+        head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS | HAS_BACKUPS | HAS_RECEIPTS);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -163,6 +170,12 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         if (out->gaps.older_us == 0) { codec_fail(r); }
     }
     if ((head & HAS_BACKUPS) != 0) { get_backups(r, out); }
+    if ((head & HAS_RECEIPTS) != 0) {
+        out->receipts.are_used = true;
+        out->receipts.watermark.v = codec_get_u64(r);
+        out->receipts.awaited.v = codec_get_u64(r);
+        out->receipts.due.v = codec_get_u64(r);
+    }
 }
 
 void command_held_deinit(struct command_held *self) {

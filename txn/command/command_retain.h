@@ -75,6 +75,14 @@ struct command_gaps {
     struct hlc_ts due;  // when the older gaps are dropped, and the newer ones replace them
 };
 
+// See "Receipts" in docs/internals/protocols/transactions.md.
+struct command_receipts {
+    bool are_used;            // false = the rest is zero
+    struct hlc_ts watermark;  // commits up to this one are resolved in the whole keyspace
+    struct hlc_ts awaited;    // at or above the shard's cross-shard commits, and their `begin`
+    struct hlc_ts due;        // when it needs a higher watermark; zero = it needs none
+};
+
 // The GC threshold and the pins of a shard: the same on all replicas at one index.
 struct command_held {
     struct hlc_ts gc;
@@ -85,6 +93,7 @@ struct command_held {
     struct hlc_ts merged;  // of the latest ABSORB that involved its keys
     bool ceded;            // the shard waits for its left neighbor to absorb it
     struct command_gaps gaps;
+    struct command_receipts receipts;
     uint32_t backup_count;
     struct command_backup backups[COMMAND_BACKUPS_MAX];
 };

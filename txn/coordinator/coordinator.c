@@ -98,7 +98,8 @@ static bool all_resolved(const struct coordinator *self) {
 // --- Decisions ---
 
 static void finish_commit_if_resolved(struct coordinator *self) {
-    if (all_resolved(self)) { self->phase = COORDINATOR_FORGETTING; }
+    if (!all_resolved(self)) { return; }
+    self->phase = self->skips_forget ? COORDINATOR_DONE : COORDINATOR_FORGETTING;
 }
 
 static void decide_commit(struct coordinator *self, struct hlc_ts commit) {

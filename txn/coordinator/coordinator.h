@@ -50,7 +50,8 @@ struct coordinator_participant {
 struct coordinator {
     enum coordinator_phase phase;
     enum coordinator_result result;
-    bool recovering;  // begun by a participant: everybody is probed, nobody prepared
+    bool recovering;    // begun by a participant: everybody is probed, nobody prepared
+    bool skips_forget;  // set by the caller: a watermark tells participants instead
     // The participant that is prepared before any other is asked; `count` = all are asked at once.
     uint32_t first;
     struct hlc_ts commit;              // COMMITTED: c

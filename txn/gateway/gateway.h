@@ -82,6 +82,8 @@ void gateway_recover(struct gateway *self, struct shard_id shard, const struct l
 // still be prepared or too many such records are waiting.
 void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
                     struct txn_attempt attempt, struct hlc_ts commit);
+// Tells all shards of this shard's keyspace up to which timestamp every commit is resolved.
+void gateway_raise_watermark(struct gateway *self, struct shard_id shard);
 
 uint64_t gateway_deadline_ns(const struct gateway *self);
 void gateway_on_time(struct gateway *self);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sends the FORGET that a coordinator never delivered.
+// Finds a keyspace's watermark, and sends it to all its shards, or as the FORGET of legacy records.
 //
 // A committed record must stay while any participant is still prepared, because that participant's
 // recovery will ask for it. The record does not name the participants, so this logs a resolution
@@ -7,7 +7,7 @@
 // which is below all its prepares. If every one has reached the commit timestamp, all participants
 // have resolved the transaction.
 //
-// Nothing is retried here: garbage collection reports the remaining records again.
+// Nothing is retried here: the shards ask again.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -25,7 +25,7 @@ struct item {
     struct txn_attempt attempt;
 };
 
-// The records for one log entry.
+// The records for one log entry. For shard 0 there are none, and all shards get the watermark.
 struct batch {
     struct batch *next;
     struct shard_id shard;
@@ -44,10 +44,11 @@ struct gateway_forget {
     bool is_calling;
     bool is_forgetting;  // the call carries the first batch
     // The walk over a keyspace's shards, which serves all its batches.
-    uint32_t keyspace;       // 0 = there is none
-    struct hlc_ts resolved;  // the lowest closed timestamp so far
-    struct bytes *next_key;  // NULL = the walk is complete
-    struct bytes *key;       // of the call
+    uint32_t keyspace;        // 0 = there is none
+    struct hlc_ts resolved;   // the lowest closed timestamp so far
+    struct hlc_ts watermark;  // that this walk delivers; zero = it finds one
+    struct bytes *next_key;   // NULL = the walk is complete
+    struct bytes *key;        // of the call
     struct buf payload;
 };
 
@@ -57,7 +58,8 @@ static struct batch *batch_with_room(struct gateway_forget *self, struct shard_i
                                      uint32_t keyspace) {
     for (struct batch *it = self->batches; it != NULL; it = it->next) {
         const bool is_sent = it == self->batches && self->is_calling;
-        if (shard_id_equal(it->shard, shard) && it->count < COMMAND_RESOLUTIONS_MAX && !is_sent) {
+        if (shard_id_equal(it->shard, shard) && it->keyspace == keyspace &&
+            it->count < COMMAND_RESOLUTIONS_MAX && (!is_sent || shard.v == 0)) {
             return it;
         }
     }
@@ -70,16 +72,26 @@ static struct batch *batch_with_room(struct gateway_forget *self, struct shard_i
     return batch;
 }
 
-void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
-                    struct txn_attempt attempt, struct hlc_ts commit) {
+// Returns NULL if the request must be dropped.
+static struct batch *batch_for(struct gateway *self, struct shard_id shard, bool for_all) {
     const struct shard_descriptor *descriptor = shard_map_by_id(self->config.map, shard);
     const struct slice start = descriptor != NULL ? bytes_slice(descriptor->start) : SLICE_EMPTY;
-    if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return; }
+    if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
     if (self->forget == NULL) {
         self->forget = mem_alloc(sizeof(*self->forget));
         buf_init(&self->forget->payload, COMMAND_PAYLOAD_SIZE_MAX);
     }
-    struct batch *batch = batch_with_room(self->forget, shard, shard_keyspace_of(start));
+    return batch_with_room(self->forget, for_all ? (struct shard_id){0} : shard,
+                           shard_keyspace_of(start));
+}
+
+void gateway_raise_watermark(struct gateway *self, struct shard_id shard) {
+    (void)batch_for(self, shard, true);
+}
+
+void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
+                    struct txn_attempt attempt, struct hlc_ts commit) {
+    struct batch *batch = batch_for(self, shard, false);
     if (batch == NULL) { return; }
     for (uint32_t i = 0; i < batch->count; i++) {
         if (txn_id_equal(batch->items[i].txn, txn)) { return; }
@@ -159,22 +171,34 @@ static void walk_on(struct gateway *gateway) {
     bytes_unref(self->next_key);
     self->next_key = has_more ? bytes_ref(shard->end) : NULL;
     self->is_forgetting = false;
-    send_forgets(gateway, shard, &nothing, 1, HLC_ZERO);
+    send_forgets(gateway, shard, &nothing, 1, self->watermark);
+}
+
+static void begin_walk(struct gateway_forget *self, uint32_t keyspace, struct hlc_ts watermark) {
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    shard_keyspace_prefix(keyspace, prefix);
+    ASSERT(self->next_key == NULL);
+    self->keyspace = keyspace;
+    self->resolved = HLC_MAX;
+    self->watermark = watermark;
+    self->next_key = bytes_copy(slice_make(prefix, sizeof(prefix)));
 }
 
 static void step(struct gateway *gateway) {
     struct gateway_forget *self = gateway->forget;
     const struct batch *batch = self->batches;
-    if (self->keyspace != batch->keyspace) {
-        uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
-        shard_keyspace_prefix(batch->keyspace, prefix);
-        ASSERT(self->next_key == NULL);
-        self->keyspace = batch->keyspace;
-        self->resolved = HLC_MAX;
-        self->next_key = bytes_copy(slice_make(prefix, sizeof(prefix)));
+    if (self->keyspace != batch->keyspace) { begin_walk(self, batch->keyspace, HLC_ZERO); }
+    if (self->next_key == NULL && batch->shard.v == 0 && self->watermark.v == 0 &&
+        self->resolved.v != 0) {
+        begin_walk(self, batch->keyspace, self->resolved);
     }
     if (self->next_key != NULL) {
         walk_on(gateway);
+        return;
+    }
+    if (batch->shard.v == 0) {
+        self->keyspace = 0;
+        drop_first(self);
         return;
     }
     const struct shard_descriptor *shard = shard_map_by_id(gateway->config.map, batch->shard);

@@ -197,6 +197,8 @@ void gateway__txn_begin(struct gateway_txn *txn, uint32_t count) {
         txn->members[i] = (struct gateway_member){.txn = txn};
     }
     coordinator_init(&txn->coordinator, txn->participants, count, txn->recovering);
+    txn->coordinator.skips_forget =
+        env_has_version(txn->gateway->config.env, CLUSTER_VERSION_RECEIPTS);
     txn->begins_at_full = false;
     txn->home = (struct command_certificate){0};
     txn->generation++;

@@ -26,6 +26,7 @@ struct lock_holder {
     struct command_counters counters;  // that its part returns
     uint64_t rewrite_size;  // see lock_table_overtake; not stored, so replicas may differ
     uint32_t set_count;     // lock_set_count of its part; lock_table_add computes it
+    bool is_legacy;         // its record has the format of cluster version 12
 };
 
 struct lock_conflict {

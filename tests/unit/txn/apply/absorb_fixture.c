@@ -55,6 +55,7 @@ static struct log_entry next_entry(struct shard_id id, struct slice payload) {
                               .timestamp = lazy.clock,
                               .closed = closed,
                               .kind = LOG_ENTRY_COMMAND,
+                              .cluster_version = fixture_version,
                               .payload = payload};
 }
 

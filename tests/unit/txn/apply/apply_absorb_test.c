@@ -375,7 +375,7 @@ static int setup_heir(void **state) {
     }
     buf_init(&message, 16 << 20);
     last_shard = FIRST + 1;
-    assert_int_equal(commit(1, OPS(PUT("a", "1"))).status, STATUS_OK);
+    assert_int_equal(commit(1, OPS(PUT("a", "1"), DELETE_RANGE("l", "u"))).status, STATUS_OK);
     merge('m');
     assert_int_equal(split('t'), STATUS_OK);
     eager.machine->remove(eager.apply, (struct shard_id){FIRST});
@@ -416,15 +416,11 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_commit_wins_over_an_inherited_abort, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_a_commit_hides_a_later_rejection_for_good, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(test_an_expired_commit_hides_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_forgotten_record_stays_forgotten, setup, teardown),
         cmocka_unit_test_setup_teardown(test_merged_participants_both_wait_for_forget, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_two_transactions_with_one_id_stay_atomic, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_rivals_go_once_they_are_resolved, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_union_has_the_higher_gc_threshold, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_filters_wait_for_a_flush_that_covers_the_absorb, setup,
@@ -443,5 +439,13 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_cede_waits_while_the_journal_is_large, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest legacy[] = {
+        cmocka_unit_test_setup_teardown(test_a_commit_hides_a_later_rejection_for_good, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_forgotten_record_stays_forgotten, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_rivals_go_once_they_are_resolved, setup, teardown),
+    };
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }

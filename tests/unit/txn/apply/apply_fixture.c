@@ -9,6 +9,8 @@
 
 enum { OPS_MAX = 64, KEY_SIZE_MAX = 32 };
 
+uint8_t fixture_version = CLUSTER_VERSION_MAX;
+
 void fixture_open(struct fixture *self, struct engine *engine) {
     *self = (struct fixture){.engine = engine, .apply = apply_create(engine), .clock = {1000}};
     self->machine = apply_machine(self->apply);
@@ -101,6 +103,7 @@ struct apply_result fixture_apply(struct fixture *self, uint64_t shard, struct s
                                     .timestamp = self->clock,
                                     .closed = self->closed,
                                     .kind = LOG_ENTRY_COMMAND,
+                                    .cluster_version = fixture_version,
                                     .payload = payload};
     struct apply_result result;
     self->machine->apply(self->machine->ctx, (struct shard_id){shard}, &entry, &result);

@@ -11,6 +11,14 @@
 
 enum { FIXTURE_SHARDS = 4, FIXTURE_EPOCH = 5 };
 
+// Of all entries: the newest cluster version, unless a test sets 0 for the legacy formats.
+extern uint8_t fixture_version;
+// Runs a cmocka group with receipts, and again with the legacy formats, which stay in effect.
+#define FIXTURE_RUN_BOTH(failed, tests)                   \
+    (failed) = cmocka_run_group_tests(tests, NULL, NULL); \
+    fixture_version = 0;                                  \
+    (failed) += cmocka_run_group_tests(tests, NULL, NULL)
+
 struct fixture {
     struct engine *engine;
     struct apply *apply;

@@ -208,5 +208,6 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_the_layout_of_spaces_changes_no_answer, setup,
                                         teardown),
     };
+    fixture_version = 0;  // receipts need no copies
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

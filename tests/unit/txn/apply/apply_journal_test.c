@@ -438,5 +438,7 @@ int main(void) {
         TEST(test_a_merge_between_two_pages_loses_nothing),
         TEST(test_an_import_keeps_ids_positions_and_outcomes),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

@@ -190,7 +190,11 @@ int main(void) {
         TEST(test_apply_repeat_across_versions_gets_the_first_outcome),
         TEST(test_apply_repeat_by_a_leader_that_lags_gets_the_first_outcome),
         TEST(test_apply_participant_knows_the_request),
+    };
+    const struct CMUnitTest legacy[] = {
         TEST(test_apply_entries_of_version_1_mean_what_they_meant),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }

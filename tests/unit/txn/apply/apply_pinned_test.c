@@ -28,6 +28,7 @@ static struct log_entry next_entry(struct slice payload) {
                               .shard_epoch = apply_range(f.apply, ONE).epoch,
                               .timestamp = f.clock,
                               .kind = LOG_ENTRY_COMMAND,
+                              .cluster_version = fixture_version,
                               .payload = payload};
 }
 
@@ -140,8 +141,10 @@ static void test_a_closed_digest_pins_nothing_while_its_job_waits(void **state) 
     struct state_digest_slice slice;
     struct state_digest *view = m->digest_open(m->ctx, ONE);
     assert_int_equal(m->digest_next(m->ctx, view, 1, &slice), STATUS_NOT_CACHED);
-    fake_jobs_finish(&jobs);
-    assert_int_equal(m->digest_next(m->ctx, view, 1, &slice), STATUS_OK);
+    do {
+        fake_jobs_finish(&jobs);
+        assert_int_equal(m->digest_next(m->ctx, view, 1, &slice), STATUS_OK);
+    } while (pinned_blocks() == 0 && !slice.last);
     assert_int_equal(pinned_blocks(), FILES);
     m->digest_close(m->ctx, view);
     assert_int_equal(jobs.count, 1);
@@ -155,5 +158,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_snapshot_pins_one_block_per_file, teardown),
         cmocka_unit_test_teardown(test_a_closed_digest_pins_nothing_while_its_job_waits, teardown),
     };
-    return cmocka_run_group_tests_name("apply_pinned", tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

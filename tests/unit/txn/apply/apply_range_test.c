@@ -65,6 +65,7 @@ static struct log_entry next_entry(uint64_t shard, uint64_t epoch, struct slice 
                               .shard_epoch = epoch,
                               .timestamp = f.clock,
                               .kind = LOG_ENTRY_COMMAND,
+                              .cluster_version = fixture_version,
                               .payload = payload};
 }
 
@@ -401,19 +402,23 @@ static void test_a_dead_record_stays_until_its_closed_spaces_are_durably_gone(vo
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_both_halves_know_the_outcomes_and_copy_none),
         TEST(test_an_entry_counts_in_its_own_epoch_alone),
         TEST(test_a_split_counts_only_while_nothing_is_prepared),
         TEST(test_a_crash_leaves_both_halves_or_the_undivided_shard),
         TEST(test_a_right_half_that_lives_elsewhere_is_erased),
         TEST(test_a_removed_half_leaves_the_other_whole),
         TEST(test_a_shard_that_gives_up_its_first_range_leaves_no_outcomes),
+        TEST(test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass),
+        TEST(test_the_middle_key_halves_small_and_large_shards),
+    };
+    const struct CMUnitTest legacy[] = {
+        TEST(test_both_halves_know_the_outcomes_and_copy_none),
         TEST(test_snapshots_carry_all_spaces_as_one),
         TEST(test_a_closed_space_goes_when_no_half_needs_it),
-        TEST(test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass),
         TEST(test_a_committed_record_waits_for_forget_in_one_half),
-        TEST(test_the_middle_key_halves_small_and_large_shards),
         TEST(test_a_dead_record_stays_until_its_closed_spaces_are_durably_gone),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }

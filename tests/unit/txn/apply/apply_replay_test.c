@@ -101,7 +101,8 @@ static void make_step(struct fixture *f, struct prng *prng, struct history *hist
                                      .term = 1,
                                      .shard_epoch = FIXTURE_EPOCH,
                                      .timestamp = f->clock,
-                                     .kind = LOG_ENTRY_COMMAND};
+                                     .kind = LOG_ENTRY_COMMAND,
+                                     .cluster_version = fixture_version};
     const uint64_t dice = prng_below(prng, 20);
     if (dice == 0) {
         step->entry.kind = LOG_ENTRY_EMPTY;

@@ -80,6 +80,7 @@ static enum status order_closed(struct fixture *self, struct command_retain orde
                                              self->clock,
                                              {closed},
                                              .kind = LOG_ENTRY_COMMAND,
+                                             .cluster_version = fixture_version,
                                              .payload = buf_slice(&self->payload)},
                          &result);
     self->machine->end(self->machine->ctx);
@@ -572,10 +573,11 @@ static void compact_nothing(struct engine *engine, enum engine_family family, st
     (void)engine, (void)family, (void)first, (void)last;
 }
 
+static uint32_t pressure_calls;
+
 static void fail_first_compaction(struct engine *engine, struct engine_pressure *out) {
-    static uint32_t calls;
     (void)engine;
-    *out = (struct engine_pressure){.background_errors = calls++ > 0};
+    *out = (struct engine_pressure){.background_errors = pressure_calls++ > 0};
 }
 
 static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
@@ -587,6 +589,7 @@ static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
     (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
     const struct engine_ops *original = f.engine->ops;
     ops = *original;
+    pressure_calls = 0;
     ops.pressure = fail_first_compaction;
     ops.compact = compact_nothing;
     f.engine->ops = &ops;
@@ -796,5 +799,7 @@ int main(void) {
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
         TEST(test_the_outcomes_of_a_home_outlast_jumps_and_then_expire),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

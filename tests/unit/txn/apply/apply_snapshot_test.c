@@ -332,16 +332,21 @@ static void test_apply_snapshot_replaces_everything(void **state) {
     assert_string_equal(fixture_get(&w->to, "b1"), "-");
 }
 
+// With receipts, the other shard also has the record that says so.
+static uint64_t other_records(void) {
+    return 4 + (uint64_t)(fixture_version != 0);
+}
+
 static void test_apply_remove_drops_mark_and_base(void **state) {
     struct world *w = *state;
     take_all(w);
     w->to.machine->remove(w->to.machine->ctx, ONE);
-    assert_int_equal(sim_engine_count(w->to.engine), 4);
+    assert_int_equal(sim_engine_count(w->to.engine), other_records());
     set_ranges(&w->to);
     begin(&w->to);
     assert_int_equal(take(&w->to, w->chunks[0]), STATUS_OK);
     w->to.machine->remove(w->to.machine->ctx, ONE);
-    assert_int_equal(sim_engine_count(w->to.engine), 4);
+    assert_int_equal(sim_engine_count(w->to.engine), other_records());
     assert_false(hollow(&w->to, ONE));
 }
 
@@ -445,7 +450,7 @@ static enum status take_forged(struct world *w, enum engine_family family, struc
         assert_true(hollow(&w->to, ONE));
         assert_int_equal(sim_engine_count(w->to.engine), before);
         begin(&w->to);  // what a snapshot failed on is no material for the next one
-        assert_int_equal(sim_engine_count(w->to.engine), 1 + 4);
+        assert_int_equal(sim_engine_count(w->to.engine), 1 + other_records());
     }
     return st;
 }
@@ -732,5 +737,7 @@ int main(void) {
         SNAPSHOT_TEST(test_apply_snapshot_staged_is_whole_after_any_crash),
         SNAPSHOT_TEST(test_apply_snapshot_in_place_ends_a_sealed_stage),
     };
-    return cmocka_run_group_tests_name("apply_snapshot", tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

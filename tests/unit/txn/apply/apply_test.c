@@ -328,7 +328,7 @@ static void test_apply_outcomes_count_for_a_day(void **state) {
     assert_int_equal(fixture_outcome(&result).timestamp.v, first.v);
     result = apply_as(7, OPS(PUT("a", "1")));
     assert_int_equal(fixture_outcome(&result).timestamp.v, f.clock.v);
-    assert_int_equal(mark_count("apply.outcome_too_old"), 1);
+    assert_int_equal(mark_count("apply.outcome_too_old"), fixture_version == 0);
 }
 
 static void test_apply_filter_drops_old_outcomes_only(void **state) {
@@ -359,8 +359,12 @@ static void test_apply_filter_drops_old_outcomes_only(void **state) {
 static void test_apply_another_epoch_has_no_effect(void **state) {
     (void)state;
     const struct slice payload = fixture_commit(&f, fixture_id(1), OPS(PUT("a", "1")));
-    struct log_entry entry = {
-        .index = 1, .term = 1, .timestamp = {2000}, .kind = LOG_ENTRY_COMMAND, .payload = payload};
+    struct log_entry entry = {.index = 1,
+                              .term = 1,
+                              .timestamp = {2000},
+                              .kind = LOG_ENTRY_COMMAND,
+                              .cluster_version = fixture_version,
+                              .payload = payload};
     struct apply_result result;
     const uint64_t epochs[] = {FIXTURE_EPOCH - 1, FIXTURE_EPOCH + 1};
     for (uint64_t i = 0; i < 2; i++) {
@@ -429,8 +433,8 @@ static void test_apply_remove_drops_the_shard_and_nothing_else(void **state) {
                      STATUS_NOT_FOUND);
     assert_int_equal(apply_outcome(f.apply, (struct shard_id){2}, fixture_id(2), &outcome),
                      STATUS_OK);
-    // version, outcome, applied index of shard 2
-    assert_int_equal(sim_engine_count(f.engine), 3);
+    // version, outcome, applied index of shard 2, and the record that it uses receipts
+    assert_int_equal(sim_engine_count(f.engine), 3 + (fixture_version != 0));
 }
 
 static void test_apply_digest_depends_on_the_range_alone(void **state) {
@@ -498,5 +502,7 @@ int main(void) {
         TEST(test_apply_remove_drops_the_shard_and_nothing_else),
         TEST(test_apply_digest_depends_on_the_range_alone),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

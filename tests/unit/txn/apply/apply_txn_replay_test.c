@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-enum { ENTRIES = 500, IDS = 90, KEYS = 8, ITEMS_MAX = 5, SEEDS = 12, TAG = 3 };
+enum { ENTRIES = 500, IDS = 90, KEYS = 8, ITEMS_MAX = 5, SEEDS = 14, TAG = 3 };
 
 // What the table says of one id: its record.
 struct expected {
@@ -121,6 +121,7 @@ static struct apply_result take_step(struct fixture *f, struct history *history,
                                      .shard_epoch = FIXTURE_EPOCH,
                                      .timestamp = f->clock,
                                      .kind = LOG_ENTRY_COMMAND,
+                                     .cluster_version = fixture_version,
                                      .payload = bytes_slice(payload)};
     struct apply_result result;
     f->machine->apply(f->machine->ctx, shard, &step->entry, &result);
@@ -454,5 +455,7 @@ int main(void) {
         cmocka_unit_test(test_apply_txn_any_grouping_gives_the_same),
         cmocka_unit_test(test_apply_txn_replay_after_a_crash_gives_the_same),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }

@@ -635,7 +635,6 @@ static void test_apply_resolve_with_a_corrupt_last_item_changes_nothing(void **s
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_apply_prepare_shows_nothing_and_its_commit_everything),
-        CASE(test_apply_look_follows_the_record),
         CASE(test_apply_prepare_survives_a_restart),
         CASE(test_apply_prepare_again_is_told_the_same),
         CASE(test_apply_prepare_refuses_what_is_locked),
@@ -645,7 +644,6 @@ int main(void) {
         CASE(test_apply_conditions_of_a_prepare),
         CASE(test_apply_attempts_are_admitted_upwards_only),
         CASE(test_apply_higher_attempt_waits_until_the_lower_is_resolved),
-        CASE(test_apply_lower_attempt_that_committed_excludes_higher_ones),
         CASE(test_apply_probe_of_nothing_is_a_tombstone),
         CASE(test_apply_probe_leaves_what_is_prepared),
         CASE(test_apply_commit_that_comes_twice_or_of_nothing),
@@ -653,11 +651,17 @@ int main(void) {
         CASE(test_apply_settled_id_never_commits),
         CASE(test_apply_items_of_an_entry_meet_one_another),
         CASE(test_apply_half_an_entry_is_never_in_the_store),
-        CASE(test_apply_records_are_dropped_behind_the_horizon),
         CASE(test_apply_abort_of_what_committed_long_ago_changes_nothing),
         CASE(test_apply_repeat_after_the_outcome_has_aged),
         CASE(test_apply_prepare_keeps_no_record_of_garbage),
         CASE(test_apply_resolve_with_a_corrupt_last_item_changes_nothing),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest legacy[] = {
+        CASE(test_apply_look_follows_the_record),
+        CASE(test_apply_lower_attempt_that_committed_excludes_higher_ones),
+        CASE(test_apply_records_are_dropped_behind_the_horizon),
+    };
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }

@@ -17,6 +17,8 @@ struct fixture {
 static int setup(void **state) {
     struct fixture *f = mem_alloc(sizeof(*f));
     f->world = world_create(4, 4);
+    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
+    f->world->env.cluster_version = &version;  // batches then mix FORGETs with the rest
     client_init(&f->client);
     *state = f;
     return 0;

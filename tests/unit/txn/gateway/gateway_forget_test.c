@@ -107,6 +107,34 @@ static void answer_whole_walk(uint64_t closed_at_c) {
     answer_walk(WORLD_C, closed_at_c);
 }
 
+static void test_all_shards_get_the_lowest_closed_timestamp(void **state) {
+    (void)state;
+    gateway_raise_watermark(world->gateway, WORLD_B);
+    gateway_raise_watermark(world->gateway, WORLD_C);
+    answer_whole_walk(COMMIT_TS);
+    const struct shard_id shards[] = {WORLD_A, WORLD_B, WORLD_C};
+    for (int i = 0; i < 3; i++) {
+        struct command_resolution item;
+        world_advance(world, 0);
+        (void)world_resolve(world, shards[i], &item);
+        assert_int_equal(item.commit.v, COMMIT_TS);
+        answer_walk(shards[i], COMMIT_TS + 2);
+    }
+    world_advance(world, 0);
+    assert_int_equal(world->call_count, 0);
+}
+
+static void test_there_is_no_watermark_while_a_shard_is_unavailable(void **state) {
+    (void)state;
+    struct command_resolution item;
+    gateway_raise_watermark(world->gateway, WORLD_A);
+    answer_walk(WORLD_A, COMMIT_TS);
+    world_advance(world, 0);
+    world_silence(world, world_resolve(world, WORLD_B, &item), STATUS_UNAVAILABLE);
+    world_advance(world, 0);
+    assert_int_equal(world->call_count, 0);
+}
+
 static void test_one_walk_serves_all_shards_of_a_keyspace(void **state) {
     (void)state;
     report(WORLD_B, 1);
@@ -169,6 +197,8 @@ int main(void) {
         TEST(test_an_abort_after_a_day_is_an_unknown_outcome),
         TEST(test_a_prepare_after_a_day_has_an_unknown_outcome),
         TEST(test_an_abort_after_an_hour_is_retried),
+        TEST(test_all_shards_get_the_lowest_closed_timestamp),
+        TEST(test_there_is_no_watermark_while_a_shard_is_unavailable),
         TEST(test_one_walk_serves_all_shards_of_a_keyspace),
         TEST(test_a_forget_has_no_timestamp_before_the_upgrade),
         TEST(test_a_record_stays_while_a_shard_may_be_prepared),

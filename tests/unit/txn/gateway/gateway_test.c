@@ -112,6 +112,8 @@ static void test_gateway_lists_what_it_drives(void **state) {
 
 static void test_gateway_commits_two_shards(void **state) {
     struct fixture *f = *state;
+    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
+    f->world->env.cluster_version = &version;  // which still sends FORGET
     struct command_prepare_view a;
     struct command_prepare_view b;
     client_put_two(f->world, &f->client, 1, 100);
@@ -472,9 +474,6 @@ static void test_gateway_unknown_at_the_deadline(void **state) {
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_PROBE, COMMAND_TXN_PREPARED, 8);
     world_resolved(f->world, WORLD_A, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 8);
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 8);
-    world_advance(f->world, 200);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_FORGET, COMMAND_TXN_COMMITTED, 8);
-    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_FORGET, COMMAND_TXN_COMMITTED, 8);
     assert_int_equal(in_flight(f), 0);
     assert_int_equal(f->client.ended, 1);
     assert_int_equal(gateway_stats(f->world->gateway).unknown, 1);
@@ -659,9 +658,6 @@ static void test_gateway_recovers(void **state) {
     assert_int_equal(resolution.commit.v, 30);
     world_resolved(f->world, WORLD_A, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 30);
     world_resolved(f->world, WORLD_B, COMMAND_DECIDE_COMMIT, COMMAND_TXN_COMMITTED, 30);
-    world_advance(f->world, 200);
-    world_resolved(f->world, WORLD_A, COMMAND_DECIDE_FORGET, COMMAND_TXN_COMMITTED, 30);
-    world_resolved(f->world, WORLD_B, COMMAND_DECIDE_FORGET, COMMAND_TXN_COMMITTED, 30);
     assert_int_equal(gateway_stats(f->world->gateway).recovered, 1);
     assert_int_equal(gateway_stats(f->world->gateway).recovering, 0);
     // The home had refused.
@@ -722,9 +718,9 @@ static void test_gateway_recovers_thousands_in_batches(void **state) {
         world_advance(world, 10);
     }
     assert_int_equal(gateway_stats(world->gateway).recovered, ORPHANS);
-    // Probes of one shard, commits and forgets of two: some fifteen entries, not fifteen thousand.
+    // Probes of one shard, commits of two: some nine entries, not nine thousand.
     assert_true(gateway_stats(world->gateway).batches <= 20);
-    assert_int_equal(gateway_stats(world->gateway).resolutions, 5 * ORPHANS);
+    assert_int_equal(gateway_stats(world->gateway).resolutions, 3 * ORPHANS);
     world_destroy(world);
     buf_deinit(&prepare);
     world_destroy(f->world);

@@ -633,6 +633,8 @@ static void test_locks_a_clock_far_ahead_prepares_nothing(void **state) {
 // a shard that is not its home, which keeps no outcome of version 1.
 static void test_locks_a_participant_tells_what_committed(void **state) {
     (void)state;
+    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
+    node(1)->env.cluster_version = &version;
     const struct hlc_ts p = prepared(1, 1, KEY("a"));
     resolved(1, 1, KEY("a"), COMMAND_DECIDE_COMMIT, p);
     struct world_call call;

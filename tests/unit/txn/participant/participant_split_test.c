@@ -246,6 +246,8 @@ static void test_the_home_is_named_by_the_first_key(void **state) {
 // A FORGET gathers for a while, and the shard splits meanwhile.
 static void test_each_resolution_follows_its_own_anchor(void **state) {
     (void)state;
+    static const uint32_t version = CLUSTER_VERSION_RECEIPTS - 1;
+    node(1)->env.cluster_version = node(4)->env.cluster_version = &version;
     commit_both(1, KEY("a"), KEY("x"), 3000);
     run(20);
     commit_both(2, KEY("g"), KEY("y"), 3000);

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+// Receipts follow their keys through splits, merges and snapshots, and expire on every replica alike.
+#include "dataplane/base/mark.h"
+#include "dataplane/base/prng.h"
+#include "tests/unit/txn/apply/absorb_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+enum { RECEIPTS = 0x1E, PREPARED = 0x1F, OUTCOMES = 0x11, RECORDS = 0x14 };
+
+static uint64_t stored(uint8_t kind) {
+    const uint8_t bounds[] = {kind, (uint8_t)(kind + 1)};
+    return sim_engine_count_range(eager.engine, ENGINE_LOCAL, slice_make(bounds, 1),
+                                  slice_make(bounds + 1, 1));
+}
+
+static void raise_watermark(char at) {
+    struct codec_writer w = codec_rewrite(&message);
+    command_resolve_begin(&w, 1);
+    command_resolution_encode(
+        &w, &(struct command_resolution){
+                fixture_id(999), {1, 0}, .decision = COMMAND_DECIDE_FORGET, .commit = lazy.clock});
+    assert_int_equal(submit(at, buf_slice(&message)).status, STATUS_OK);
+}
+
+static bool watermark_is_due(char at) {
+    return apply_watermark_due(eager.apply, shard_of(at), hlc_wall_us(lazy.clock));
+}
+
+static int setup_receipts(void **state) {
+    fixture_version = CLUSTER_VERSION_RECEIPTS;
+    return setup(state);
+}
+
+static void test_a_cross_shard_commit_leaves_one_record(void **state) {
+    (void)state;
+    for (uint64_t attempt = 1; attempt <= 3; attempt++) {
+        prepare(1, attempt, "an");
+        assert_int_equal(resolve('a', 1, attempt, COMMAND_DECIDE_ABORT), COMMAND_TXN_ABORTED);
+    }
+    prepare(1, 4, "an");
+    assert_int_equal(stored(PREPARED), 1);
+    restart();
+    assert_int_equal(state_of('a', 1), COMMAND_TXN_PREPARED);
+    assert_int_equal(resolve('a', 1, 4, COMMAND_DECIDE_COMMIT), COMMAND_TXN_COMMITTED);
+    assert_int_equal(stored(RECEIPTS), 1);
+    assert_int_equal(stored(PREPARED) + stored(OUTCOMES) + stored(RECORDS), 0);
+    assert_int_equal(outcome_of('a', 1), STATUS_OK);
+    assert_int_equal(resolve('a', 1, 3, COMMAND_DECIDE_PROBE), COMMAND_TXN_ABORTED);
+}
+
+// Regression: each descendant's snapshot had all outcomes of its ancestor.
+static void test_snapshots_of_descendants_have_each_receipt_once(void **state) {
+    (void)state;
+    const char *keys[] = {"a", "b", "c", "d"};
+    for (uint64_t txn = 0; txn < 40; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT(keys[txn % 4], "1"))).status, STATUS_OK);
+    }
+    for (int i = 1; i < 4; i++) {
+        assert_int_equal(split(keys[i][0]), STATUS_OK);
+    }
+    for (int i = 0; i < 4; i++) {
+        send_snapshot(keys[i][0]);
+    }
+    assert_int_equal(stored(RECEIPTS), 40);
+    for (uint64_t txn = 0; txn < 40; txn++) {
+        assert_int_equal(outcome_of(keys[txn % 4][0], txn), STATUS_OK);
+    }
+}
+
+static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
+    (void)state;
+    assert_int_equal(commit(1, OPS(ABSENT("k"), PUT("b", "1"))).status, STATUS_OK);
+    assert_int_equal(commit(2, OPS(EXISTS("k"), PUT("b", "2"))).status, STATUS_CONDITION_FAILED);
+    assert_int_equal(commit(1, OPS(PUT("a", "other"))).status, STATUS_INVALID_ARGUMENT);
+    assert_int_equal(split('f'), STATUS_OK);
+    send_snapshot('k');
+    for (const char *at = "bk"; *at != 0; at++) {
+        assert_int_equal(outcome_of(*at, 1), STATUS_OK);
+        assert_int_equal(outcome_of(*at, 2), STATUS_CONDITION_FAILED);
+    }
+    assert_int_equal(commit(1, OPS(PUT("k", "other"))).status, STATUS_INVALID_ARGUMENT);
+}
+
+// The request may still be in flight, and its keys are unknown.
+static void test_a_settled_id_stays_settled_in_both_halves(void **state) {
+    (void)state;
+    assert_int_equal(resolve('a', 1, 1, COMMAND_DECIDE_SETTLE), COMMAND_TXN_ABORTED);
+    assert_int_equal(split('f'), STATUS_OK);
+    send_snapshot('k');
+    assert_int_equal(commit(1, OPS(PUT("k", "late"))).status, STATUS_CANCELLED);
+}
+
+static void test_a_commit_is_kept_until_the_watermark_passes(void **state) {
+    (void)state;
+    commit_part(1, 1, "an");
+    assert_false(watermark_is_due('a'));
+    assert_int_equal(split('f'), STATUS_OK);
+    pass_hours('a', 50);
+    pass_hours('f', 0);
+    raise_watermark('f');
+    collect(100);
+    assert_int_equal(outcome_of('a', 1), STATUS_NOT_FOUND);
+    assert_int_equal(resolve('a', 1, 1, COMMAND_DECIDE_PROBE), COMMAND_TXN_COMMITTED);
+    restart();
+    assert_true(watermark_is_due('a'));
+    assert_false(watermark_is_due('a'));  // not at every check
+    assert_false(watermark_is_due('f'));
+
+    const uint64_t raised = mark_count("apply.watermark");
+    const uint64_t expired = mark_count("apply.inherited_space_expired");
+    raise_watermark('a');
+    assert_true(mark_count("apply.watermark") > raised);
+    assert_int_equal(state_of('a', 1), COMMAND_TXN_NONE);
+    (void)apply_collect(eager.apply, 1);
+    assert_true(mark_count("apply.inherited_space_expired") > expired);
+    assert_int_equal(stored(RECEIPTS), 0);
+    pass_hours('a', 50);
+    assert_false(watermark_is_due('a'));
+}
+
+static void test_compactions_drop_expired_receipts(void **state) {
+    (void)state;
+    (void)commit(1, OPS(PUT("a", "1")));
+    commit_part(2, 1, "bn");
+    pass_hours('a', 23);
+    (void)commit(3, OPS(PUT("a", "2")));
+    raise_watermark('a');
+    collect(1);
+    assert_int_equal(stored(RECEIPTS), 3);
+    pass_hours('a', 2);
+    collect(1);
+    assert_int_equal(stored(RECEIPTS), 1);
+}
+
+static void test_two_commits_with_one_id_survive_a_merge(void **state) {
+    (void)state;
+    commit_part(1, 1, "az");
+    commit_part(1, 2, "nz");
+    merge('m');
+    send_snapshot('a');
+    assert_int_equal(resolve('a', 1, 1, COMMAND_DECIDE_PROBE), COMMAND_TXN_COMMITTED);
+    assert_int_equal(resolve('n', 1, 2, COMMAND_DECIDE_PROBE), COMMAND_TXN_COMMITTED);
+}
+
+static void test_an_abort_outlives_a_merge_with_a_later_attempt(void **state) {
+    (void)state;
+    prepare(1, 1, "az");
+    (void)resolve('a', 1, 1, COMMAND_DECIDE_ABORT);
+    commit_part(1, 2, "nz");
+    merge('m');
+    send_snapshot('a');
+    assert_int_equal(split('m'), STATUS_OK);
+    assert_int_equal(state_of('a', 1), COMMAND_TXN_ABORTED);
+}
+
+static void test_an_upgrade_keeps_outcomes_and_prepares(void **state) {
+    (void)state;
+    fixture_version = 0;
+    (void)commit(1, OPS(PUT("a", "1")));
+    assert_int_equal(split('f'), STATUS_OK);
+    merge('f');
+    prepare(2, 1, "bz");
+    fixture_version = CLUSTER_VERSION_RECEIPTS;
+    prepare(3, 1, "cz");
+    merge('m');
+    send_snapshot('a');
+    restart();
+    fixture_version = 0;  // a new leader has not heard of the upgrade yet
+    for (uint64_t txn = 2; txn <= 3; txn++) {
+        assert_int_equal(resolve('a', txn, 1, COMMAND_DECIDE_COMMIT), COMMAND_TXN_COMMITTED);
+    }
+    for (uint64_t txn = 1; txn <= 3; txn++) {
+        assert_int_equal(outcome_of('a', txn), STATUS_OK);
+        assert_int_equal(commit(txn, OPS(PUT("k", "other"))).status, STATUS_INVALID_ARGUMENT);
+    }
+}
+
+// --- Random histories. The fixture compares the replicas after each entry ---
+
+enum { SEEDS = 150, STEPS = 120, IDS = 6 };
+static const char letters[] = "acfmps";
+
+static void end_prepared(struct prng *prng, char at, uint64_t txn) {
+    struct apply_txn_view view;
+    apply_txn_look(lazy.apply, shard_of(at), fixture_id(txn), &view);
+    if (view.state != COMMAND_TXN_PREPARED) { return; }
+    const bool commits = prng_below(prng, 2) == 0;
+    (void)resolve(at, txn, view.attempt.number,
+                  commits ? COMMAND_DECIDE_COMMIT : COMMAND_DECIDE_ABORT);
+}
+
+static void change_range(char at) {
+    if (at == 'a') { return; }
+    if (shard_id_equal(shard_of(at), shard_of((char)(at - 1)))) {
+        (void)split(at);
+    } else if (cede(at) == STATUS_OK) {
+        absorb(at);
+    }
+}
+
+static void random_step(struct prng *prng, uint64_t attempt) {
+    const char key[] = {letters[prng_below(prng, sizeof(letters) - 1)], 0};
+    const uint64_t txn = 1 + prng_below(prng, IDS);
+    const uint64_t choice = prng_below(prng, 14);
+    if (choice < 2 && commit(txn, OPS(PUT(key, "1"))).status == STATUS_OK) {
+        assert_int_equal(outcome_of(key[0], txn), STATUS_OK);
+    }
+    if (choice == 2 || choice == 3) { prepare(txn, attempt, (char[]){key[0], 'z'}); }
+    for (uint64_t id = 1; id <= IDS && (choice == 4 || choice == 5); id++) {
+        end_prepared(prng, key[0], id);
+    }
+    if (choice == 6) {
+        (void)resolve(key[0], txn, 1 + prng_below(prng, attempt),
+                      prng_below(prng, 4) == 0 ? COMMAND_DECIDE_SETTLE : COMMAND_DECIDE_PROBE);
+    }
+    if (choice == 7 || choice == 8) { change_range(key[0]); }
+    if (choice == 9) { pass_hours(key[0], prng_below(prng, 20)); }
+    if (choice == 10) { raise_watermark(key[0]); }
+    if (choice == 11) { collect(1 + (uint32_t)prng_below(prng, 20)); }
+    if (choice == 12 && lazy.machine->applied(lazy.apply, shard_of(key[0])) > 0) {
+        send_snapshot(key[0]);
+    }
+    if (choice == 13) { restart(); }
+}
+
+static void test_replicas_agree_in_random_histories(void **state) {
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct prng prng;
+        prng_init(&prng, seed);
+        const uint64_t upgrade = seed % 2 == 0 ? 0 : prng_below(&prng, STEPS);
+        assert_int_equal(setup(state), 0);
+        for (uint64_t step = 1; step <= STEPS; step++) {
+            fixture_version = step > upgrade ? CLUSTER_VERSION_RECEIPTS : 0;
+            random_step(&prng, step);
+        }
+        for (int day = 0; day < 3; day++) {
+            for (const char *at = letters; *at != 0; at++) {
+                pass_hours(*at, 25);
+                raise_watermark(*at);
+            }
+            collect(1000);
+        }
+        assert_int_equal(stored(RECEIPTS), 0);
+        assert_int_equal(teardown(state), 0);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_receipts, teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_cross_shard_commit_leaves_one_record),
+        TEST(test_snapshots_of_descendants_have_each_receipt_once),
+        TEST(test_every_key_of_a_request_keeps_its_outcome),
+        TEST(test_a_settled_id_stays_settled_in_both_halves),
+        TEST(test_a_commit_is_kept_until_the_watermark_passes),
+        TEST(test_compactions_drop_expired_receipts),
+        TEST(test_two_commits_with_one_id_survive_a_merge),
+        TEST(test_an_abort_outlives_a_merge_with_a_later_attempt),
+        TEST(test_an_upgrade_keeps_outcomes_and_prepares),
+        cmocka_unit_test(test_replicas_agree_in_random_histories),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+//   0x1E | be64 space | id -> a set of receipts
+//   0x1F | be64 space | id -> the record of a prepared transaction (apply_record.c)
+//   0x20 | be64 shard      -> (u64 name | largest id | u64 latest)* of the spaces it has inherited
+//
+// A shard writes to the space of its current epoch. A split or merge closes that space, and the
+// resulting shards inherit it, so neither copies anything. A snapshot has only the receipts that
+// count for its shard, and puts them all into the open space.
+//
+// Rejected: storing a receipt under its first key. A lookup by id would then need a second record,
+// and ids that begin with the time would no longer be appended in order.
+#include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/mutant.h"
+#include "txn/apply/apply_internal.h"
+
+#include <string.h>
+
+// Watermarks per lifetime of a receipt, and requests per watermark while none arrives.
+enum { WATERMARKS = 4, REQUESTS = 16 };
+enum { INHERITED_SIZE = 2 * sizeof(uint64_t) + sizeof(struct txn_id) };
+
+static bool is_above(struct txn_id txn, struct txn_id other) {
+    return memcmp(txn.v, other.v, sizeof(txn.v)) > 0;
+}
+
+// --- Lookups ---
+
+static void read_space(struct apply *self, uint64_t name, struct txn_id txn) {
+    struct apply_receipt_cache *cache = &self->receipts;
+    if (apply__space_read(self, APPLY_LOCAL_RECEIPTS, name, txn, &cache->set) == STATUS_OK &&
+        buf_append(&cache->stored, buf_slice(&cache->set)) != STATUS_OK) {
+        FATAL("out of memory for a transaction");
+    }
+}
+
+static struct slice stored_of(struct apply *self, const struct apply_shard *shard,
+                              struct txn_id txn) {
+    struct apply_receipt_cache *cache = &self->receipts;
+    const struct apply_receipt_spaces *spaces = &shard->receipts;
+    const struct slice decided = apply_decided_receipts(&self->decided, txn);
+    if (decided.size > 0) { return decided; }
+    if (cache->shard != shard || !txn_id_equal(cache->txn, txn)) {
+        buf_reset(&cache->stored);
+        // Ids that begin with the time are mostly above the largest one of a space.
+        if (spaces->has_own && !is_above(txn, spaces->own.largest)) {
+            read_space(self, shard->space, txn);
+        }
+        for (uint32_t i = 0; i < spaces->count; i++) {
+            if (is_above(txn, spaces->inherited[i].largest)) { continue; }
+            read_space(self, spaces->inherited[i].name, txn);
+        }
+        cache->shard = shard;
+        cache->txn = txn;
+    }
+    return buf_slice(&cache->stored);
+}
+
+struct slice apply__receipts_of(struct apply *self, const struct apply_shard *shard,
+                                struct txn_id txn, struct hlc_ts now) {
+    const struct slice stored = stored_of(self, shard, txn);
+    buf_reset(&self->receipts.set);
+    if (stored.size == 0) { return SLICE_EMPTY; }
+    const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
+    if (apply__receipts_merge(&self->receipts.set, stored, &age) != STATUS_OK) {
+        FATAL("shard %llu: cannot decode a transaction", (unsigned long long)shard->id.v);
+    }
+    return buf_slice(&self->receipts.set);
+}
+
+// --- Writes ---
+
+bool apply__use_receipts(struct apply *self, struct apply_shard *shard) {
+    if (!shard->held.receipts.are_used && self->entry_version >= CLUSTER_VERSION_RECEIPTS) {
+        shard->held.receipts.are_used = true;
+        apply__held_put(self, shard);
+    }
+    return shard->held.receipts.are_used;
+}
+
+// The bound is generous, so that it is rarely stored.
+static void await_watermark(struct apply *self, struct apply_shard *shard, struct hlc_ts up_to) {
+    struct command_receipts *state = &shard->held.receipts;
+    if (!hlc_before(state->awaited, up_to)) { return; }
+    state->awaited = hlc_add_us(up_to, self->kept_us / WATERMARKS);
+    if (state->due.v == 0) { state->due = hlc_add_us(self->now, self->kept_us / WATERMARKS); }
+    apply__held_put(self, shard);
+}
+
+void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                        struct apply_receipt receipt, struct slice commit) {
+    struct apply_receipt_cache *cache = &self->receipts;
+    struct apply_inherited *own = &shard->receipts.own;
+    ASSERT(shard->held.receipts.are_used);
+    if (commit.size > 0) {
+        const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
+        ASSERT(st == STATUS_OK);
+        if (MUTANT(FIRST_KEY_ONLY)) { receipt.last = receipt.first; }
+    }
+    (void)apply__receipts_of(self, shard, txn, self->now);
+    apply__receipts_add(&cache->set, receipt, &self->scratch);
+    uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+    engine_put(self->batch, ENGINE_LOCAL,
+               apply__space_key(APPLY_LOCAL_RECEIPTS, shard->space, txn, key),
+               buf_slice(&cache->set));
+    apply_decided_put_receipts(&self->decided, txn, buf_slice(&cache->set));
+    cache->shard = NULL;
+    shard->receipts.has_own = true;
+    if (is_above(txn, own->largest)) { own->largest = txn; }
+    own->latest = self->now;
+    if (receipt.state == COMMAND_TXN_COMMITTED || hlc_before(self->now, receipt.begin)) {
+        await_watermark(self, shard, hlc_larger(receipt.outcome.timestamp, receipt.begin));
+    }
+}
+
+// --- The watermark ---
+
+void apply__raise_watermark(struct apply *self, struct apply_shard *shard,
+                            struct hlc_ts watermark) {
+    struct command_receipts *state = &shard->held.receipts;
+    if (!state->are_used || !hlc_before(state->watermark, watermark)) { return; }
+    MARK("apply.watermark");
+    state->watermark = watermark;
+    state->due = hlc_before(watermark, state->awaited)
+                     ? hlc_add_us(watermark, self->kept_us / WATERMARKS)
+                     : HLC_ZERO;
+    apply__held_put(self, shard);
+}
+
+bool apply_watermark_due(struct apply *self, struct shard_id id, uint64_t wall_us) {
+    struct apply_shard *shard = apply__shard(self, id);
+    const struct hlc_ts now = hlc_from_wall(wall_us);
+    const struct hlc_ts due = shard->held.receipts.due;
+    if (due.v == 0 || hlc_before(now, due) ||
+        !apply__is_old(self->kept_us / WATERMARKS / REQUESTS, shard->garbage.requested, now)) {
+        return false;
+    }
+    shard->garbage.requested = now;
+    return true;
+}
+
+// --- Inherited spaces ---
+
+static bool has_inherited(const struct apply_shard *shard, uint64_t name) {
+    for (uint32_t i = 0; i < shard->receipts.count; i++) {
+        if (shard->receipts.inherited[i].name == name) { return true; }
+    }
+    return false;
+}
+
+static void add(struct apply_shard *shard, struct apply_inherited space) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    if (has_inherited(shard, space.name)) { return; }
+    spaces->inherited = mem_realloc(spaces->inherited, (spaces->count + 1) * sizeof(space));
+    spaces->inherited[spaces->count++] = space;
+}
+
+static void store(struct apply *self, const struct apply_shard *shard) {
+    uint8_t encoded[APPLY_SHARD_KEY_SIZE];
+    const struct slice key = apply__shard_key(APPLY_LOCAL_INHERITED, shard->id, encoded);
+    struct codec_writer w = codec_rewrite(&self->receipts.stored);
+    self->receipts.shard = NULL;
+    for (uint32_t i = 0; i < shard->receipts.count; i++) {
+        const struct apply_inherited *space = &shard->receipts.inherited[i];
+        codec_put_u64(&w, space->name);
+        codec_put_raw(&w, slice_make(space->largest.v, sizeof(space->largest.v)));
+        codec_put_u64(&w, space->latest.v);
+    }
+    if (w.status != STATUS_OK) { FATAL("out of memory for the range of a shard"); }
+    if (shard->receipts.count == 0) {
+        engine_remove(self->batch, ENGINE_LOCAL, key);
+    } else {
+        engine_put(self->batch, ENGINE_LOCAL, key, buf_slice(w.buf));
+    }
+}
+
+void apply__receipts_load(struct apply *self, struct apply_shard *shard) {
+    uint8_t key[APPLY_SHARD_KEY_SIZE];
+    struct buf value;
+    buf_init(&value, APPLY_RECEIPTS_SIZE_MAX);
+    const enum status st =
+        engine_get(self->engine, ENGINE_LOCAL,
+                   apply__shard_key(APPLY_LOCAL_INHERITED, shard->id, key), &value);
+    if ((st != STATUS_OK && st != STATUS_NOT_FOUND) || value.size % INHERITED_SIZE != 0) {
+        FATAL("shard %llu: cannot read its range: %s", (unsigned long long)shard->id.v,
+              status_text(st != STATUS_OK ? st : STATUS_CORRUPT));
+    }
+    struct codec_reader r;
+    for (codec_reader_init(&r, buf_slice(&value)); codec_remaining(&r) > 0;) {
+        struct apply_inherited space = {.name = codec_get_u64(&r)};
+        memcpy(space.largest.v, codec_get_raw(&r, sizeof(space.largest.v)).data,
+               sizeof(space.largest.v));
+        space.latest.v = codec_get_u64(&r);
+        add(shard, space);
+    }
+    buf_deinit(&value);
+}
+
+void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    if (!spaces->has_own) { return; }
+    // `own` knows only the times of what was written since the shard was loaded.
+    const struct hlc_ts earlier = hlc_larger(shard->garbage.newest, shard->held.receipts.awaited);
+    add(shard, (struct apply_inherited){shard->space, spaces->own.largest,
+                                        hlc_larger(spaces->own.latest, earlier)});
+    spaces->has_own = false;
+    spaces->own = (struct apply_inherited){0};
+    store(self, shard);
+}
+
+void apply__receipts_inherit(struct apply *self, const struct apply_shard *from,
+                             struct apply_shard *to) {
+    if (from->receipts.count == 0 || MUTANT(RECEIPTS_LEFT)) { return; }
+    for (uint32_t i = 0; i < from->receipts.count; i++) {
+        add(to, from->receipts.inherited[i]);
+    }
+    store(self, to);
+}
+
+uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct shard_id except) {
+    uint32_t heirs = 0;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        const struct apply_shard *shard = self->ranged[i];
+        heirs += !shard_id_equal(shard->id, except) && has_inherited(shard, name);
+    }
+    return heirs;
+}
+
+void apply__receipts_release(struct apply *self, uint64_t name) {
+    if (apply__receipts_heirs(self, name, (struct shard_id){0}) > 0) { return; }
+    apply__kind_clear(self, APPLY_LOCAL_RECEIPTS, name, name + 1);
+    apply__kind_clear(self, APPLY_LOCAL_PREPARED, name, name + 1);
+}
+
+static void drop(struct apply *self, struct apply_shard *shard, uint32_t at) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    const uint64_t name = spaces->inherited[at].name;
+    spaces->inherited[at] = spaces->inherited[--spaces->count];
+    apply__receipts_release(self, name);
+    store(self, shard);
+}
+
+void apply__receipts_leave(struct apply *self, struct apply_shard *shard) {
+    while (shard->receipts.count > 0) {
+        drop(self, shard, 0);
+    }
+    mem_free(shard->receipts.inherited);
+    shard->receipts.inherited = NULL;
+}
+
+void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
+    const struct command_receipts *state = &shard->held.receipts;
+    for (uint32_t i = shard->receipts.count; i-- > 0;) {
+        const struct hlc_ts latest = shard->receipts.inherited[i].latest;
+        if (apply__is_old(self->kept_us, latest, apply__aging(self, shard, shard->timestamp)) &&
+            !hlc_before(state->watermark, hlc_smaller(latest, state->awaited))) {
+            MARK("apply.inherited_space_expired");
+            drop(self, shard, i);
+        }
+    }
+}
