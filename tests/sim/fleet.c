@@ -26,6 +26,8 @@ struct fleet_letter {
     uint64_t due_ns;
 };
 
+uint32_t fleet_version = CLUSTER_VERSION_MAX;
+
 // --- What a node finds around it ---
 
 static uint64_t env_clock(void *ctx) {
@@ -113,7 +115,7 @@ void fleet_start(struct fleet *self, uint32_t node) {
         config.members[i].v = i + 1;
     }
     config.founded_version = config.cluster_version =
-        node == self->late_node ? CLUSTER_VERSION_10 : CLUSTER_VERSION_MAX;
+        node == self->late_node ? CLUSTER_VERSION_10 : fleet_version;
     config.env = &at->env;
     config.clock_floor = at->mark;
     config.rebuild = at->rebuild;

@@ -65,6 +65,8 @@ struct fleet {
     struct buf answer;                                              // of the latest
 };
 
+extern uint32_t fleet_version;  // at which clusters are founded
+
 struct fleet *fleet_create(uint32_t founders);
 void fleet_destroy(struct fleet *self);
 // Returns the id of the new node, which runs; 0 when the catalogue refuses it.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The records of a cross-shard transaction whose gateway died between COMMIT and FORGET.
+// The records of a cross-shard transaction expire without its gateway: by the watermark, or before
+// cluster version 13 by a later FORGET.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_split.h"
@@ -44,7 +45,14 @@ static void on_commit(struct router_call *call, const struct router_result *resu
     assert_int_equal(result->status, STATUS_OK);
 }
 
+static void shorten_lifetime(void) {
+    for (uint32_t node = 1; node <= NODES; node++) {
+        apply_set_kept(node_core_apply(fleet->nodes[node].core), KEPT_MS * UINT64_C(1000));
+    }
+}
+
 static void commit_and_crash(struct slice low, struct slice high) {
+    shorten_lifetime();
     const struct command_mutation puts[] = {{COMMAND_PUT, .key = low}, {COMMAND_PUT, .key = high}};
     struct codec_writer w = fleet_writer(fleet);
     command_commit_encode(
@@ -62,10 +70,8 @@ static void commit_and_crash(struct slice low, struct slice high) {
     }
     fleet_stop(fleet, GATEWAY);
     fleet_start(fleet, GATEWAY);
+    shorten_lifetime();
     fleet_run(fleet, 3000);
-    for (uint32_t node = 1; node <= NODES; node++) {
-        apply_set_kept(node_core_apply(fleet->nodes[node].core), KEPT_MS * UINT64_C(1000));
-    }
 }
 
 static int setup(void **state) {
@@ -132,7 +138,7 @@ static void test_records_expire_after_a_split(void **state) {
     fleet->nodes[1].touched = true;
     fleet_run(fleet, 3000);
     assert_false(shard_id_equal(shard_of(KEY("a")), shard_of(KEY("g"))));
-    assert_int_equal(count_records(KEY("g")), NODES);
+    assert_int_equal(count_records(KEY("a")), NODES);
     collect_garbage_for(PASS_DISTANCE_MS);
     assert_int_equal(fleet_put(fleet, 1, KEY("a"), 1), STATUS_OK);  // passes follow the log's time
     collect_garbage_for(KEPT_MS);
@@ -166,5 +172,7 @@ int main(void) {
         TEST(test_a_reused_id_expires_after_a_merge),
     };
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
+    return failed + cmocka_run_group_tests(tests, NULL, NULL);
 }

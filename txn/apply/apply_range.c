@@ -407,6 +407,7 @@ static void port_split(void *ctx, struct shard_id id, const struct state_split *
     struct apply *self = ctx;
     struct apply_shard *left = apply__shard(self, id);
     ASSERT(!left->hollow);
+    self->now = order->entry->timestamp;
     if (order->donates) {
         donate(self, left, order);
         *out = (struct apply_result){.status = STATUS_OK};

@@ -58,8 +58,8 @@ struct apply_inherited {
 struct apply_receipt_spaces {
     struct apply_inherited *inherited;
     uint32_t count;
-    bool has_own;  // in its open space, which `own` then describes
-    struct apply_inherited own;
+    bool has_own;           // in its open space
+    struct txn_id largest;  // of those
 };
 
 // Saves the further lookups of an entry that asks for one id several times.

@@ -45,7 +45,7 @@ static struct slice stored_of(struct apply *self, const struct apply_shard *shar
     if (cache->shard != shard || !txn_id_equal(cache->txn, txn)) {
         buf_reset(&cache->stored);
         // Ids that begin with the time are mostly above the largest one of a space.
-        if (spaces->has_own && !is_above(txn, spaces->own.largest)) {
+        if (spaces->has_own && !is_above(txn, spaces->largest)) {
             read_space(self, shard->space, txn);
         }
         for (uint32_t i = 0; i < spaces->count; i++) {
@@ -92,7 +92,6 @@ static void await_watermark(struct apply *self, struct apply_shard *shard, struc
 void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         struct apply_receipt receipt, struct slice commit) {
     struct apply_receipt_cache *cache = &self->receipts;
-    struct apply_inherited *own = &shard->receipts.own;
     ASSERT(shard->held.receipts.are_used);
     if (commit.size > 0) {
         const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
@@ -108,8 +107,7 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
     apply_decided_put_receipts(&self->decided, txn, buf_slice(&cache->set));
     cache->shard = NULL;
     shard->receipts.has_own = true;
-    if (is_above(txn, own->largest)) { own->largest = txn; }
-    own->latest = self->now;
+    if (is_above(txn, shard->receipts.largest)) { shard->receipts.largest = txn; }
     if (receipt.state == COMMAND_TXN_COMMITTED || hlc_before(self->now, receipt.begin)) {
         await_watermark(self, shard, hlc_larger(receipt.outcome.timestamp, receipt.begin));
     }
@@ -201,12 +199,11 @@ void apply__receipts_load(struct apply *self, struct apply_shard *shard) {
 void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     if (!spaces->has_own) { return; }
-    // `own` knows only the times of what was written since the shard was loaded.
-    const struct hlc_ts earlier = hlc_larger(shard->garbage.newest, shard->held.receipts.awaited);
-    add(shard, (struct apply_inherited){shard->space, spaces->own.largest,
-                                        hlc_larger(spaces->own.latest, earlier)});
+    add(shard, (struct apply_inherited){shard->space, spaces->largest,
+                                        hlc_larger(self->now, shard->held.receipts.awaited)});
     spaces->has_own = false;
-    spaces->own = (struct apply_inherited){0};
+    spaces->largest = (struct txn_id){0};
+    apply__note_writes(shard, self->now, self->now);  // so that an idle shard ages past the space
     store(self, shard);
 }
 

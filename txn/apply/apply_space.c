@@ -138,16 +138,15 @@ void apply__space_load(struct apply *self, struct apply_shard *shard) {
     if (shard->ingest != NULL) {
         shard->has_legacy = shard->ingested.has_legacy;
         receipts->has_own = shard->ingested.has_receipts;
-        receipts->own = (struct apply_inherited){.largest = shard->ingested.largest};
+        receipts->largest = shard->ingested.largest;
         return;
     }
     struct txn_id largest = {0};
     shard->has_legacy = find_largest(self, APPLY_LOCAL_OUTCOME, shard->space, &largest) ||
                         find_largest(self, APPLY_LOCAL_TXN, shard->space, &largest);
-    receipts->own = (struct apply_inherited){0};
-    receipts->has_own =
-        shard->held.receipts.are_used &&
-        find_largest(self, APPLY_LOCAL_RECEIPTS, shard->space, &receipts->own.largest);
+    receipts->largest = (struct txn_id){0};
+    receipts->has_own = shard->held.receipts.are_used &&
+                        find_largest(self, APPLY_LOCAL_RECEIPTS, shard->space, &receipts->largest);
 }
 
 const struct apply_space *apply__space_find(const struct apply_shard *shard, uint64_t name) {
