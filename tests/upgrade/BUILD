@@ -96,6 +96,12 @@ cluster_test(
 )
 
 cluster_test(
+    name = "outcomes_test",
+    data = VERSIONS,
+    tags = ["full"],
+)
+
+cluster_test(
     name = "home_clients_test",
     data = VERSIONS,
     tags = ["full"],
