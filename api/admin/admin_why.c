@@ -154,16 +154,21 @@ static void note_led(void *ctx, struct replica *replica) {
     self->shards[self->shard_count++] = replica_shard(replica);
 }
 
-static void look_at(struct why *self, struct shard_id shard) {
+// Returns false while a job reads the records.
+static bool look_at(struct why *self, struct shard_id shard) {
     Lightcone__V1__TxnWhyResponse *out = &self->response;
     struct node_core *core = admin__core(self->call);
     struct replica *replica = replica_table_find(node_core_table(core), shard);
-    if (replica == NULL || !replica_is_leader(replica)) { return; }  // no more
+    if (replica == NULL || !replica_is_leader(replica)) { return true; }  // no more
     struct apply_txn_view view;
     struct command_outcome outcome = {.status = STATUS_OK};
+    apply_lookups_begin(node_core_apply(core));
     apply_txn_look(node_core_apply(core), shard, self->txn, &view);
     const bool kept = apply_outcome(node_core_apply(core), shard, self->txn, &outcome) == STATUS_OK;
-    if (view.state == COMMAND_TXN_PREPARED || (view.state == COMMAND_TXN_NONE && !kept)) { return; }
+    if (!apply_lookups_end(node_core_apply(core))) { return false; }
+    if (view.state == COMMAND_TXN_PREPARED || (view.state == COMMAND_TXN_NONE && !kept)) {
+        return true;
+    }
     Lightcone__V1__TxnRecord *record = ADMIN_NEW(self->call, txn_record);
     record->shard = shard.v;
     record->state = admin__txn_state(view.state);
@@ -178,6 +183,7 @@ static void look_at(struct why *self, struct shard_id shard) {
         record->outcome_timestamp = outcome.timestamp.v;
     }
     out->records[out->n_records++] = record;
+    return true;
 }
 
 // What changes fast is looked at last, and at one moment.
@@ -200,7 +206,8 @@ static void look_on(struct loop_task *task) {
         (struct admin_call *)(void *)((char *)task - offsetof(struct admin_call, task));
     struct why *self = call->progress;
     for (uint32_t i = 0; i < WHY_PORTION && self->at < self->shard_count; i++) {
-        look_at(self, self->shards[self->at++]);
+        if (!look_at(self, self->shards[self->at])) { break; }
+        self->at++;
     }
     if (self->at == self->shard_count) {
         finish(self);

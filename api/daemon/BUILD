@@ -26,6 +26,7 @@ lightcone_cc_library(
         "//api/stream",
         "//dataplane/base",
         "//dataplane/base:memory_shares",
+        "//storage/engine",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/transport",

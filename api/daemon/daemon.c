@@ -27,12 +27,14 @@
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_address.h"
+#include "storage/engine/engine.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "txn/gateway/gateway_share.h"
 
 #include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -171,6 +173,7 @@ static void publish_cluster(struct daemon *self) {
 static void on_ready(void *ctx) {
     struct daemon *self = ctx;
     struct node_core *core = node_core_get(self->node);
+    (void)engine_forbid_blocking(getenv("LIGHTCONE_TEST_FORBID_BLOCKING") != NULL);
     publish_cluster(self);
     if (self->shares_fairly) { node_core_share_fairly(core, GATEWAY_SHARE_WINDOW_SIZE); }
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),

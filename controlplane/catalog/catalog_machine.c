@@ -131,6 +131,7 @@ static bool is_held(const struct catalog *catalog, struct slice key) {
 }
 
 static void machine_delete_dropped(struct catalog_machine *self) {
+    ENGINE_MAY_BLOCK("when a node, keyspace or shard is removed");
     const struct catalog *catalog = self->state;
     const uint8_t first = KEY_NODE;
     struct engine_cursor *cursor = engine_cursor_create(self->config.engine, ENGINE_LOCAL);
@@ -495,6 +496,7 @@ static struct state_export *machine_export_open(void *ctx, struct shard_id shard
 
 static enum status machine_export_next(void *ctx, struct state_export *state, uint32_t size_max,
                                        struct buf *out, bool *out_last) {
+    ENGINE_MAY_BLOCK("the catalog is small, and rarely sent");
     (void)ctx;
     return snapshot_export_next(state, size_max, out, out_last);
 }
@@ -563,6 +565,7 @@ static void machine_ingest_end(void *ctx, struct shard_id shard, uint64_t index,
 }
 
 static void machine_base(void *ctx, struct shard_id shard, struct buf *out) {
+    ENGINE_MAY_BLOCK("once when a replica opens");
     const struct catalog_machine *self = ctx;
     uint8_t key[KEY_SIZE_MAX];
     ASSERT(shard_id_equal(shard, SHARD_CATALOG));

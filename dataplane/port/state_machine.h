@@ -67,8 +67,10 @@ struct state_machine {
     // Largest index whose effects the store holds now (after a restart: what the last flush kept).
     // 0 = none.
     uint64_t (*applied)(void *ctx, struct shard_id shard);
-    // Tells of entries that go to the log, before they are applied. Changes no state. May be NULL.
-    void (*foresee)(void *ctx, const struct log_entry *entries, uint32_t count);
+    // Reports entries that go to the log, and again those that wait behind a deferred one. Changes
+    // no state. May be NULL.
+    void (*foresee)(void *ctx, struct shard_id shard, const struct log_entry *entries,
+                    uint32_t count);
     // Applies one entry of any kind (EMPTY too: it moves the applied index). Effects may be
     // buffered until end().
     void (*apply)(void *ctx, struct shard_id shard, const struct log_entry *entry,
@@ -107,7 +109,8 @@ struct state_machine {
     // for the loop would stand still. NULL = it never does.
     bool (*ingest_ready)(void *ctx);
     // One chunk, in order. STATUS_CORRUPT for bytes that are no chunk of this kind of shard: then
-    // ingest_begin again, or leave it hollow.
+    // ingest_begin again, or leave it hollow. STATUS_NOT_CACHED: a job is comparing it with the
+    // store; repeat the same call later.
     enum status (*ingest)(void *ctx, struct shard_id shard, struct slice chunk);
     // The next chunk in brief, in its place. Errors as ingest.
     enum status (*ingest_brief)(void *ctx, struct shard_id shard, struct slice brief,

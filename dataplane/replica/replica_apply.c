@@ -8,12 +8,16 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
+
+// While entries are being deferred, few are collected at once, since each retry starts over.
+enum { FORESEEN_MAX = 256, RETRIED_MAX = 32 };
 
 void replica__touch_machine(struct replica_table *table, const struct state_machine *machine) {
     for (uint32_t i = 0; i < table->machine_touched_count; i++) {
@@ -108,6 +112,19 @@ static bool may_go_on(struct replica *self, bool despite_debt) {
            (despite_debt || replica__may_apply(self));
 }
 
+// Lets the state machine start the reads of the entries that wait behind a deferred one.
+static void foresee_waiting(struct replica *self) {
+    const uint64_t first = max_u64(self->foreseen, self->applied) + 1;
+    const uint64_t last = raft_entry(self->raft, first) != NULL ? raft_last_index(self->raft)
+                                                                : raft_commit_index(self->raft);
+    const uint64_t end = min_u64(last, self->applied + FORESEEN_MAX) + 1;
+    if (first >= end || self->machine->foresee == NULL) { return; }
+    const uint32_t got = replica__collect(self, first, (uint32_t)(end - first));
+    self->machine->foresee(self->machine->ctx, self->descriptor.id, self->table->collect, got);
+    replica__collect_release(self, got);
+    self->foreseen = first + got - 1;
+}
+
 // Applies everything committed, as far as the store takes it. Entries come from raft's window;
 // right after a restart or a stall, from the log store.
 void replica__apply(struct replica *self, bool despite_debt) {
@@ -116,8 +133,9 @@ void replica__apply(struct replica *self, bool despite_debt) {
     const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
     const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
     while (self->applied < goal && may_go_on(self, despite_debt)) {
-        uint64_t left = goal - self->applied;
-        uint32_t count = left < REPLICA_COLLECT_MAX ? (uint32_t)left : REPLICA_COLLECT_MAX;
+        const uint32_t count =
+            (uint32_t)min_u64(goal - self->applied,
+                              self->foreseen > self->applied ? RETRIED_MAX : REPLICA_COLLECT_MAX);
         uint32_t got = replica__collect(self, self->applied + 1, count);
         if (got == 0) {
             FATAL("shard %llu: cannot read a committed entry",
@@ -128,6 +146,7 @@ void replica__apply(struct replica *self, bool despite_debt) {
             apply_one(self, &self->table->collect[i]);
         }
         replica__collect_release(self, got);
+        if (self->deferred) { foresee_waiting(self); }
         moved = true;
     }
     replica__adopt_frontier(self);

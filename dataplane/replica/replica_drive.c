@@ -100,7 +100,7 @@ static void act_persist(struct replica *self, const struct raft_action *action) 
     };
     self->table->config.log->submit(self->table->config.log->ctx, &write, 1);
     if (self->machine->foresee != NULL) {
-        self->machine->foresee(self->machine->ctx, write.entries, count);
+        self->machine->foresee(self->machine->ctx, write.shard, write.entries, count);
     }
     replica__collect_release(self, count);
 }

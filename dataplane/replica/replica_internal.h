@@ -105,7 +105,8 @@ struct replica {
     uint64_t split_flushing;   // that index when the flush under way began
     bool ceded;
     struct replica_absorbing absorbing;
-    bool deferred;  // the next entry waits for a job of the state machine
+    uint64_t foreseen;  // the last entry that was reported as waiting behind a deferred one
+    bool deferred;      // the next entry waits for a job of the state machine
 
     // Digests.
     uint64_t written;             // index of the latest command applied

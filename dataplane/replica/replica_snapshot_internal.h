@@ -157,6 +157,7 @@ struct replica_incoming {
     uint64_t whole;       // number of a chunk that differs from that
     bool staged;          // the state stays as it is while INGESTING
     uint64_t kept;        // applied index of that state
+    bool is_comparing;    // a job of the state machine has the wanted chunk
     uint64_t take_at_ns;  // the next chunk is not taken in before
     uint64_t bytes;
     uint64_t heard_ns;

@@ -46,6 +46,7 @@
 
 // A sender gives up after ten seconds; what is silent for longer than that is not coming back.
 #define SILENCE_NS UINT64_C(12000000000)
+#define READING_NS UINT64_C(1000000)   // until the state machine is asked again for its job
 #define CROWDED_NS UINT64_C(10000000)  // until the store is asked again whether it has room
 
 const struct replica_incoming *replica__incoming_of(const struct replica *self) {
@@ -364,13 +365,15 @@ static enum status take_chunk(struct replica_incoming *in) {
         return STATUS_FAILED_PRECONDITION;
     }
     struct bytes *chunk = *wanted_chunk(in);
-    *wanted_chunk(in) = NULL;
-    in->early_size -= chunk->size;
     bool taken = true;
     enum status st =
         in->early_brief[in->next % REPLICA_CHUNKS_MAX]
             ? take_brief(in, bytes_slice(chunk), &taken)
             : self->machine->ingest(self->machine->ctx, self->descriptor.id, bytes_slice(chunk));
+    in->is_comparing = st == STATUS_NOT_CACHED;
+    if (in->is_comparing) { return st; }
+    *wanted_chunk(in) = NULL;
+    in->early_size -= chunk->size;
     if (st == STATUS_OK && taken) {
         in->next++;
         in->bytes += chunk->size;
@@ -408,8 +411,8 @@ static bool take_next(struct replica_incoming *in) {
         return false;
     }
     const enum status st = in->state == REPLICA_INCOMING_MOVING ? move_slice(in) : take_chunk(in);
-    if (st == STATUS_NOT_CACHED) {  // a job skips tombstones in the stage
-        in->take_at_ns = now + CROWDED_NS;
+    if (st == STATUS_NOT_CACHED) {
+        in->take_at_ns = now + READING_NS;
         return false;
     }
     if (st != STATUS_OK) {
@@ -441,7 +444,8 @@ static void keep_chunk(struct replica_incoming *in,
     bool in_window = message->number >= in->next && message->number - in->next < REPLICA_CHUNKS_MAX;
     bool *place_brief = &in->early_brief[message->number % REPLICA_CHUNKS_MAX];
     const bool brief = message->kind == REPLICA_SNAPSHOT_BRIEF;
-    const bool more = *place == NULL || (*place_brief && !brief);
+    const bool in_use = in->is_comparing && message->number == in->next;
+    const bool more = *place == NULL || (*place_brief && !brief && !in_use);
     if (!in_window || !more) {
         MARK("replica.snapshot.chunk_repeated");
         return;

@@ -22,9 +22,9 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
-    name = "skip_cache",
-    srcs = glob(["skip_cache*.c"]) + ["skip_cache_internal.h"],
-    hdrs = ["skip_cache.h"],
+    name = "miss_cache",
+    srcs = glob(["miss_cache*.c"]) + ["miss_cache_internal.h"],
+    hdrs = ["miss_cache.h"],
     visibility = ["//visibility:public"],
     deps = [
         ":engine",

@@ -2,10 +2,27 @@
 // What can be said of every engine in terms of its interface.
 #include "storage/engine/engine.h"
 
+#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 
 // Only a range deletion has its files compacted soon, so few large rows go by range too.
 enum { CLEAR_KEYS_MAX = 1000, CLEAR_SIZE_MAX = 4 << 20 };
+
+static _Thread_local bool blocking_is_forbidden;
+
+bool engine_forbid_blocking(bool forbids) {
+    const bool before = blocking_is_forbidden;
+    blocking_is_forbidden = forbids;
+    return before;
+}
+
+void engine_restore_blocking(const bool *forbids) {
+    blocking_is_forbidden = *forbids;
+}
+
+void engine_assert_may_block(void) {
+    ASSERT(!blocking_is_forbidden);
+}
 
 struct engine_cursor *engine_cursor_create_limited(struct engine *engine, enum engine_family family,
                                                    struct slice end, uint64_t *steps) {
@@ -17,6 +34,7 @@ struct engine_cursor *engine_cursor_create_limited(struct engine *engine, enum e
 
 void engine_clear(struct engine *engine, struct engine_batch *batch, enum engine_family family,
                   struct slice start, struct slice end) {
+    ENGINE_MAY_BLOCK("a range deletion after each miss would turn all reads into jobs");
     uint64_t steps = ENGINE_SKIPS_MAX;
     struct engine_cursor *cursor = engine_cursor_create_limited(engine, family, end, &steps);
     engine_cursor_seek(cursor, start);

@@ -83,6 +83,8 @@ struct engine_ops {
     void (*close)(struct engine *self);
     enum status (*get)(struct engine *self, enum engine_family family, struct slice key,
                        struct buf *out_value);
+    enum status (*get_cached)(struct engine *self, enum engine_family family, struct slice key,
+                              struct buf *out_value);  // NULL if the loop never reads this engine
     struct engine_batch *(*batch_create)(struct engine *self);
     struct engine_cursor *(*cursor_create)(struct engine *self, enum engine_family family);
     struct engine_cursor *(*point_cursor_create)(struct engine *self, enum engine_family family);
@@ -123,15 +125,24 @@ struct engine_cursor_ops {
     void (*next)(struct engine_cursor *self);
     void (*prev)(struct engine_cursor *self);
     bool (*valid)(const struct engine_cursor *self);
-    bool (*is_buffered)(const struct engine_cursor *self);  // may be NULL
     struct slice (*key)(const struct engine_cursor *self);
     struct slice (*value)(const struct engine_cursor *self);
     enum status (*status)(const struct engine_cursor *self);
     void (*destroy)(struct engine_cursor *self);
 };
 
-struct engine_put_observer {
-    void (*put)(struct engine_put_observer *self, enum engine_family family, struct slice key);
+struct engine_change {
+    enum engine_family family;
+    bool removes;
+    struct slice key;
+    struct slice end;   // of a range that is removed; otherwise empty
+    struct slice head;  // the value is head followed by tail
+    struct slice tail;
+};
+
+// Sees each change as it is added to a batch.
+struct engine_batch_observer {
+    void (*changed)(struct engine_batch_observer *self, const struct engine_change *change);
 };
 
 struct engine {
@@ -139,11 +150,24 @@ struct engine {
 };
 struct engine_batch {
     const struct engine_batch_ops *ops;
-    struct engine_put_observer *observer;  // may be NULL
+    struct engine_batch_observer *observer;  // may be NULL
 };
 struct engine_cursor {
     const struct engine_cursor_ops *ops;
 };
+
+// --- Reads that may wait for the disk ---
+
+// Sets whether such a read on this thread fails an assertion, and returns the previous setting.
+// Tests forbid them on the shard loop.
+bool engine_forbid_blocking(bool forbids);
+void engine_restore_blocking(const bool *forbids);
+// Permits them until the end of the block. storage/engine/README.md lists every use.
+#define ENGINE_MAY_BLOCK(reason)                                                   \
+    __attribute__((cleanup(engine_restore_blocking), unused)) const bool forbade = \
+        engine_forbid_blocking(false)
+// Stores call this before each such read.
+void engine_assert_may_block(void);
 
 // --- The store ---
 
@@ -157,6 +181,12 @@ NODISCARD static inline enum status engine_get(struct engine *e, enum engine_fam
                                                struct slice key, struct buf *out) {
     return e->ops->get(e, f, key, out);
 }
+// The same, but it never waits for the disk. STATUS_NOT_CACHED instead.
+NODISCARD static inline enum status engine_get_cached(struct engine *e, enum engine_family f,
+                                                      struct slice key, struct buf *out) {
+    return e->ops->get_cached(e, f, key, out);
+}
+
 // Blocks until the batch is visible and, when sync, durable; the batch keeps its contents.
 // STATUS_NO_SPACE, STATUS_IO or STATUS_CORRUPT: nothing of the batch is visible, and the store may
 // refuse all further writes. A failed sync is FATAL for the process, not a status: what the kernel
@@ -212,23 +242,32 @@ static inline void engine_compact(struct engine *e, enum engine_family f, struct
 static inline struct engine_batch *engine_batch_create(struct engine *e) {
     return e->ops->batch_create(e);
 }
-static inline void engine_put(struct engine_batch *b, enum engine_family f, struct slice k,
-                              struct slice v) {
-    if (b->observer != NULL) { b->observer->put(b->observer, f, k); }
-    b->ops->put(b, f, k, v, SLICE_EMPTY);
-}
 // The value is head followed by tail: spares the caller a copy to put a header before it.
 static inline void engine_put_parts(struct engine_batch *b, enum engine_family f, struct slice k,
                                     struct slice head, struct slice tail) {
-    if (b->observer != NULL) { b->observer->put(b->observer, f, k); }
+    if (b->observer != NULL) {
+        b->observer->changed(b->observer,
+                             &(struct engine_change){f, .key = k, .head = head, .tail = tail});
+    }
     b->ops->put(b, f, k, head, tail);
 }
+
+static inline void engine_put(struct engine_batch *b, enum engine_family f, struct slice k,
+                              struct slice v) {
+    engine_put_parts(b, f, k, v, SLICE_EMPTY);
+}
 static inline void engine_remove(struct engine_batch *b, enum engine_family f, struct slice k) {
+    if (b->observer != NULL) {
+        b->observer->changed(b->observer, &(struct engine_change){f, true, .key = k});
+    }
     b->ops->remove(b, f, k);
 }
 // [s, e), both non-empty, s < e. Later operations of the same batch may put keys inside it again.
 static inline void engine_remove_range(struct engine_batch *b, enum engine_family f, struct slice s,
                                        struct slice e) {
+    if (b->observer != NULL) {
+        b->observer->changed(b->observer, &(struct engine_change){f, true, s, .end = e});
+    }
     b->ops->remove_range(b, f, s, e);
 }
 // Removes what the store holds of [s, e) at this moment: few rows by key, which costs readers less,
@@ -311,10 +350,6 @@ static inline void engine_cursor_prev(struct engine_cursor *c) {
 }
 static inline bool engine_cursor_valid(const struct engine_cursor *c) {
     return c->ops->valid(c);
-}
-// Returns whether only a write buffer has the key of a valid cursor.
-static inline bool engine_cursor_is_buffered(const struct engine_cursor *c) {
-    return c->ops->is_buffered != NULL && c->ops->is_buffered(c);
 }
 // Of a valid cursor; views valid until it moves.
 static inline struct slice engine_cursor_key(const struct engine_cursor *c) {

@@ -138,7 +138,7 @@ static struct engine_cursor *ops_cursor_create(struct engine *base, enum engine_
 static struct engine_cursor *ops_point_cursor_create(struct engine *base,
                                                      enum engine_family family) {
     struct engine_view *self = (struct engine_view *)(void *)base;
-    return wrap(self, engine_point_cursor_create(self->store, family), POINT_SKIPS_MAX);
+    return wrap(self, engine_point_cursor_create(self->points, family), POINT_SKIPS_MAX);
 }
 
 void engine_view_init(struct engine_view *self, struct engine *store, enum engine_reach reach) {
@@ -146,6 +146,7 @@ void engine_view_init(struct engine_view *self, struct engine *store, enum engin
                                           .point_cursor_create = ops_point_cursor_create};
     *self = (struct engine_view){.base.ops = &ops,
                                  .store = store,
+                                 .points = store,
                                  .reach = reach,
                                  .steps = UINT64_MAX,
                                  .bytes = UINT64_MAX,

@@ -15,6 +15,7 @@
 struct engine_view {
     struct engine base;
     struct engine *store;
+    struct engine *points;  // makes the point cursors; at first the store
     enum engine_reach reach;
     // The allowance of all its cursors together, which the caller may fill up. A move takes a step,
     // and the bytes of the record that it comes to. The move that takes the last ones succeeds.

@@ -87,14 +87,14 @@ static bool count_lookup(struct id_bounds *self, struct slot *slot, const uint8_
 
 // Finds the last stored key up to the end of the window. Truncating it, or padding it with zeros,
 // keeps it at or above all earlier keys of the usual size.
-static enum status seek_last(struct engine *store, const uint8_t *key,
+static enum status seek_last(struct engine *store, const uint8_t *key, enum engine_reach reach,
                              uint8_t out[ID_BOUNDS_KEY_SIZE]) {
     memset(out, UINT8_MAX, ID_BOUNDS_KEY_SIZE);
     memcpy(out, key, ID_BOUNDS_WINDOW_SIZE);
     struct engine_cursor *cursor = engine_cursor_create(store, ENGINE_LOCAL);
     uint64_t steps = ENGINE_SKIPS_MAX;
     engine_cursor_limit(cursor, ENGINE_SKIPS_MAX, &steps);
-    engine_cursor_refresh(cursor);
+    engine_cursor_reach(cursor, reach);
     engine_cursor_seek_for_prev(cursor, slice_make(out, ID_BOUNDS_KEY_SIZE));
     const struct slice last = engine_cursor_valid(cursor) ? engine_cursor_key(cursor) : SLICE_EMPTY;
     for (size_t i = 0; i < ID_BOUNDS_KEY_SIZE; i++) {
@@ -105,28 +105,33 @@ static enum status seek_last(struct engine *store, const uint8_t *key,
     return st;
 }
 
-static void learn_bound(struct id_bounds *self, const uint8_t *key, uint64_t ticket) {
+// After a cache miss, the job that repeats the lookup seeks again.
+static enum status learn_bound(struct id_bounds *self, const uint8_t *key, uint64_t ticket,
+                               enum engine_reach reach) {
     uint8_t last[ID_BOUNDS_KEY_SIZE];
-    if (seek_last(self->store, key, last) != STATUS_OK) { return; }
+    const enum status st = seek_last(self->store, key, reach, last);
+    const bool missed = st == STATUS_NOT_CACHED && reach == ENGINE_REACH_CACHE;
     struct slot *slot = slot_of(self, key);
     lock(self);
     if (slot->ticket == ticket) {
-        raise_bound(slot, last);
-        slot->known = true;
+        if (st == STATUS_OK) { raise_bound(slot, last); }
+        slot->known = st == STATUS_OK;
+        slot->sought = !missed;
     }
     unlock(self);
+    return missed ? STATUS_NOT_CACHED : STATUS_OK;
 }
 
-bool id_bounds_exclude(struct id_bounds *self, struct slice key) {
-    if (key.size != ID_BOUNDS_KEY_SIZE) { return false; }
+enum status id_bounds_check(struct id_bounds *self, struct slice key, enum engine_reach reach) {
+    if (key.size != ID_BOUNDS_KEY_SIZE) { return STATUS_OK; }
     struct slot *slot = slot_of(self, key.data);
     lock(self);
     const bool busy = count_lookup(self, slot, key.data);
     const bool excluded = slot->known && is_above(slot, key.data);
     const uint64_t ticket = slot->ticket;
     unlock(self);
-    if (busy) { learn_bound(self, key.data, ticket); }
-    return excluded;
+    if (busy) { return learn_bound(self, key.data, ticket, reach); }
+    return excluded ? STATUS_NOT_FOUND : STATUS_OK;
 }
 
 static void report(struct id_bounds *self, const uint8_t *key) {

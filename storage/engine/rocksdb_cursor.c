@@ -121,15 +121,18 @@ static void ops_lower_bound(struct engine_cursor *base, struct slice start) {
     renew(self);
 }
 
+void rocksdb_engine__set_reach(rocksdb_readoptions_t *options, enum engine_reach reach) {
+    rocksdb_readoptions_set_read_tier(options, reach == ENGINE_REACH_CACHE ? TIER_CACHE : TIER_ALL);
+    // RocksDB 7.8 forgets the tier for the parts of an index. It keeps a deadline, and one that has
+    // passed refuses every read of a file.
+    rocksdb_readoptions_set_deadline(options, reach == ENGINE_REACH_CACHE ? 1 : 0);
+    rocksdb_readoptions_set_fill_cache(options, reach != ENGINE_REACH_BULK);
+}
+
 static void ops_reach(struct engine_cursor *base, enum engine_reach reach) {
     struct rocksdb_cursor *self = self_of(base);
     self->reach = reach;
-    rocksdb_readoptions_set_read_tier(self->options,
-                                      reach == ENGINE_REACH_CACHE ? TIER_CACHE : TIER_ALL);
-    // RocksDB 7.8 forgets the tier for the parts of an index. It keeps a deadline, and one that has
-    // passed refuses every read of a file.
-    rocksdb_readoptions_set_deadline(self->options, reach == ENGINE_REACH_CACHE ? 1 : 0);
-    rocksdb_readoptions_set_fill_cache(self->options, reach != ENGINE_REACH_BULK);
+    rocksdb_engine__set_reach(self->options, reach);
     rocksdb_readoptions_set_fill_cache(self->merged_options, reach != ENGINE_REACH_BULK);
     renew(self);
 }
@@ -150,6 +153,7 @@ static void ops_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *
 
 // Returns whether the cursor may move. RocksDB reports skips only in its per-thread counters.
 static bool begin_move(struct rocksdb_cursor *self, uint64_t *out_skips) {
+    if (self->reach != ENGINE_REACH_CACHE) { engine_assert_may_block(); }
     self->valid = false;
     self->over_limit = self->steps != NULL && *self->steps == 0;
     if (self->perf != NULL && !self->over_limit) {

@@ -103,9 +103,8 @@ static bool ops_take_fault(struct engine *base, struct engine_fault *out) {
     return out->status == STATUS_CORRUPT || atomic_exchange(&self->saw_io_error, false);
 }
 
-static enum status ops_get(struct engine *base, enum engine_family family, struct slice key,
-                           struct buf *out_value) {
-    struct rocksdb_engine *self = self_of(base);
+static enum status get(struct rocksdb_engine *self, const rocksdb_readoptions_t *options,
+                       enum engine_family family, struct slice key, struct buf *out_value) {
     uint8_t small[256];
     struct rocksdb_scratch large = {NULL, 0};
     struct slice full;
@@ -117,8 +116,12 @@ static enum status ops_get(struct engine *base, enum engine_family family, struc
     }
     char *error = NULL;
     rocksdb_pinnableslice_t *pinned =
-        rocksdb_get_pinned(self->db, self->get_options, (const char *)full.data, full.size, &error);
+        rocksdb_get_pinned(self->db, options, (const char *)full.data, full.size, &error);
     rocksdb_scratch__deinit(&large);
+    if (error != NULL && options == self->cached_options && rocksdb_engine__is_miss(error)) {
+        rocksdb_free(error);
+        return STATUS_NOT_CACHED;
+    }
     enum status st = rocksdb_engine__read_status(self, error);
     if (st != STATUS_OK) { return st; }
     if (pinned == NULL) { return STATUS_NOT_FOUND; }
@@ -128,6 +131,18 @@ static enum status ops_get(struct engine *base, enum engine_family family, struc
     st = buf_append(out_value, slice_make(value, size));
     rocksdb_pinnableslice_destroy(pinned);
     return st;
+}
+
+static enum status ops_get(struct engine *base, enum engine_family family, struct slice key,
+                           struct buf *out_value) {
+    engine_assert_may_block();
+    return get(self_of(base), self_of(base)->get_options, family, key, out_value);
+}
+
+// Unlike an iterator, a get reports every miss, even in a store with range deletions.
+static enum status ops_get_cached(struct engine *base, enum engine_family family, struct slice key,
+                                  struct buf *out_value) {
+    return get(self_of(base), self_of(base)->cached_options, family, key, out_value);
 }
 
 static uint64_t property(struct rocksdb_engine *self, const char *name) {
@@ -210,6 +225,7 @@ static enum status ops_write(struct engine *base, struct engine_batch *batch, bo
 static uint64_t ops_approximate_size(struct engine *base, enum engine_family family,
                                      struct slice start, struct slice end) {
     struct rocksdb_engine *self = self_of(base);
+    engine_assert_may_block();
     struct rocksdb_scratch low_scratch = {NULL, 0};
     struct rocksdb_scratch high_scratch = {NULL, 0};
     const struct slice low = rocksdb_scratch__key(&low_scratch, family, start);
@@ -329,6 +345,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     rocksdb_space__destroy(self->space);
     (void)pthread_mutex_destroy(&self->filters_mu);
     if (self->get_options != NULL) { rocksdb_readoptions_destroy(self->get_options); }
+    if (self->cached_options != NULL) { rocksdb_readoptions_destroy(self->cached_options); }
     if (self->write_options != NULL) { rocksdb_writeoptions_destroy(self->write_options); }
     if (self->sync_options != NULL) { rocksdb_writeoptions_destroy(self->sync_options); }
     if (self->options != NULL) { rocksdb_options_destroy(self->options); }
@@ -345,6 +362,7 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
     static const struct engine_ops ops = {
         .close = ops_close,
         .get = ops_get,
+        .get_cached = ops_get_cached,
         .batch_create = rocksdb_engine__batch_create,
         .cursor_create = rocksdb_engine__cursor_create,
         .point_cursor_create = rocksdb_engine__point_cursor_create,

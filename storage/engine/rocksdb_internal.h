@@ -36,6 +36,7 @@ struct rocksdb_engine {
     rocksdb_options_t *options;
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *get_options;
+    rocksdb_readoptions_t *cached_options;
     rocksdb_writeoptions_t *write_options;  // never synced
     rocksdb_writeoptions_t *sync_options;   // LOG: with a WAL sync
     enum rocksdb_engine_use use;
@@ -102,6 +103,7 @@ struct engine_batch *rocksdb_engine__batch_create(struct engine *base);
 // The RocksDB batch inside.
 rocksdb_writebatch_t *rocksdb_engine__batch(const struct engine_batch *base);
 bool rocksdb_engine__batch_has_range(const struct engine_batch *base);
+void rocksdb_engine__set_reach(rocksdb_readoptions_t *options, enum engine_reach reach);
 struct engine_cursor *rocksdb_engine__cursor_create(struct engine *base, enum engine_family family);
 struct engine_cursor *rocksdb_engine__point_cursor_create(struct engine *base,
                                                           enum engine_family family);

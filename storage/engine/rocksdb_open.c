@@ -269,6 +269,8 @@ static enum status make_options(struct rocksdb_engine *self, struct err *err) {
 
     self->get_options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(self->get_options, 1);
+    self->cached_options = rocksdb_readoptions_create();
+    rocksdb_engine__set_reach(self->cached_options, ENGINE_REACH_CACHE);
     self->write_options = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(self->write_options, self->use == ROCKSDB_ENGINE_DATA);
     self->sync_options = rocksdb_writeoptions_create();

@@ -173,8 +173,8 @@ static bool table_get(const struct write_table *table, enum engine_family family
            write_entry_read(entry, UINT32_MAX, out);
 }
 
-static enum status ops_get(struct engine *base, enum engine_family family, struct slice key,
-                           struct buf *out_value) {
+static inline enum status get(struct engine *base, enum engine_family family, struct slice key,
+                              struct buf *out_value, enum engine_reach reach) {
     struct write_buffer *self = write_buffer__of(base);
     struct write_record record;
     enum status st = STATUS_NOT_FOUND;
@@ -186,8 +186,22 @@ static enum status ops_get(struct engine *base, enum engine_family family, struc
         st = buf_append(out_value, record.value);
     }
     unlock(&self->mutex);
-    if (found || (family == ENGINE_LOCAL && id_bounds_exclude(self->bounds, key))) { return st; }
-    return engine_get(self->store, family, key, out_value);
+    if (found) { return st; }
+    st = family == ENGINE_LOCAL ? id_bounds_check(self->bounds, key, reach) : STATUS_OK;
+    if (st != STATUS_OK) { return st; }
+    return reach == ENGINE_REACH_CACHE ? engine_get_cached(self->store, family, key, out_value)
+                                       : engine_get(self->store, family, key, out_value);
+}
+
+static enum status ops_get(struct engine *base, enum engine_family family, struct slice key,
+                           struct buf *out_value) {
+    engine_assert_may_block();  // even if this key is buffered
+    return get(base, family, key, out_value, ENGINE_REACH_DISK);
+}
+
+static enum status ops_get_cached(struct engine *base, enum engine_family family, struct slice key,
+                                  struct buf *out_value) {
+    return get(base, family, key, out_value, ENGINE_REACH_CACHE);
 }
 
 // After a failure, writers must not pause: their next write reports it.
@@ -275,6 +289,7 @@ struct engine *write_buffer_create(struct engine *store, size_t table_size) {
     static const struct engine_ops ops = {
         .close = ops_close,
         .get = ops_get,
+        .get_cached = ops_get_cached,
         .batch_create = write_buffer__batch_create,
         .cursor_create = write_buffer__cursor_create,
         .point_cursor_create = write_buffer__point_cursor_create,

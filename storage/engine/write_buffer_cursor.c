@@ -246,10 +246,6 @@ static bool ops_valid(const struct engine_cursor *base) {
     return const_self_of(base)->valid;
 }
 
-static bool ops_is_buffered(const struct engine_cursor *base) {
-    return !const_self_of(base)->store_has_key;
-}
-
 static struct slice ops_key(const struct engine_cursor *base) {
     ASSERT(const_self_of(base)->valid);
     return const_self_of(base)->key;
@@ -288,7 +284,6 @@ static struct engine_cursor *create(struct engine *base, enum engine_family fami
         .next = ops_next,
         .prev = ops_prev,
         .valid = ops_valid,
-        .is_buffered = ops_is_buffered,
         .key = ops_key,
         .value = ops_value,
         .status = ops_status,

@@ -83,8 +83,10 @@ struct id_bounds;
 struct id_bounds *id_bounds_create(struct engine *store);
 void id_bounds_destroy(struct id_bounds *self);
 
-// Returns true only if the store does not have this ENGINE_LOCAL key. Seeks once in a busy window.
-bool id_bounds_exclude(struct id_bounds *self, struct slice key);
+// Returns STATUS_NOT_FOUND only if the store does not have this ENGINE_LOCAL key, and STATUS_OK if
+// it may. Seeks once in a busy window. STATUS_NOT_CACHED: that seek needs another reach.
+NODISCARD enum status id_bounds_check(struct id_bounds *self, struct slice key,
+                                      enum engine_reach reach);
 // Reports that the table has been written to the store.
 void id_bounds_raise(struct id_bounds *self, const struct write_table *table);
 // Reports any other write.

@@ -32,6 +32,7 @@ static bool take(struct budget *self, uint64_t size) {
 // The span lies in the store.
 static enum status read_store(struct raftlog *self, const struct span *span, struct budget *budget,
                               struct log_entry *out) {
+    ENGINE_MAY_BLOCK("Raft takes old entries synchronously, at most 4 MiB in sequence");
     uint8_t key[RAFTLOG_KEY_SIZE];
     engine_cursor_refresh(self->cursor);
     engine_cursor_seek(self->cursor, raftlog__entry_key(span->shard, span->low, key));

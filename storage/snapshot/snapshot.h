@@ -6,7 +6,7 @@
 //             receiver's own spans and stage; a stream counts as complete only when every record of
 //             it was taken or found, in order, and of one export, and the spans hold nothing else.
 // Ownership:  exports and ingests borrow the engine; spans and meta are copied.
-// Thread:     confined to the shard loop.
+// Thread:     an export or ingest is used by one thread at a time; only the shard loop writes.
 // See:        storage/snapshot/README.md; tests/unit/storage/snapshot/snapshot_test.c
 #pragma once
 
@@ -114,6 +114,9 @@ void snapshot_ingest_ignore_from(struct snapshot_ingest *self, uint32_t span, st
 // the chunk was written, and this ingest takes no other. STATUS_NOT_SUPPORTED: of a newer format;
 // STATUS_NO_SPACE, STATUS_IO from the store: likewise.
 NODISCARD enum status snapshot_ingest_chunk(struct snapshot_ingest *self, struct slice chunk);
+// Its two steps. The first only reads the store, and the second follows if that succeeds.
+NODISCARD enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk);
+NODISCARD enum status snapshot_ingest_write(struct snapshot_ingest *self);
 // The next chunk in brief, as state_machine.ingest_brief.
 NODISCARD enum status snapshot_ingest_brief(struct snapshot_ingest *self, struct slice brief,
                                             enum state_brief *out);

@@ -33,6 +33,7 @@ struct snapshot_ingest {
     bool cleared[SNAPSHOT_SPANS_MAX];  // see snapshot__stock
     uint8_t kind;
     bool on_empty;
+    bool is_last;                 // the chunk in the batch
     struct snapshot_stage stage;  // without an engine: none
     enum phase phase;
     uint32_t number;  // of the next chunk
@@ -213,26 +214,33 @@ static enum status take_chunk(struct snapshot_ingest *self, struct slice chunk, 
     stock_open(&stock, self, self->batch);
     st = take_body(self, &stock, &r, out_last);
     snapshot__stock_close(&stock);
-    if (st != STATUS_OK) { return st; }
-    if (engine_batch_count(self->batch) == 0) { return STATUS_OK; }
-    return engine_write(self->engine, self->batch, false);
+    return st;
+}
+
+enum status snapshot_ingest_compare(struct snapshot_ingest *self, struct slice chunk) {
+    const bool has_ended = self->phase == COMPLETE || self->phase == FAILED;
+    const enum status st = has_ended ? STATUS_CORRUPT : take_chunk(self, chunk, &self->is_last);
+    if (st != STATUS_OK) {
+        engine_batch_clear(self->batch);
+        self->phase = FAILED;
+    }
+    return st;
+}
+
+enum status snapshot_ingest_write(struct snapshot_ingest *self) {
+    ASSERT(self->phase == EXPECTS_FIRST || self->phase == EXPECTS_MORE);
+    const enum status st = engine_batch_count(self->batch) > 0
+                               ? engine_write(self->engine, self->batch, false)
+                               : STATUS_OK;
+    engine_batch_clear(self->batch);
+    self->number++;
+    self->phase = st != STATUS_OK ? FAILED : self->is_last ? COMPLETE : EXPECTS_MORE;
+    return st;
 }
 
 enum status snapshot_ingest_chunk(struct snapshot_ingest *self, struct slice chunk) {
-    if (self->phase == COMPLETE || self->phase == FAILED) {
-        self->phase = FAILED;
-        return STATUS_CORRUPT;
-    }
-    bool last = false;
-    const enum status st = take_chunk(self, chunk, &last);
-    engine_batch_clear(self->batch);
-    if (st != STATUS_OK) {
-        self->phase = FAILED;
-        return st;
-    }
-    self->number++;
-    self->phase = last ? COMPLETE : EXPECTS_MORE;
-    return STATUS_OK;
+    const enum status st = snapshot_ingest_compare(self, chunk);
+    return st == STATUS_OK ? snapshot_ingest_write(self) : st;
 }
 
 // --- Chunks in brief

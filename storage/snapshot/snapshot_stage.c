@@ -35,6 +35,7 @@ static bool stands_before(const struct engine_cursor *cursor, struct slice end) 
 
 // What cannot be read counts as a record, and so do many tombstones.
 static bool has_records(struct engine *engine, const struct snapshot_span *span) {
+    ENGINE_MAY_BLOCK("one seek per span when a snapshot starts");
     uint64_t steps = ENGINE_SKIPS_MAX;
     struct engine_cursor *cursor =
         engine_cursor_create_limited(engine, span->family, span->end, &steps);

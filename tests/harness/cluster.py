@@ -109,7 +109,7 @@ class Node:
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.command, self.program, "--config", str(self.config)], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=self.own_session,
-                                            env={**os.environ, **environment})
+                                            env={"LIGHTCONE_TEST_FORBID_BLOCKING": "1", **os.environ, **environment})
 
     @property
     def alive(self):

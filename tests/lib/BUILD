@@ -8,6 +8,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/port",
+        "//storage/engine",
     ],
 )
 

@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/port/job.h"
+#include "storage/engine/engine.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -38,6 +39,7 @@ static inline void fake_jobs_init(struct fake_jobs *self) {
 // Runs the oldest job, and leaves it in its place.
 static inline void fake_jobs_run(struct fake_jobs *self) {
     ASSERT(self->count > 0);
+    ENGINE_MAY_BLOCK("it stands for another thread");
     self->items[0]->run(self->items[0]);
 }
 

@@ -118,6 +118,7 @@ static bool ask_keeper(struct sim_actor *actor) {
 }
 
 static bool has_record(const struct sim_node *node, struct command_effect effect, uint32_t mark) {
+    ENGINE_MAY_BLOCK("a checker");
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
     struct buf value;
     effect.topic |= mark;

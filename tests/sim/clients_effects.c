@@ -178,12 +178,12 @@ static struct sim_effect *see(struct sim_world *world, const struct command_outb
     return effect;
 }
 
-// A page may end at a run of tombstones, and then names the place where the next one starts.
+// With workers, a page may end at a cache miss, and then names the place where the next one starts.
 static bool ends_before(const struct sim_world *world, struct codec_reader *rest,
                         const struct sim_effect *effect) {
     uint8_t key[SIM_KEY_SIZE];
     struct command_outbox_place next;
-    return world->plan.turn_steps != 0 && command_outbox_end_decode(rest, &next) == STATUS_OK &&
+    return world->plan.pause_one_of != 0 && command_outbox_end_decode(rest, &next) == STATUS_OK &&
            next.key.size > 0 && slice_compare(next.key, key_of(world, effect->line, key)) <= 0;
 }
 
@@ -299,10 +299,11 @@ static void judge_page(struct sim_world *world, struct command_outbox request) {
     buf_init(&page, COMMAND_PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &page);
     struct apply *state = sim_state_of(world, request.from.key, &id);
-    // Short turns limit the shard's own index, and the audit cannot wait for a job.
+    // The shard's own index may miss the cache, and the audit cannot wait for a job.
     struct outbox_index *unlimited =
         outbox_index_create(apply_store(state), SLICE_LITERAL("\0"), SLICE_LITERAL("\xFF"));
-    struct outbox_index *index = world->plan.turn_steps != 0 ? unlimited : apply_effects(state, id);
+    struct outbox_index *index =
+        world->plan.pause_one_of != 0 ? unlimited : apply_effects(state, id);
     const enum status st = outbox_page(index, &request, apply_range(state, id).end, HLC_MAX, &w);
     outbox_index_destroy(unlimited);
     ASSERT(st == STATUS_OK);

@@ -177,8 +177,10 @@ static void fire(struct sim_world *world, struct sim_event *event) {
     } else {
         sim_checks_back(&world->checks, to);
         const uint64_t erased = erasures(self);
+        sim_workers_enter_loop(to);
         enum status st = node_core_on_message(to->core, self->from_id, self->type, self->body,
                                               bytes_slice(self->body));
+        sim_workers_leave_loop();
         if (st != STATUS_OK) {
             sim_fail(world, "node %u refuses a %s message of node %u: %s", to->id.v,
                      type_names[self->type], self->from_id.v, status_name(st));

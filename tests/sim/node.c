@@ -173,7 +173,9 @@ static void on_flush(struct sim_world *world, struct sim_event *event) {
         sim_engine_make_durable(self->data_engine, self->flush_sequence);
         SIM_NOTE(world, self, SIM_TRACE_FLUSH, "flushed", self->flush_sequence, 0, 0);
         sim_checks_before_trim(&world->checks, self);
+        sim_workers_enter_loop(self);
         node_core_flush_done(self->core, true);
+        sim_workers_leave_loop();
         sim_budgets_check_flush(self);
         sim_node_touch(self);
     } else if (node_core_flush_begin(self->core)) {
@@ -521,6 +523,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
 }
 
 void sim_node_start(struct sim_node *self) {
+    ENGINE_MAY_BLOCK("startup");
     ASSERT(!self->up);
     struct sim_world *world = self->world;
     sim_world_cancel(world, &self->restart);

@@ -57,7 +57,9 @@ static void on_job(struct sim_world *world, struct sim_event *event) {
     if (self->ran) {
         struct job *job = forget(self);
         node->workers.returned++;
+        sim_workers_enter_loop(node);
         job->done(job);
+        sim_workers_leave_loop();
         sim_node_touch(node);
         return;
     }
@@ -92,9 +94,19 @@ const struct jobs *sim_workers_start(struct sim_node *node) {
     return &self->port;
 }
 
+void sim_workers_enter_loop(const struct sim_node *node) {
+    (void)engine_forbid_blocking(node->world->plan.pause_one_of != 0);
+}
+
+void sim_workers_leave_loop(void) {
+    (void)engine_forbid_blocking(false);
+}
+
 void sim_workers_check_steps(struct sim_node *node, void (*work)(struct node_core *core)) {
     (void)sim_engine_take_steps(node->data_engine);
+    sim_workers_enter_loop(node);
     work(node->core);
+    sim_workers_leave_loop();
     const struct sim_engine_steps steps = sim_engine_take_steps(node->data_engine);
     const uint32_t budget = node->world->plan.turn_steps;
     if (budget == 0 || node->world->plan.pause_one_of == 0) { return; }

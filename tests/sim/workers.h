@@ -24,6 +24,9 @@ struct sim_workers {
 // Returns the port for a boot of the node, and makes its data store miss the cache. NULL in a world
 // without workers.
 const struct jobs *sim_workers_start(struct sim_node *node);
+// Between these calls, a read that may wait for the disk fails an assertion, if there are workers.
+void sim_workers_enter_loop(const struct sim_node *node);
+void sim_workers_leave_loop(void);
 // Runs a part of a turn, and fails the run if it walks further than the plan allows.
 void sim_workers_check_steps(struct sim_node *node, void (*work)(struct node_core *core));
 // Ends the jobs of a core that has been destroyed. Those of one that fell are only forgotten.

@@ -22,7 +22,7 @@ lightcone_cc_library(
         "//dataplane/shard",
         "//deploy/bazel/sys:uthash",
         "//storage/engine",
-        "//storage/engine:skip_cache",
+        "//storage/engine:miss_cache",
         "//storage/mvcc",
         "//storage/snapshot",
         "//storage/spans",

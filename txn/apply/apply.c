@@ -32,11 +32,6 @@ static uint64_t port_applied(void *ctx, struct shard_id id) {
     return apply__shard(self, id)->applied;
 }
 
-static void port_foresee(void *ctx, const struct log_entry *entries, uint32_t count) {
-    const struct apply *self = ctx;
-    if (self->warm != NULL) { apply_warm_entries(self->warm, entries, count); }
-}
-
 static void port_apply(void *ctx, struct shard_id id, const struct log_entry *entry,
                        struct apply_result *out) {
     struct apply *self = ctx;
@@ -57,6 +52,7 @@ static void port_apply(void *ctx, struct shard_id id, const struct log_entry *en
     out->merged_size = self->merged.size;
     if (out->status == STATUS_NOT_CACHED) {
         apply__defer(self, shard);
+        ASSERT(apply__is_written(self));
         return;
     }
     if (shard->walks != NULL) { apply__walks_drop(shard); }
@@ -158,7 +154,7 @@ struct apply *apply_create(struct engine *engine) {
     self->engine = spans_create(engine);  // every write of a version must go through it
     self->batch = engine_batch_create(self->engine);
     self->reader = mvcc_reader_create(engine);
-    self->budget.skips = skip_cache_create(engine, self->batch);
+    self->budget.misses = miss_cache_create(engine, self->batch);
     buf_init(&self->scratch, LOCAL_VALUE_SIZE_MAX);
     buf_init(&self->receipts.stored, APPLY_RECEIPTS_SIZE_MAX);
     buf_init(&self->receipts.set, APPLY_RECEIPTS_SIZE_MAX);
@@ -167,7 +163,7 @@ struct apply *apply_create(struct engine *engine) {
     self->kept_us = APPLY_OUTCOME_KEPT_US;
     self->port = (struct state_machine){.ctx = self,
                                         .applied = port_applied,
-                                        .foresee = port_foresee,
+                                        .foresee = apply__prefetch,
                                         .apply = port_apply,
                                         .waits = port_waits,
                                         .end = port_end,
@@ -183,7 +179,6 @@ struct apply *apply_create(struct engine *engine) {
 
 void apply_destroy(struct apply *self) {
     if (self == NULL) { return; }
-    apply_warm_destroy(self->warm);
     apply__size_abandon(self);
     apply__filters_end(self);
     apply__flatten_end(self);
@@ -200,7 +195,7 @@ void apply_destroy(struct apply *self) {
     buf_deinit(&self->resolved);
     mvcc_reader_destroy(self->reader);
     mvcc_reader_destroy(self->budget.reader);
-    skip_cache_destroy(self->budget.skips);
+    miss_cache_destroy(self->budget.misses);
     engine_batch_destroy(self->batch);
     engine_close(self->engine);
     mem_free(self);
@@ -225,8 +220,6 @@ struct mvcc_reader *apply_reader(struct apply *self) {
 void apply_set_jobs(struct apply *self, const struct jobs *jobs) {
     self->jobs = jobs;
     apply__size_abandon(self);
-    apply_warm_destroy(self->warm);
-    self->warm = jobs != NULL ? apply_warm_create(self->engine, jobs) : NULL;
 }
 
 const struct jobs *apply_jobs(const struct apply *self) {

@@ -111,7 +111,7 @@ const struct jobs *apply_jobs(const struct apply *self);
 // Gives the walks of entries a new budget of cursor steps, and apply_loop_store as many tombstones.
 // Nothing is limited before the first call, or without jobs.
 void apply_begin_turn(struct apply *self, uint32_t steps);
-// Returns the store for scans on the loop, which resume after STATUS_NOT_CACHED (skip_cache.h).
+// Returns the store for reads on the loop, which retry after STATUS_NOT_CACHED (miss_cache.h).
 struct engine *apply_loop_store(struct apply *self);
 // As mvcc_read_stored on apply_reader. STATUS_NOT_CACHED: retry later.
 NODISCARD enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts ts,
@@ -120,6 +120,13 @@ NODISCARD enum status apply_try_read(struct apply *self, struct slice key, struc
 struct engine *apply_store(struct apply *self);
 // Returns a number that stays the same until the shard is emptied or gets another range.
 uint64_t apply_life(struct apply *self, struct shard_id shard);
+// Between these two calls, the functions that look up a transaction id never block. They take a
+// record that is not cached for absent, and a job reads it. apply_lookups_end then returns false,
+// and the caller must discard what it has concluded, and retry later.
+void apply_lookups_begin(struct apply *self);
+NODISCARD bool apply_lookups_end(struct apply *self);
+// Returns whether that has happened so far.
+bool apply_lookups_missed(const struct apply *self);
 // Outcome of a transaction on a shard: STATUS_NOT_FOUND when none is kept.
 NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                                     struct command_outcome *out);
@@ -207,9 +214,10 @@ NODISCARD enum status apply_records_page(struct apply *self, struct shard_id id,
 // Returns the index of those effects, for walks until the next entry; NULL where that is
 // UNAVAILABLE.
 struct outbox_index *apply_effects(struct apply *self, struct shard_id id);
-// Returns about how many bytes of the store's files they take, removed ones included.
+// Returns about how many bytes of the store's files they take, removed ones included. Where there
+// are jobs, that is the last one's figure, and the call starts the next.
 uint64_t apply_effects_size(struct apply *self, struct shard_id id);
-// Reads the record of one message. STATUS_NOT_FOUND, STATUS_IO.
+// Reads the record of one message. STATUS_NOT_FOUND, STATUS_IO. STATUS_NOT_CACHED: retry later.
 NODISCARD enum status apply_effect_record(struct apply *self, const struct command_effect *effect,
                                           struct buf *out);
 // Calls `changed` for each effect that an entry adds or removes, dead letters aside. That is in the

@@ -126,6 +126,7 @@ static bool port_absorb_waits(void *ctx, struct shard_id id, struct shard_id rig
     if (apply__waits(self, left)) { return true; }
     struct pair pair = {self, left, apply__shard(self, right), .now = apply_latest(self, right)};
     self->applying = id;
+    apply__reads_begin(self);
     find_crossing(&pair);
     const bool ready = apply__resolve_read(self, left, pair.resolutions, pair.count);
     mem_free(pair.resolutions);
@@ -239,6 +240,7 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
     struct apply_shard *left = apply__shard(self, id);
     struct pair pair = {self, left, apply__shard(self, right), .now = entry->timestamp,
                         .left_space = left->space};
+    ENGINE_MAY_BLOCK("once per shard merge, for the transactions that are prepared then");
     ASSERT(!left->hollow && !left->held.ceded && entry->shard_epoch == left->epoch);
     ASSERT(!pair.right->hollow && pair.right->held.ceded);
     ASSERT(hlc_before(pair.right->timestamp, entry->timestamp));

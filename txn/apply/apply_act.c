@@ -4,6 +4,7 @@
 // a lock.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
+#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/command/command_act.h"
 #include "txn/outbox/outbox.h"
@@ -12,7 +13,7 @@ struct acting {
     struct apply *apply;
     const struct apply_shard *shard;
     struct command_position position;  // of a dead letter that the present act sends back
-    struct buf record;
+    struct slice record;
     struct buf head;
 };
 
@@ -25,14 +26,29 @@ static struct command_effect dead_of(struct command_effect effect) {
     return effect;
 }
 
-static enum status load(struct acting *self, const struct command_effect *effect) {
-    uint8_t key[OUTBOX_KEY_SIZE_MAX];
-    const enum status st = engine_get(self->apply->engine, ENGINE_EFFECT,
-                                      outbox_key_encode(effect, key), &self->record);
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("cannot read the data store: %s", status_text(st));
+static struct command_effect subject_of(const struct command_act *act) {
+    return act->kind == COMMAND_BACK || act->kind == COMMAND_DROP ? dead_of(act->effect)
+                                                                  : act->effect;
+}
+
+// Reads the message that the act is about.
+static enum status load(struct acting *self, const struct command_act *act) {
+    const struct command_effect effect = subject_of(act);
+    const bool is_copied = act->kind != COMMAND_DROP || apply__has_journal(self->shard);
+    const struct apply_walk *walk = apply__read_effect(self->apply, &effect, is_copied ? 0 : 1);
+    self->record = buf_slice(&walk->rows);
+    return walk->count > 0 ? STATUS_OK : STATUS_NOT_FOUND;
+}
+
+static bool read_ahead(struct acting *self, struct slice acts) {
+    struct codec_reader r = command_acts_open(acts);
+    for (struct command_act act; command_acts_next(&r, &act);) {
+        const bool reads = act.kind == COMMAND_DONE
+                               ? apply__has_journal(self->shard)
+                               : act.kind == COMMAND_RETRY || command_act_removes(act.kind);
+        if (reads) { (void)load(self, &act); }
     }
-    return st;
+    return apply__reads_end(self->apply);
 }
 
 static bool is_locked(const struct acting *self, const struct command_act *act) {
@@ -45,7 +61,7 @@ static bool is_locked(const struct acting *self, const struct command_act *act) 
 }
 
 static void decode(const struct acting *self, struct command_outbox_row *out) {
-    if (command_outbox_record_decode(buf_slice(&self->record), false, out) != STATUS_OK) {
+    if (command_outbox_record_decode(self->record, false, out) != STATUS_OK) {
         FATAL("cannot decode an outbox message");
     }
 }
@@ -54,7 +70,7 @@ static void decode(const struct acting *self, struct command_outbox_row *out) {
 static void store_retries(struct acting *self, struct slice acts) {
     struct codec_reader r = command_acts_open(acts);
     for (struct command_act act; command_acts_next(&r, &act);) {
-        if (act.kind != COMMAND_RETRY || load(self, &act.effect) != STATUS_OK) { continue; }
+        if (act.kind != COMMAND_RETRY || load(self, &act) != STATUS_OK) { continue; }
         uint8_t key[OUTBOX_KEY_SIZE_MAX];
         struct command_outbox_row row;
         decode(self, &row);
@@ -81,7 +97,7 @@ static void bury(struct acting *self, const struct command_act *act) {
 
 static void send_back(const struct acting *self, struct command_effect effect) {
     struct codec_reader r;
-    codec_reader_init(&r, buf_slice(&self->record));
+    codec_reader_init(&r, self->record);
     (void)codec_get_u64(&r);
     (void)codec_get_slice(&r, COMMAND_REASON_SIZE_MAX);
     if (r.status != STATUS_OK) { FATAL("cannot decode a dead letter"); }
@@ -98,13 +114,12 @@ static enum status act_on(struct acting *self, const struct command_act *act) {
         if (MUTANT(ANSWER_DIGS)) { remove_effect(self, &dead); }
         return STATUS_OK;
     }
-    const struct command_effect *effect =
-        act->kind == COMMAND_BACK || act->kind == COMMAND_DROP ? &dead : &act->effect;
-    if (load(self, effect) != STATUS_OK) { return STATUS_NOT_FOUND; }
+    const struct command_effect effect = subject_of(act);
+    if (load(self, act) != STATUS_OK) { return STATUS_NOT_FOUND; }
     if (is_locked(self, act)) { return STATUS_ABORTED_RETRY; }
     if (act->kind == COMMAND_REFUSED) { bury(self, act); }
     if (act->kind == COMMAND_BACK) { send_back(self, act->effect); }
-    if (act->kind != COMMAND_REFUSED || !MUTANT(BURY_APART)) { remove_effect(self, effect); }
+    if (act->kind != COMMAND_REFUSED || !MUTANT(BURY_APART)) { remove_effect(self, &effect); }
     return STATUS_OK;
 }
 
@@ -116,7 +131,7 @@ void apply__acts(struct apply *self, const struct apply_shard *shard, const stru
     }
     struct acting acting = {self, shard, .position = {.commit = entry->timestamp}};
     struct codec_reader r = command_acts_open(entry->payload);
-    buf_init(&acting.record, COMMAND_OUTBOX_PAGE_SIZE);
+    if (!read_ahead(&acting, entry->payload)) { return; }
     buf_init(&acting.head, COMMAND_OUTBOX_PAGE_SIZE);
     store_retries(&acting, entry->payload);  // first, so that a removal in this entry wins
     struct codec_writer w = codec_rewrite(&self->result);
@@ -124,7 +139,6 @@ void apply__acts(struct apply *self, const struct apply_shard *shard, const stru
         codec_put_u8(&w, (uint8_t)act_on(&acting, &act));
     }
     if (MUTANT(RETRY_REVIVES)) { store_retries(&acting, entry->payload); }
-    buf_deinit(&acting.record);
     buf_deinit(&acting.head);
     out->payload = buf_slice(&self->result);
 }

@@ -76,7 +76,7 @@ static void report_unforgotten(struct apply *self, const struct apply_shard *sha
     struct buf value;
     buf_init(&value, (size_t)2 * COMMAND_PAYLOAD_SIZE_MAX);
     if (apply__space_get(self, shard, &lookup, &value) == STATUS_OK &&
-        apply__is_unforgotten(&age, buf_slice(&value), &record)) {
+        !apply_lookups_missed(self) && apply__is_unforgotten(&age, buf_slice(&value), &record)) {
         self->unforgotten.report(self->unforgotten.ctx, &record);
     }
     buf_deinit(&value);
@@ -179,7 +179,7 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     ASSERT(count_max > 0);
     mvcc_reader_renew(self->reader);
     if (self->budget.reader != NULL) { mvcc_reader_renew(self->budget.reader); }
-    skip_cache_tick(self->budget.skips);
+    miss_cache_tick(self->budget.misses);
     self->ticks++;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         apply__receipts_expire(self, self->ranged[i]);
@@ -201,18 +201,24 @@ uint32_t apply_collect(struct apply *self, uint32_t count_max) {
     engine_cursor_seek(cursor, self->collect_after);
     uint32_t seen = 0;
     uint32_t removed = 0;
+    uint8_t missed[APPLY_OUTCOME_KEY_SIZE];
+    apply_lookups_begin(self);
     for (; reach_closed(self, cursor); engine_cursor_next(cursor)) {
         const struct slice key = engine_cursor_key(cursor);
         resume_at(self, key);
         if (seen++ == count_max) { break; }
-        if (!is_needed_at(self, cursor)) {
+        // After a miss, the rest of the slice only starts its own lookups.
+        if (!apply_lookups_missed(self)) { memcpy(missed, key.data, sizeof(missed)); }
+        if (!is_needed_at(self, cursor) && !apply_lookups_missed(self)) {
             engine_remove(self->batch, ENGINE_LOCAL, key);
             removed++;
         }
     }
     const enum status st = engine_cursor_status(cursor);
     engine_cursor_destroy(cursor);
-    if (seen <= count_max && st != STATUS_NOT_CACHED) {
+    if (!apply_lookups_end(self)) {
+        resume_at(self, slice_make(missed, sizeof(missed)));
+    } else if (seen <= count_max && st != STATUS_NOT_CACHED) {
         self->collect_after = SLICE_EMPTY;
         if (st == STATUS_OK) { shorten_lists(self); }
         collect_later(self);

@@ -34,7 +34,8 @@ static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
 static const struct apply_walk *keys_of(struct apply *self, const struct command_mutation *range,
                                         struct hlc_ts ts) {
     ASSERT(range->kind == COMMAND_DELETE_RANGE);
-    return apply__walk(self, (struct apply_query){APPLY_WALK_KEYS, range->key, range->value, ts});
+    return apply__walk(self,
+                       (struct apply_query){APPLY_WALK_KEYS, range->key, range->value, .ts = ts});
 }
 
 static void delete_keys(struct apply *self, const struct apply_walk *keys, struct hlc_ts ts,
@@ -57,12 +58,14 @@ struct evaluation {
     const struct apply_shard *shard;
     struct hlc_ts now;
     struct apply__verdict *verdict;
+    bool merges_in_home;
 };
 
 // Returns the key's newest version as it is now, a delete for none. The verdict holds only until
-// that expires.
-static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
-    struct mvcc_version newest = apply__read(self->apply, key, HLC_MAX);
+// that expires. The value is only good for a comparison with the expected one.
+static struct mvcc_version rely_on(struct evaluation *self, struct slice key,
+                                   struct slice expected) {
+    struct mvcc_version newest = apply__peek(self->apply, key, (uint32_t)expected.size + 1);
     mvcc_expire(&newest, self->now);
     self->verdict->until = mvcc_sooner(self->verdict->until, newest.expires);
     return newest;
@@ -70,7 +73,7 @@ static struct mvcc_version rely_on(struct evaluation *self, struct slice key) {
 
 static bool condition_holds(struct evaluation *self, const struct command_condition *condition) {
     const struct hlc_ts gc = self->shard->held.gc;
-    struct mvcc_version newest = rely_on(self, condition->key);
+    struct mvcc_version newest = rely_on(self, condition->key, condition->value);
     const bool found = newest.kind != MVCC_DELETE;
     if (!MUTANT(RAW_APPLY)) { mvcc_forget_delete(&newest, gc); }
     switch (condition->kind) {
@@ -110,7 +113,7 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
         start = slice_make(first, sizeof(first));
     }
     const struct apply_walk *walk = apply__walk(
-        self->apply, (struct apply_query){APPLY_WALK_CHANGE, start, read->end, snapshot});
+        self->apply, (struct apply_query){APPLY_WALK_CHANGE, start, read->end, .ts = snapshot});
     self->verdict->until = mvcc_sooner(self->verdict->until, walk->soonest);
     *out = walk->ts.v == 0 && !hlc_before(self->now, walk->soonest) ? walk->soonest : walk->ts;
     return out->v != 0;
@@ -120,7 +123,7 @@ static bool has_newer(struct evaluation *self, const struct command_span *read,
 static bool key_has_newer(struct evaluation *self, struct slice key, struct hlc_ts snapshot,
                           struct hlc_ts *out) {
     if (apply__recent_is_unchanged(self->apply, key, snapshot)) { return false; }
-    *out = rely_on(self, key).ts;
+    *out = rely_on(self, key, SLICE_EMPTY).ts;
     return hlc_before(snapshot, *out);
 }
 
@@ -153,7 +156,9 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
         struct command_condition condition;
         const enum status st = command_commit_next_condition(reader, &condition);
         ASSERT(st == STATUS_OK);
-        if (verdict->status == STATUS_OK && !condition_holds(self, &condition)) {
+        // A placeholder must not keep the later keys from being requested.
+        if (verdict->status == STATUS_OK && !condition_holds(self, &condition) &&
+            !apply_lookups_missed(self->apply)) {
             verdict->status = STATUS_CONDITION_FAILED;
             verdict->failed_condition = i;
         }
@@ -219,13 +224,16 @@ static void check_mutations(struct evaluation *self, struct command_commit_reade
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
-        if (mutation.kind == COMMAND_CONSUME && !apply__has_effect(self->apply, &mutation)) {
+        if (mutation.kind == COMMAND_CONSUME &&
+            !apply__has_effect(self->apply, self->shard, &mutation) &&
+            !apply_lookups_missed(self->apply)) {
             *verdict = (struct apply__verdict){.status = STATUS_CONDITION_FAILED,
                                                .failed_condition = reader.condition_count + i,
                                                .key = mutation.key};
             return;
         }
         if (!reads_its_key(&mutation)) { continue; }
+        self->merges_in_home |= mutation.kind == COMMAND_MERGE && apply__is_home_write(&mutation);
         verdict->status = check_write(self, &mutation);
         if (verdict->status == STATUS_OK) { continue; }
         verdict->key = mutation.key;
@@ -321,12 +329,15 @@ void apply__evaluate(struct apply *self, const struct apply_shard *shard, struct
     const enum status st = command_commit_open(&reader, commit);
     ASSERT(st == STATUS_OK);
     *out = (struct apply__verdict){.status = STATUS_OK};
-    struct evaluation evaluation = {self, shard, now, out};
-    apply__reads_begin(self);
+    struct evaluation evaluation = {self, shard, now, .verdict = out};
     check_reads(&evaluation, &reader);
     check_conditions(&evaluation, &reader);
     if (out->status == STATUS_OK) { check_ranges(&evaluation, reader); }
     if (out->status == STATUS_OK) { check_mutations(&evaluation, reader); }
+    // The shard's first counter share makes the writes after it read their keys.
+    if (out->status == STATUS_OK && evaluation.merges_in_home && !shard->has_shares) {
+        apply__read_ahead(self, shard, commit, now);
+    }
     if (!apply__reads_end(self)) { out->status = STATUS_NOT_CACHED; }
     if (out->status != STATUS_OK) { out->counters.count = 0; }
 }
@@ -557,6 +568,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         return;
     }
     apply__note_writes(shard, entry->timestamp, entry->timestamp);
+    apply__reads_begin(self);
     if (command_is_prepare(entry->payload)) {
         apply__prepare(self, shard, entry, out);
     } else if (command_is_resolve(entry->payload)) {
@@ -568,4 +580,6 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
     } else {
         commit_at_once(self, shard, entry, out);
     }
+    self->budget.keeps_ids = false;
+    if (!apply__reads_end(self)) { *out = (struct apply_result){.status = STATUS_NOT_CACHED}; }
 }

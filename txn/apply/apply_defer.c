@@ -4,7 +4,10 @@
 // entry would have seen. The entry is then evaluated again, and finds the results by their queries.
 //
 // A read that gives up returns an empty result, and evaluation continues. One job thus usually gets
-// all reads of the entry. If it does not, the entry is deferred again and keeps its results.
+// all walks of the entry. If it does not, the entry is deferred again and keeps its results.
+//
+// Lookups of single keys go through the miss cache instead, whose jobs run in parallel. The entry
+// keeps a copy of each result, so it gets further at every attempt even if they do not all fit.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -13,10 +16,11 @@
 #include "storage/mvcc/mvcc_skip.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_reads.h"
+#include "txn/outbox/outbox.h"
 
 #include <string.h>
 
-enum { BYTES_PER_STEP = 1024, ID_HEAD_SIZE = 1 + 2 * sizeof(uint64_t) };
+enum { BYTES_PER_STEP = 1024, CACHED_STEPS = 512, ID_HEAD_SIZE = 1 + 2 * sizeof(uint64_t) };
 
 enum read_state { READ_PENDING, READ_BY_LOOP, READ_BY_JOB };
 
@@ -24,13 +28,15 @@ struct cached_read {
     struct apply_walk walk;
     enum read_state state;
     UT_hash_handle hh;
-    uint8_t id[];  // kind | timestamp | size of start | start | end
+    uint8_t id[];  // kind | timestamp | size_max | size of start | start | end
 };
 
 struct apply_walks {
     struct job job;  // first
-    bool waiting;
+    bool waiting;    // for this job
     bool running;
+    bool missed;          // it waits for the miss cache,
+    uint64_t generation;  // for as long as that stays at this
     // The job's, while it runs:
     struct engine *store;
     struct cached_read *reads;  // in the order of evaluation
@@ -45,24 +51,37 @@ static void check_read(enum status st) {
 
 // --- The job ---
 
+static bool is_lookup(enum apply_walk_kind kind) {
+    return kind <= APPLY_WALK_VERSION;
+}
+
+// A short walk fills the block cache for the entries that follow. A long one would only evict.
+static enum status run_walk(struct apply_walks *self, struct apply_walk *walk, bool is_long) {
+    struct engine_view view;
+    engine_view_init(&view, self->store, is_long ? ENGINE_REACH_BULK : ENGINE_REACH_DISK);
+    view.stop = &self->job.abandoned;
+    view.counts_skips = !is_long;
+    if (!is_long) { view.steps = CACHED_STEPS; }
+    struct mvcc_reader *reader = mvcc_reader_create_bounded(&view.base);
+    mvcc_reader_use_spans(reader, self->store);
+    const enum status st = apply_walk_run(walk, &view.base, reader);
+    mvcc_reader_destroy(reader);
+    return st;
+}
+
 // Stops where evaluation will, so that a commit with many ranges cannot fill the memory.
 static void run(struct job *job) {
     struct apply_walks *self = (struct apply_walks *)(void *)job;
-    struct engine_view view;
-    engine_view_init(&view, self->store, ENGINE_REACH_BULK);
-    view.stop = &job->abandoned;
-    struct mvcc_reader *reader = mvcc_reader_create_bounded(&view.base);
-    mvcc_reader_use_spans(reader, self->store);
     uint32_t keys = 0;
     for (struct cached_read *it = self->reads; it != NULL; it = it->hh.next) {
-        if (it->state == READ_BY_JOB) { continue; }
-        self->status = apply_walk_run(&it->walk, &view.base, reader);
+        if (it->state == READ_BY_JOB || is_lookup(it->walk.query.kind)) { continue; }
+        self->status = run_walk(self, &it->walk, false);
+        if (self->status == STATUS_NOT_CACHED) { self->status = run_walk(self, &it->walk, true); }
         it->state = READ_BY_JOB;
         if (it->walk.query.kind == APPLY_WALK_KEYS) { keys += it->walk.count; }
         const bool stale = it->walk.query.kind == APPLY_WALK_CHANGE && it->walk.count > 0;
         if (self->status != STATUS_OK || keys > COMMAND_OPS_MAX || stale) { break; }
     }
-    mvcc_reader_destroy(reader);
 }
 
 static void walks_destroy(struct apply_walks *self) {
@@ -89,21 +108,32 @@ static void done(struct job *job) {
 
 bool apply__waits(struct apply *self, struct apply_shard *shard) {
     struct apply_walks *walks = shard->walks;
-    if (walks == NULL || !walks->waiting) { return false; }
-    if (!walks->running) { walks->running = jobs_submit(self->jobs, &walks->job) == STATUS_OK; }
-    return true;
+    if (walks == NULL) { return false; }
+    if (walks->waiting && !walks->running) {
+        walks->running = jobs_submit(self->jobs, &walks->job) == STATUS_OK;
+    }
+    return walks->waiting ||
+           (walks->missed && walks->generation == miss_cache_generation(self->budget.misses));
+}
+
+static struct apply_walks *walks_of(struct apply_shard *shard) {
+    if (shard->walks == NULL) { shard->walks = mem_alloc(sizeof(*shard->walks)); }
+    ASSERT(!shard->walks->waiting);
+    return shard->walks;
 }
 
 void apply__defer(struct apply *self, struct apply_shard *shard) {
-    struct apply_walks *walks = shard->walks;
-    ASSERT(!walks->waiting);
+    struct apply_walks *walks = walks_of(shard);
     MARK("apply.deferred");
     apply_merged_clear(&self->merged);  // it may have been loaded from placeholders
+    shard->prefetches = APPLY_PREFETCHED_ENTRIES;
     walks->job.run = run;
     walks->job.done = done;
     walks->job.rank = JOB_URGENT;
     walks->store = self->engine;
-    walks->waiting = true;
+    walks->waiting = self->budget.needs_job;
+    walks->missed = !walks->waiting;
+    walks->generation = miss_cache_generation(self->budget.misses);
     (void)apply__waits(self, shard);
 }
 
@@ -122,24 +152,31 @@ void apply__walks_drop(struct apply_shard *shard) {
 void apply_begin_turn(struct apply *self, uint32_t steps) {
     struct apply_budget *budget = &self->budget;
     if (self->jobs == NULL) { return; }
+    miss_cache_begin_turn(budget->misses, self->jobs, steps);
     if (budget->reader == NULL) {
-        engine_view_init(&budget->view, self->engine, ENGINE_REACH_DISK);
-        budget->view.counts_skips = true;
+        engine_view_init(&budget->view, self->engine, ENGINE_REACH_CACHE);
+        budget->view.points = apply_loop_store(self);
         budget->reader = mvcc_reader_create(&budget->view.base);
         mvcc_reader_use_spans(budget->reader, self->engine);
     }
     budget->view.steps = steps;
     budget->view.bytes = (uint64_t)steps * BYTES_PER_STEP;
-    skip_cache_begin_turn(budget->skips, self->jobs, steps);
 }
 
 struct engine *apply_loop_store(struct apply *self) {
-    return skip_cache_engine(self->budget.skips);
+    return miss_cache_engine(self->budget.misses);
 }
 
 void apply__reads_begin(struct apply *self) {
     self->budget.may_defer = self->budget.reader != NULL;
-    self->budget.exceeded = false;
+    self->budget.exceeded = self->budget.needs_job = false;
+    self->receipts.shard = NULL;
+}
+
+void apply__keep_ids(struct apply *self, const struct apply_shard *shard) {
+    self->budget.keeps_ids = true;
+    self->budget.open_space = (struct apply_open_space){shard->space, shard->receipts.largest,
+                                                        shard->receipts.has_own, shard->has_legacy};
 }
 
 bool apply__reads_end(struct apply *self) {
@@ -147,15 +184,29 @@ bool apply__reads_end(struct apply *self) {
     return !self->budget.exceeded || MUTANT(PARTIAL_WALK_COUNTS);
 }
 
+void apply_lookups_begin(struct apply *self) {
+    ASSERT(!self->budget.may_defer);
+    apply__reads_begin(self);
+}
+
+bool apply_lookups_missed(const struct apply *self) {
+    return self->budget.exceeded;
+}
+
+bool apply_lookups_end(struct apply *self) {
+    self->budget.may_defer = false;
+    return !self->budget.exceeded;
+}
+
 static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_query query) {
-    if (shard->walks == NULL) { shard->walks = mem_alloc(sizeof(*shard->walks)); }
-    ASSERT(!shard->walks->waiting);
+    struct apply_walks *walks = walks_of(shard);
     const size_t size = ID_HEAD_SIZE + query.start.size + query.end.size;
     struct cached_read *read = mem_alloc(sizeof(*read) + size);
     uint8_t *keys = read->id + ID_HEAD_SIZE;
     read->id[0] = (uint8_t)query.kind;
     codec_store_u64(read->id + 1, query.ts.v);
-    codec_store_u64(read->id + 1 + sizeof(uint64_t), query.start.size);
+    codec_store_u64(read->id + 1 + sizeof(uint64_t),
+                    (uint64_t)query.size_max << 32 | query.start.size);
     if (query.start.size > 0) {
         query.start.data = memcpy(keys, query.start.data, query.start.size);
     }
@@ -163,14 +214,37 @@ static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_q
         query.end.data = memcpy(keys + query.start.size, query.end.data, query.end.size);
     }
     struct cached_read *known = NULL;
-    HASH_FIND(hh, shard->walks->reads, read->id, size, known);
+    const unsigned hash = (unsigned)hash64(slice_make(read->id, size), 0);
+    HASH_FIND_BYHASHVALUE(hh, walks->reads, read->id, size, hash, known);
     if (known != NULL) {
         mem_free(read);
         return known;
     }
     read->walk = (struct apply_walk){.shard = shard->id, .query = query};
-    HASH_ADD_KEYPTR(hh, shard->walks->reads, read->id, size, read);
+    HASH_ADD_KEYPTR_BYHASHVALUE(hh, walks->reads, read->id, size, hash, read);
     return read;
+}
+
+// The entry cannot go on without its first miss, whereas later ones may not even be needed.
+static void note_miss(struct apply_budget *budget) {
+    ASSERT(budget->may_defer);
+    if (!budget->exceeded) { miss_cache_hurry(budget->misses); }
+    budget->exceeded = true;
+}
+
+// The size of a request bounds its lookups, so they take nothing from the turn's budget.
+static enum status look_up(struct apply *self, struct apply_walk *walk) {
+    struct apply_budget *budget = &self->budget;
+    const struct apply_query *query = &walk->query;
+    if (budget->exceeded) {
+        apply__prefetch_query(self, query);
+        return STATUS_NOT_CACHED;
+    }
+    const struct engine_view before = budget->view;
+    budget->view.steps = budget->view.bytes = UINT64_MAX;
+    const enum status st = apply_walk_run(walk, apply_loop_store(self), budget->reader);
+    budget->view = before;
+    return st;
 }
 
 const struct apply_walk *apply__walk(struct apply *self, struct apply_query query) {
@@ -184,12 +258,14 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     enum status st = STATUS_NOT_CACHED;
     if (!budget->may_defer) {
         st = apply_walk_run(&read->walk, self->engine, self->reader);
+    } else if (is_lookup(query.kind)) {
+        st = look_up(self, &read->walk);
     } else if (!budget->exceeded) {
         st = apply_walk_run(&read->walk, &budget->view.base, budget->reader);
+        budget->needs_job = st == STATUS_NOT_CACHED;
     }
     if (st == STATUS_NOT_CACHED) {
-        ASSERT(budget->may_defer);
-        budget->exceeded = true;
+        note_miss(budget);
         return &placeholder;
     }
     check_read(st);
@@ -197,9 +273,63 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     return &read->walk;
 }
 
-// The size of a request bounds its point reads, so they take nothing from the turn's budget.
-static enum status read_limited(struct apply *self, struct slice key, struct hlc_ts ts,
-                                struct mvcc_version *out) {
+static struct mvcc_version read_version(struct apply *self, struct apply_query query) {
+    const struct apply_walk *walk = apply__walk(self, query);
+    if (walk->count == 0) { return (struct mvcc_version){.kind = MVCC_DELETE}; }
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&walk->rows));
+    return apply_walk_next_version(&r);
+}
+
+struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts) {
+    // Evaluation and mutation ask for the newest version by different timestamps.
+    if (hlc_before(apply_latest(self, self->applying), ts)) { ts = HLC_MAX; }
+    return read_version(self, (struct apply_query){APPLY_WALK_VERSION, key, .ts = ts});
+}
+
+// Only an entry that has been deferred needs a copy.
+struct mvcc_version apply__peek(struct apply *self, struct slice key, uint32_t size_max) {
+    ASSERT(size_max > 0);
+    const struct apply_walks *walks = apply__shard(self, self->applying)->walks;
+    if (self->budget.exceeded || (walks != NULL && walks->job.run != NULL)) {
+        return read_version(self, (struct apply_query){APPLY_WALK_VERSION, key, .ts = HLC_MAX,
+                                                       .size_max = size_max});
+    }
+    struct mvcc_version version;
+    const enum status st = apply_try_read(self, key, HLC_MAX, &version);
+    if (st == STATUS_NOT_CACHED) {
+        note_miss(&self->budget);
+    } else {
+        check_read(st);
+    }
+    return version;
+}
+
+const struct apply_walk *apply__read_effect(struct apply *self, const struct command_effect *effect,
+                                            uint32_t size_max) {
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    return apply__walk(self, (struct apply_query){APPLY_WALK_EFFECT, outbox_key_encode(effect, key),
+                                                  .size_max = size_max});
+}
+
+enum status apply__read_id(struct apply *self, struct slice key, struct buf *out) {
+    struct apply_budget *budget = &self->budget;
+    if (budget->keeps_ids) {
+        const struct apply_walk *walk =
+            apply__walk(self, (struct apply_query){APPLY_WALK_LOCAL, .start = key});
+        if (walk->count == 0) { return STATUS_NOT_FOUND; }
+        buf_reset(out);
+        return buf_append(out, buf_slice(&walk->rows));
+    }
+    struct engine *store = budget->may_defer ? apply_loop_store(self) : self->engine;
+    const enum status st = engine_get(store, ENGINE_LOCAL, key, out);
+    if (st != STATUS_NOT_CACHED) { return st; }
+    budget->exceeded = true;
+    return STATUS_NOT_FOUND;
+}
+
+enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts ts,
+                           struct mvcc_version *out) {
     struct apply_budget *budget = &self->budget;
     if (budget->reader == NULL) { return mvcc_read_stored(self->reader, key, ts, out); }
     const uint64_t steps = budget->view.steps;
@@ -208,40 +338,5 @@ static enum status read_limited(struct apply *self, struct slice key, struct hlc
     const enum status st = mvcc_read_stored(budget->reader, key, ts, out);
     budget->view.steps = steps;
     budget->view.bytes = bytes;
-    return st;
-}
-
-struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts) {
-    struct mvcc_version version;
-    enum status st = read_limited(self, key, ts, &version);
-    if (st == STATUS_NOT_CACHED) {
-        // Evaluation and mutation ask for the newest version by different timestamps.
-        if (hlc_before(apply_latest(self, self->applying), ts)) { ts = HLC_MAX; }
-        const struct apply_walk *walk =
-            apply__walk(self, (struct apply_query){APPLY_WALK_VERSION, key, .ts = ts});
-        st = walk->count > 0 ? mvcc_read_stored(self->reader, key, walk->ts, &version)
-                             : STATUS_NOT_FOUND;
-    }
-    check_read(st);
-    return version;
-}
-
-enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts ts,
-                           struct mvcc_version *out) {
-    struct mvcc_reader *reader = apply_reader(self);
-    enum status st = read_limited(self, key, ts, out);
-    if (st != STATUS_NOT_CACHED) { return st; }
-    uint8_t bound[MVCC_KEY_SIZE_MAX + 1] = {0};
-    const size_t size = mvcc_key_encode(key, HLC_ZERO, bound);
-    struct engine_cursor *cursor = engine_cursor_create_below(
-        apply_loop_store(self), ENGINE_VERSION, slice_make(bound, size + 1));
-    engine_cursor_seek(cursor, slice_make(bound, mvcc_key_encode(key, ts, bound)));
-    st = engine_cursor_status(cursor);
-    if (engine_cursor_valid(cursor)) {
-        st = mvcc_read_stored(reader, key, mvcc_key_ts(engine_cursor_key(cursor)), out);
-    } else if (st == STATUS_OK) {
-        st = STATUS_NOT_FOUND;
-    }
-    engine_cursor_destroy(cursor);
     return st;
 }

@@ -13,16 +13,19 @@ static struct command_effect consumed_by(const struct command_mutation *mutation
     return (struct command_effect){mutation->key, consume.topic, consume.position};
 }
 
-bool apply__has_effect(struct apply *self, const struct command_mutation *consume) {
-    uint8_t space[OUTBOX_KEY_SIZE_MAX];
+bool apply__has_effect(struct apply *self, const struct apply_shard *shard,
+                       const struct command_mutation *consume) {
     const struct command_effect effect = consumed_by(consume);
-    const struct slice key = outbox_key_encode(&effect, space);
-    const enum status st = engine_get(self->engine, ENGINE_EFFECT, key, &self->scratch);
-    const bool there = st == STATUS_OK || st == STATUS_RESOURCE_EXHAUSTED;  // too large to copy
-    if (!there && st != STATUS_NOT_FOUND) {
-        FATAL("cannot read the data store: %s", status_text(st));
-    }
-    return there || MUTANT(CONSUME_BLIND);
+    const uint32_t size_max = apply__has_journal(shard) ? 0 : 1;  // the journal needs the value
+    return apply__read_effect(self, &effect, size_max)->count > 0 || MUTANT(CONSUME_BLIND);
+}
+
+void apply__prefetch_consume(struct apply *self, const struct command_mutation *consume) {
+    uint8_t key[OUTBOX_KEY_SIZE_MAX];
+    struct command_consume decoded;
+    if (command_consume_decode(consume->value, &decoded) != STATUS_OK) { return; }
+    const struct command_effect effect = {consume->key, decoded.topic, decoded.position};
+    miss_cache_prefetch(self->budget.misses, ENGINE_EFFECT, outbox_key_encode(&effect, key));
 }
 
 void apply__set_effect(struct apply *self, const struct apply_shard *shard,
@@ -105,15 +108,7 @@ struct outbox_index *apply_effects(struct apply *self, struct shard_id id) {
 enum status apply_effect_record(struct apply *self, const struct command_effect *effect,
                                 struct buf *out) {
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
-    return engine_get(self->engine, ENGINE_EFFECT, outbox_key_encode(effect, key), out);
-}
-
-uint64_t apply_effects_size(struct apply *self, struct shard_id id) {
-    struct apply__spans spans;
-    apply__spans(apply__shard(self, id), &spans);
-    if (spans.count < APPLY_SPAN_COUNT) { return 0; }
-    const struct snapshot_span *span = &spans.items[APPLY_SPAN_EFFECTS];
-    return engine_approximate_size(self->engine, ENGINE_EFFECT, span->start, span->end);
+    return engine_get(apply_loop_store(self), ENGINE_EFFECT, outbox_key_encode(effect, key), out);
 }
 
 enum status apply_outbox_page(struct apply *self, struct shard_id id,

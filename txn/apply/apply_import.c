@@ -9,6 +9,7 @@
 static void import_effect(struct apply *self, const struct apply_shard *shard,
                           const struct command_fact *fact, struct slice value) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
+    ASSERT(shard->range_start != NULL);
     memcpy(key, shard->range_start->data, SHARD_KEYSPACE_PREFIX_SIZE);
     memcpy(key + SHARD_KEYSPACE_PREFIX_SIZE, fact->start.data, fact->start.size);
     struct command_effect effect = {slice_make(key, SHARD_KEYSPACE_PREFIX_SIZE + fact->start.size),
@@ -33,6 +34,19 @@ static void import_outcome(struct apply *self, struct apply_shard *shard,
     apply__journal_outcome(self, shard, fact->txn, &outcome, now);
 }
 
+static bool read_ahead(struct apply *self, const struct apply_shard *shard, struct slice records) {
+    struct codec_reader r;
+    codec_reader_init(&r, records);
+    apply__keep_ids(self, shard);
+    for (struct command_record record; command_record_next(&r, &record);) {
+        struct command_fact fact;
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.topic == 0) {
+            (void)!apply_outcome(self, shard->id, fact.txn, &(struct command_outcome){0});
+        }
+    }
+    return apply__reads_end(self);
+}
+
 void apply__import(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                    struct apply_result *out) {
     struct command_import import;
@@ -46,6 +60,7 @@ void apply__import(struct apply *self, struct apply_shard *shard, const struct l
         out->status = STATUS_CLOCK_AHEAD;
         return;
     }
+    if (!read_ahead(self, shard, import.records)) { return; }
     const struct slice start = apply__user_bound(shard->range_start);
     const struct slice end = apply__user_bound(shard->range_end);
     struct codec_reader r;

@@ -54,7 +54,6 @@ struct apply {
     struct apply_budget budget;
     uint64_t ticks;           // calls of apply_collect
     const struct jobs *jobs;  // may be NULL
-    struct apply_warm *warm;  // with jobs
     struct job *size_job;     // under way; may be NULL
     uint64_t lives;           // of shards, given out so far
     struct apply_decided decided;
@@ -130,6 +129,7 @@ struct apply_shard {
     bool has_rivals;           // a record with rivals has been read
     uint64_t life;             // see apply_life; 0 = not asked for yet
     uint64_t size;             // as a job has found it, in `size_life`
+    uint64_t effects_size;     // its share
     uint64_t size_life;
     bool size_wanted;  // by the next job
     uint64_t applied;
@@ -145,18 +145,18 @@ struct apply_shard {
     struct bytes *range_end;
     // Its data are no state, and no snapshot has replaced them: nothing may be applied or read.
     bool hollow;
-    bool spoiled;                    // a snapshot failed on them: dropped before the next one
-    struct snapshot_ingest *ingest;  // while one is being taken in
-    bool staged;                     // its stage may hold something
-    uint64_t sealed;                 // index of the snapshot that its stage completes; 0 = none
+    bool spoiled;                 // a snapshot failed on them: dropped before the next one
+    struct apply_ingest *ingest;  // while one is being taken in
+    bool staged;                  // its stage may hold something
+    uint64_t sealed;              // index of the snapshot that its stage completes; 0 = none
     struct hlc_ts sealed_timestamp;
     struct bytes *move_next;       // see snapshot_stage_move
     struct state_digest *digest;   // the walk under way, owned by who opened it
     struct lock_table *locks;      // of the PREPARED records
     struct outbox_index *effects;  // NULL until a page of them is asked for
     struct apply_walks *walks;     // results for the next entry; may be NULL
+    uint32_t prefetches;           // entries that it will still prefetch for
     struct apply_middle *middle;   // see apply_middle_poll; may be NULL
-    struct apply_ingested ingested;
 };
 
 struct apply_shard *apply__shard(struct apply *self, struct shard_id id);
@@ -232,6 +232,28 @@ void apply__set_hollow(struct apply *self, struct apply_shard *shard);
 void apply__become_hollow(struct apply *self, struct apply_shard *shard);
 // Removes the versions and effects of [start, end), in the batch.
 void apply__erase(struct apply *self, struct slice start, struct slice end);
+
+// --- Incoming chunks (apply_ingest.c) ---
+
+struct apply_ingest {
+    struct job job;  // first
+    bool running;
+    bool ready;          // the job has a result that has not been collected
+    struct bytes *copy;  // of the chunk, from the first call for it to the last; may be NULL
+    // The job's, while it runs:
+    struct snapshot_ingest *stream;
+    struct slice chunk;
+    bool is_brief;
+    enum status status;
+    enum state_brief verdict;
+    struct apply_ingested seen;
+};
+
+// Replaces the shard's ingest. That is the context of `check`, which runs in a job.
+void apply__ingest_start(struct apply_shard *shard, const struct snapshot_range *range,
+                         snapshot_check_fn check);
+void apply__ingest_stop(struct apply_shard *shard);
+void apply__ingest_port(struct state_machine *port);
 
 // --- Shard merges (apply_absorb.c) ---
 
@@ -332,6 +354,7 @@ void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, st
 // Evaluates one command entry; effects go to the batch.
 void apply__command(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
                     struct apply_result *out);
+// Ends the reads of an entry (apply__reads_end).
 // Evaluates conditions, validates reads and counts what range deletes would delete, as the store
 // stands at `now`: OK, ABORTED_RETRY (key: the read that is stale, newer: by which version),
 // CONDITION_FAILED (behind the conditions: a bound or a consume does not hold),
@@ -356,7 +379,9 @@ void apply__mutate(struct apply *self, const struct apply_shard *shard, struct s
 // --- Effects (apply_effect.c) ---
 
 // Tells whether the effect that a consume names was there before this entry.
-bool apply__has_effect(struct apply *self, const struct command_mutation *consume);
+bool apply__has_effect(struct apply *self, const struct apply_shard *shard,
+                       const struct command_mutation *consume);
+void apply__prefetch_consume(struct apply *self, const struct command_mutation *consume);
 // Adds a record of two parts to the batch; without a tail, its removal.
 void apply__set_effect(struct apply *self, const struct apply_shard *shard,
                        const struct command_effect *effect, struct slice head, struct slice tail);

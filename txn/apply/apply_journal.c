@@ -67,8 +67,8 @@ static void backdate_removal(struct apply *self, const struct apply_shard *shard
 
 void apply__journal_read_ahead(struct apply *self, const struct apply_shard *shard,
                                const struct command_mutation *mutation, struct hlc_ts ts) {
-    if (!apply__has_journal(shard) || !hlc_before(ts, shard->timestamp) ||
-        apply__has_effect(self, mutation)) {
+    if (!apply__has_journal(shard) || apply__has_effect(self, shard, mutation) ||
+        !hlc_before(ts, shard->timestamp)) {
         return;
     }
     struct command_consume consume;
@@ -89,9 +89,10 @@ void apply__journal_effect(struct apply *self, const struct apply_shard *shard,
     uint8_t key[OUTBOX_KEY_SIZE_MAX];
     struct buf value;
     buf_init(&value, COMMAND_RECORDS_SIZE);
-    enum status st =
-        removes ? engine_get(self->engine, ENGINE_EFFECT, outbox_key_encode(effect, key), &value)
-                : buf_append(&value, head);
+    const struct apply_walk *stored = removes ? apply__read_effect(self, effect, 0) : NULL;
+    enum status st = removes && stored->count == 0
+                         ? STATUS_NOT_FOUND
+                         : buf_append(&value, removes ? buf_slice(&stored->rows) : head);
     if (st == STATUS_OK) { st = buf_append(&value, tail); }
     const struct command_fact fact = {shard_user_key(effect->key), .topic = effect->topic,
                                       .position = effect->position};
@@ -179,6 +180,7 @@ void apply__journal_expire(struct apply *self, struct apply_shard *shard) {
 // Copies the journal to `to`, unless that is NULL. Returns false once it exceeds the limit.
 static bool copy(struct apply *self, const struct apply_shard *from, const struct apply_shard *to) {
     enum { COPY_SIZE_MAX = 4 << 20 };
+    ENGINE_MAY_BLOCK("twice per shard merge during a backup");
     uint8_t low[APPLY_JOURNAL_BOUND_SIZE];
     uint8_t high[APPLY_JOURNAL_BOUND_SIZE];
     const struct slice end = apply__journal_bound(from->id, HLC_MAX, high);

@@ -167,7 +167,7 @@ static enum status prepare_anew(struct apply *self, struct apply_shard *shard,
                                 const struct log_entry *entry, struct command_txn_answer *out) {
     struct apply_record record = {.attempt = prepare->attempt, .begin = prepare->begin};
     const enum status verdict = evaluate(self, shard, prepare, entry->timestamp, out);
-    if (verdict == STATUS_NOT_CACHED) { return verdict; }
+    if (!apply__reads_end(self)) { return STATUS_NOT_CACHED; }
     if (verdict != STATUS_OK) {
         record.state = COMMAND_TXN_ABORTED;
         record.ended = entry->timestamp;
@@ -201,6 +201,9 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
         return;
     }
     struct command_txn_answer answer;
+    if (shard->has_legacy || shard->closed_count > 0) {
+        apply__keep_ids(self, shard);
+    }  // for rivals
     if (!known_already(self, shard, &prepare, entry->timestamp, &answer)) {
         if (apply__is_old(self->kept_us, prepare.begin,
                           apply__aging(self, shard, entry->timestamp))) {

@@ -308,6 +308,7 @@ static void port_set_aside(void *ctx, struct shard_id id) {
 }
 
 static void port_proofs(void *ctx, struct shard_id id, struct buf *out) {
+    ENGINE_MAY_BLOCK("when a replica opens, splits or merges");
     const struct apply *self = ctx;
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     const enum status st =

@@ -12,8 +12,9 @@
 #include "dataplane/port/log_entry.h"
 #include "storage/engine/engine.h"
 #include "storage/engine/engine_view.h"
-#include "storage/engine/skip_cache.h"
+#include "storage/engine/miss_cache.h"
 #include "storage/mvcc/mvcc.h"
+#include "txn/command/command.h"
 
 // --- Queries ---
 // The reads of an entry whose cost depends on what the store holds.
@@ -22,7 +23,9 @@
 // Thread:     any, one at a time.
 
 enum apply_walk_kind {
-    APPLY_WALK_VERSION,  // ts: of the newest version of `start` at or below the timestamp
+    APPLY_WALK_LOCAL,    // rows: the value of the key `start` in ENGINE_LOCAL
+    APPLY_WALK_EFFECT,   // the same in ENGINE_EFFECT
+    APPLY_WALK_VERSION,  // ts, rows: the newest version of `start` at or below the timestamp
     APPLY_WALK_CHANGE,   // ts: of the first version in the range above the timestamp
     APPLY_WALK_KEYS,     // rows: the live keys of the range, up to COMMAND_OPS_MAX + 1
     APPLY_WALK_NEWER,    // rows: the versions of `start` above the timestamp, newest first
@@ -35,6 +38,7 @@ struct apply_query {
     struct slice start;
     struct slice end;
     struct hlc_ts ts;
+    uint32_t size_max;  // a longer value of the first three kinds is truncated; 0 = no limit
 };
 
 struct apply_walk {
@@ -47,14 +51,15 @@ struct apply_walk {
     struct buf rows;
 };
 
-// Replaces the result. `reader` reads `store`. STATUS_NOT_CACHED if their limit is reached.
+// Replaces the result. `reader` reads `store`. STATUS_NOT_CACHED if either gives up.
 NODISCARD enum status apply_walk_run(struct apply_walk *self, struct engine *store,
                                      struct mvcc_reader *reader);
-// Decodes a row of APPLY_WALK_NEWER.
+// Decodes a row of APPLY_WALK_VERSION or APPLY_WALK_NEWER.
 struct mvcc_version apply_walk_next_version(struct codec_reader *rows);
 
 // --- Deferred entries ---
-// Runs the reads of an entry within the turn's budget, or defers the entry while a job runs them.
+// Runs the reads of an entry from memory and within the turn's budget, or defers the entry while
+// jobs run them.
 // Invariants: a deferred entry has had no effect; results are dropped whenever their shard changes.
 // Ownership:  the shard owns the results; an abandoned job frees its own.
 // Thread:     the shard loop.
@@ -62,27 +67,49 @@ struct mvcc_version apply_walk_next_version(struct codec_reader *rows);
 struct apply;
 struct apply_shard;
 
+// What the open space of a shard held before the entry.
+struct apply_open_space {
+    uint64_t name;
+    struct txn_id largest;  // of its receipts
+    bool has_receipts;
+    bool has_legacy;
+};
+
 struct apply_budget {
     struct engine_view view;     // holds what is left for this turn
     struct mvcc_reader *reader;  // of the view; NULL = there is no budget
-    struct skip_cache *skips;
-    bool may_defer;  // the entry has had no effect yet
-    bool exceeded;   // one of its reads has given up
+    struct miss_cache *misses;
+    bool may_defer;                      // the entry has had no effect yet
+    bool exceeded;                       // one of its reads has given up
+    bool keeps_ids;                      // see apply__keep_ids
+    struct apply_open_space open_space;  // if so
+    bool needs_job;                      // a walk has given up, which the miss cache does not serve
 };
 
 // Bracket the reads that precede an entry's first effect. If apply__reads_end returns false, some
 // results were placeholders, and the caller must return STATUS_NOT_CACHED without any effect.
 void apply__reads_begin(struct apply *self);
+// Follows that in an entry that looks up ids again after its first effect.
+void apply__keep_ids(struct apply *self, const struct apply_shard *shard);
 NODISCARD bool apply__reads_end(struct apply *self);
 // Returns the result for the shard that is applying, valid until the end of the entry. Outside the
-// bracket, a query that was not made inside runs without a limit.
+// bracket, a query that was not made inside blocks.
 const struct apply_walk *apply__walk(struct apply *self, struct apply_query query);
 // The same for mvcc_read_stored. A missing version is a delete at timestamp zero.
 struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts);
 
+// The same for the newest version, which the entry will not read again. Its value may be cut to
+// `size_max` bytes, and is valid until the next read.
+struct mvcc_version apply__peek(struct apply *self, struct slice key, uint32_t size_max);
+// The same for an outbox message, as a query of the kind APPLY_WALK_EFFECT.
+struct command_effect;
+const struct apply_walk *apply__read_effect(struct apply *self, const struct command_effect *effect,
+                                            uint32_t size_max);
+// The same for engine_get of an outcome or a transaction record. The placeholder is NOT_FOUND.
+NODISCARD enum status apply__read_id(struct apply *self, struct slice key, struct buf *out);
 // Hands the reads that gave up to a job.
 void apply__defer(struct apply *self, struct apply_shard *shard);
-// Returns whether that job has yet to finish. Submits it again if it was rejected.
+// Returns whether a retry would be in vain. Submits a rejected job again.
 bool apply__waits(struct apply *self, struct apply_shard *shard);
 void apply__walks_drop(struct apply_shard *shard);
 
@@ -110,15 +137,11 @@ void apply__recent_note(struct apply *self, const struct apply_shard *shard, str
 bool apply__recent_is_unchanged(struct apply *self, struct slice key, struct hlc_ts snapshot);
 
 // --- Prefetching ---
-// Brings the keys that entries will read into the cache, while those are replicated.
-// Invariants: it decides nothing, and no entry waits for it; one job at a time.
-// Ownership:  apply owns it; a job under way frees it after apply_warm_destroy.
-// Thread:     the shard loop.
 
-struct apply_warm;
+// How many more entries a shard prefetches for after one was deferred.
+enum { APPLY_PREFETCHED_ENTRIES = 1024 };
 
-struct apply_warm *apply_warm_create(struct engine *engine, const struct jobs *jobs);
-// NULL is allowed.
-void apply_warm_destroy(struct apply_warm *self);
-// The entries need not be valid commands, nor ever commit.
-void apply_warm_entries(struct apply_warm *self, const struct log_entry *entries, uint32_t count);
+void apply__prefetch_query(struct apply *self, const struct apply_query *query);
+// As state_machine.foresee. The entries need not be valid commands, nor ever commit.
+void apply__prefetch(void *ctx, struct shard_id id, const struct log_entry *entries,
+                     uint32_t count);

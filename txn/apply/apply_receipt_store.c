@@ -52,7 +52,7 @@ static struct slice stored_of(struct apply *self, const struct apply_shard *shar
             if (is_above(txn, spaces->inherited[i].largest)) { continue; }
             read_space(self, spaces->inherited[i].name, txn);
         }
-        cache->shard = shard;
+        cache->shard = apply_lookups_missed(self) ? NULL : shard;
         cache->txn = txn;
     }
     return buf_slice(&cache->stored);

@@ -425,7 +425,7 @@ static void load_lock(struct apply_shard *shard, struct slice key, struct slice 
 static void load_listed_locks(struct apply *self, struct apply_shard *shard) {
     struct buf value;
     buf_init(&value, APPLY_RECORD_SIZE_MAX);
-    const struct buf *keys = &shard->ingested.prepared_keys;
+    const struct buf *keys = &shard->ingest->seen.prepared_keys;
     for (size_t at = 0; at < keys->size; at += APPLY_OUTCOME_KEY_SIZE) {
         const struct slice key = slice_make(keys->data + at, APPLY_OUTCOME_KEY_SIZE);
         struct txn_id txn;

@@ -67,6 +67,7 @@ static bool record_abort(void *ctx, const struct lock_holder *holder) {
 }
 
 void apply__leave_remnant(struct apply *self, struct apply_shard *shard, struct slice key) {
+    ENGINE_MAY_BLOCK("only after a lost split or in a recovery");
     ASSERT(!shard_is_remnant(shard->id));
     if (shard->hollow || shard->applied == 0 || self->env == NULL ||
         !env_has_version(self->env, CLUSTER_VERSION_RANGE_RECOVERY)) {

@@ -21,6 +21,7 @@ static bool add_abort(void *ctx, const struct lock_holder *holder) {
 }
 
 void apply__abort_prepared(struct apply *self, struct apply_shard *shard, struct hlc_ts now) {
+    ENGINE_MAY_BLOCK("only in an unsafe recovery");
     struct aborts aborts = {
         .items = mem_alloc_array(lock_table_count(shard->locks) + 1, sizeof(*aborts.items))};
     lock_table_each(shard->locks, add_abort, &aborts);

@@ -314,6 +314,7 @@ struct command_backup apply_backup_status(struct apply *self, struct shard_id id
 }
 
 static uint64_t span_size(const struct apply *self, const struct apply__spans *spans, uint32_t at) {
+    ENGINE_MAY_BLOCK("index blocks only, for `shard show` and pins");
     const struct snapshot_span *span = &spans->items[at];
     return at < spans->count
                ? engine_approximate_size(self->engine, span->family, span->start, span->end)

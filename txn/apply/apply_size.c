@@ -14,6 +14,7 @@ struct measure {
     struct bytes *low;
     struct bytes *high;
     uint64_t size;
+    uint64_t effects_size;  // its share
 };
 
 struct apply_size_job {
@@ -37,6 +38,7 @@ static const struct snapshot_span *versions_of(const struct apply_shard *shard,
 }
 
 uint64_t apply_size(struct apply *self, struct shard_id id) {
+    ENGINE_MAY_BLOCK("index blocks only, for a snapshot or the first digest");
     struct apply__spans spans;
     const struct snapshot_span *span = versions_of(apply__shard(self, id), &spans);
     return span == NULL ? 0 : apply__size_between(self->engine, span->start, span->end);
@@ -57,8 +59,11 @@ static void run(struct job *job) {
     struct apply_size_job *self = (struct apply_size_job *)(void *)job;
     for (uint32_t i = 0; i < self->count && !job_is_abandoned(job); i++) {
         struct measure *measure = &self->measures[i];
-        measure->size = apply__size_between(self->engine, bytes_slice(measure->low),
-                                            bytes_slice(measure->high));
+        const struct slice low = bytes_slice(measure->low);
+        const struct slice high = bytes_slice(measure->high);
+        measure->effects_size = engine_approximate_size(self->engine, ENGINE_EFFECT, low, high);
+        measure->size = measure->effects_size +
+                        engine_approximate_size(self->engine, ENGINE_VERSION, low, high);
     }
 }
 
@@ -71,6 +76,7 @@ static void done(struct job *job) {
             struct apply_shard *shard = apply__find(self->apply, self->measures[i].shard);
             if (shard == NULL) { continue; }
             shard->size = self->measures[i].size;
+            shard->effects_size = self->measures[i].effects_size;
             shard->size_life = self->measures[i].life;
         }
         self->apply->size_job = NULL;
@@ -118,6 +124,17 @@ bool apply_recent_size(struct apply *self, struct shard_id id, uint64_t *out_siz
     if (self->size_job == NULL) { start(self); }
     *out_size = shard->size;
     return shard->size_life == apply_life(self, id);
+}
+
+uint64_t apply_effects_size(struct apply *self, struct shard_id id) {
+    struct apply__spans spans;
+    const struct apply_shard *shard = apply__shard(self, id);
+    const struct snapshot_span *span = versions_of(shard, &spans);
+    if (self->jobs == NULL && span != NULL) {
+        return engine_approximate_size(self->engine, ENGINE_EFFECT, span->start, span->end);
+    }
+    (void)apply_recent_size(self, id, &(uint64_t){0});
+    return shard->effects_size;
 }
 
 void apply__size_abandon(struct apply *self) {

@@ -102,6 +102,7 @@ void apply__erase(struct apply *self, struct slice start, struct slice end) {
 // store has none. The engine compacts a range deletion soon.
 static void reclaim(struct apply *self, enum engine_family family, struct slice start,
                     struct slice end) {
+    ENGINE_MAY_BLOCK("once per erased keyspace");
     enum { SIZE_MIN = 1 << 20 };
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
@@ -121,6 +122,7 @@ void apply_erase(struct apply *self, struct slice start, struct slice end) {
 }
 
 bool apply_has_state(struct apply *self, struct shard_id id) {
+    ENGINE_MAY_BLOCK("when a replica opens or is removed");
     static const uint8_t marks[] = {APPLY_LOCAL_APPLIED, APPLY_LOCAL_HOLLOW};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     bool has = false;
@@ -307,11 +309,11 @@ static enum status check_receipts(struct slice set, struct hlc_ts latest) {
 // Each record as the code that reads it later wants it: that code ends the process when it meets
 // anything else.
 static enum status check_record(void *ctx, uint32_t span, struct slice key, struct slice value) {
-    const struct apply_shard *shard = ctx;
+    const struct apply_ingest *ingest = ctx;
     struct command_outcome outcome;
     struct apply_record record;
     struct hlc_ts latest;
-    const enum status st = meta_decode(snapshot_ingest_meta(shard->ingest), &latest, NULL);
+    const enum status st = meta_decode(snapshot_ingest_meta(ingest->stream), &latest, NULL);
     if (st != STATUS_OK) { return st; }
     if (kinds[span] != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
     switch (span) {
@@ -361,7 +363,7 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
 }
 
 static void note_transaction(void *ctx, uint32_t span, struct slice key, struct slice value) {
-    struct apply_ingested *seen = &((struct apply_shard *)ctx)->ingested;
+    struct apply_ingested *seen = &((struct apply_ingest *)ctx)->seen;
     struct apply_record record;
     if (kinds[span] == 0 || key.size != APPLY_OUTCOME_KEY_SIZE) { return; }
     const uint8_t *id = key.data + APPLY_SHARD_KEY_SIZE;
@@ -377,14 +379,9 @@ static void note_transaction(void *ctx, uint32_t span, struct slice key, struct 
     }
 }
 
-// Ends the ingest under way; begins another one unless range is NULL.
-static void set_ingest(struct apply_shard *shard, const struct snapshot_range *range) {
-    snapshot_ingest_destroy(shard->ingest);
-    shard->ingest = range == NULL ? NULL : snapshot_ingest_create(range, check_record, shard);
-    buf_deinit(&shard->ingested.prepared_keys);
-    shard->ingested = (struct apply_ingested){0};
-    buf_init(&shard->ingested.prepared_keys, SIZE_MAX / 2);
-    if (range != NULL) { snapshot_ingest_observe(shard->ingest, note_transaction); }
+static void start_ingest(struct apply_shard *shard, const struct snapshot_range *range) {
+    apply__ingest_start(shard, range, check_record);
+    snapshot_ingest_observe(shard->ingest->stream, note_transaction);
 }
 
 static void port_ingest_begin(void *ctx, struct shard_id id) {
@@ -401,8 +398,8 @@ static void port_ingest_begin(void *ctx, struct shard_id id) {
     }
     apply__become_hollow(self, shard);
     const struct snapshot_range range = {self->engine, SNAPSHOT_KIND, spans.items, spans.count};
-    set_ingest(shard, &range);
-    if (shard->spoiled) { snapshot_ingest_on_empty(shard->ingest); }
+    start_ingest(shard, &range);
+    if (shard->spoiled) { snapshot_ingest_on_empty(shard->ingest->stream); }
     shard->spoiled = false;
 }
 
@@ -418,24 +415,6 @@ static bool port_ingest_ready(void *ctx) {
            pressure.memtable_size < pressure.memtable_size_max / 2;
 }
 
-static enum status port_ingest(void *ctx, struct shard_id id, struct slice chunk) {
-    struct apply *self = ctx;
-    struct apply_shard *shard = apply__shard(self, id);
-    ASSERT((shard->hollow || shard->staged) && shard->ingest != NULL);
-    const enum status st = snapshot_ingest_chunk(shard->ingest, chunk);
-    shard->spoiled = shard->spoiled || st != STATUS_OK;
-    return st;
-}
-
-static enum status port_ingest_brief(void *ctx, struct shard_id id, struct slice brief,
-                                     enum state_brief *out) {
-    struct apply_shard *shard = apply__shard(ctx, id);
-    ASSERT((shard->hollow || shard->staged) && shard->ingest != NULL);
-    const enum status st = snapshot_ingest_brief(shard->ingest, brief, out);
-    shard->spoiled = shard->spoiled || st != STATUS_OK;
-    return st;
-}
-
 void apply__put_base(struct apply *self, struct shard_id id, struct slice base) {
     static const uint8_t format[] = {APPLY_LOCAL_FORMAT};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
@@ -449,8 +428,9 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
                         struct command_held *out_held) {
     const struct apply_horizon *used = &shard->garbage.used;
     *out_held = (struct command_held){0};
-    if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest) ||
-        meta_decode(snapshot_ingest_meta(shard->ingest), out_timestamp, out_held) != STATUS_OK) {
+    if (shard->ingest == NULL || !snapshot_ingest_is_complete(shard->ingest->stream) ||
+        meta_decode(snapshot_ingest_meta(shard->ingest->stream), out_timestamp, out_held) !=
+            STATUS_OK) {
         MARK("apply.snapshot_incomplete");
     } else if (hlc_before(out_held->gc, used->gc) || hlc_before(*out_timestamp, used->timestamp)) {
         MARK("apply.snapshot_behind_filter");
@@ -462,19 +442,20 @@ static bool is_complete(struct apply_shard *shard, struct hlc_ts *out_timestamp,
     return false;
 }
 
-// A snapshot is written in batches of its own, which the skip cache does not see.
-static void forget_gaps(struct apply *self, const struct apply_shard *shard) {
+// A snapshot is written in batches of its own, which the miss cache does not see.
+static void forget_pages(struct apply *self, const struct apply_shard *shard) {
     struct apply__spans spans;
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < spans.count; i++) {
         const struct snapshot_span *span = &spans.items[i];
-        skip_cache_forget(self->budget.skips, span->family, span->start, span->end);
+        miss_cache_forget(self->budget.misses, span->family, span->start, span->end);
     }
 }
 
 // Writes the batch, with the index and without the mark.
 static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t index,
                          struct hlc_ts timestamp) {
+    ENGINE_MAY_BLOCK("once per snapshot, for its prepared transactions");
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     ASSERT(index > 0 && shard->hollow);
     shard->applied = index;
@@ -488,8 +469,8 @@ static void become_whole(struct apply *self, struct apply_shard *shard, uint64_t
     shard->hollow = false;
     apply__note_writes(shard, (struct hlc_ts){1}, timestamp);
     apply__locks_load(self, shard);
-    forget_gaps(self, shard);
-    set_ingest(shard, NULL);
+    forget_pages(self, shard);
+    apply__ingest_stop(shard);
 }
 
 static void port_ingest_end(void *ctx, struct shard_id id, uint64_t index, struct slice base) {
@@ -512,8 +493,8 @@ static void ignore_neighbors(const struct apply_shard *shard) {
     if (end.size == 0) { return; }
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
     const struct slice key = slice_make(encoded, bound(end, encoded));
-    snapshot_ingest_ignore_from(shard->ingest, APPLY_SPAN_VERSIONS, key);
-    snapshot_ingest_ignore_from(shard->ingest, APPLY_SPAN_EFFECTS, key);
+    snapshot_ingest_ignore_from(shard->ingest->stream, APPLY_SPAN_VERSIONS, key);
+    snapshot_ingest_ignore_from(shard->ingest->stream, APPLY_SPAN_EFFECTS, key);
 }
 
 static bool port_stage_begin(void *ctx, struct shard_id id, const struct shard_range *target) {
@@ -531,9 +512,9 @@ static bool port_stage_begin(void *ctx, struct shard_id id, const struct shard_r
     }
     const struct snapshot_stage stage = apply__stage(self, id);
     shard->staged = true;
-    set_ingest(shard, &range);
+    start_ingest(shard, &range);
     if (target != NULL) { ignore_neighbors(shard); }
-    return snapshot_ingest_on_stage(shard->ingest, &stage) == STATUS_OK;
+    return snapshot_ingest_on_stage(shard->ingest->stream, &stage) == STATUS_OK;
 }
 
 static bool port_stage_seal(void *ctx, struct shard_id id, const struct shard_range *target,
@@ -544,7 +525,7 @@ static bool port_stage_seal(void *ctx, struct shard_id id, const struct shard_ra
     struct command_held held;
     if (!is_complete(shard, &shard->sealed_timestamp, &held)) { return false; }
     uint8_t bounds[2][APPLY_SHARD_KEY_SIZE];
-    skip_cache_forget(self->budget.skips, ENGINE_LOCAL,
+    miss_cache_forget(self->budget.misses, ENGINE_LOCAL,
                       apply__shard_key(APPLY_LOCAL_STAGE, id, bounds[0]),
                       apply__shard_key(APPLY_LOCAL_STAGE, (struct shard_id){id.v + 1}, bounds[1]));
     if (target != NULL) { apply__rerange(self, shard, target); }
@@ -575,12 +556,13 @@ static void port_stage_drop(void *ctx, struct shard_id id) {
     struct apply_shard *shard = apply__shard(self, id);
     ASSERT(!shard->hollow);
     if (!shard->staged) { return; }
-    set_ingest(shard, NULL);
+    apply__ingest_stop(shard);
     apply__forget_stage(self, shard);
     apply__write_batch(self);
 }
 
 static void port_base(void *ctx, struct shard_id id, struct buf *out) {
+    ENGINE_MAY_BLOCK("once when a replica opens");
     struct apply *self = ctx;
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     struct buf value;
@@ -608,8 +590,7 @@ void apply__snapshot_port(struct state_machine *port) {
     apply__export_port(port);
     port->ingest_begin = port_ingest_begin;
     port->ingest_ready = port_ingest_ready;
-    port->ingest = port_ingest;
-    port->ingest_brief = port_ingest_brief;
+    apply__ingest_port(port);
     port->ingest_end = port_ingest_end;
     port->stage_begin = port_stage_begin;
     port->stage_seal = port_stage_seal;

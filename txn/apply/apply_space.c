@@ -30,11 +30,20 @@ static struct slice start_of(uint8_t kind, uint64_t name, uint8_t out[APPLY_SHAR
     return apply__shard_key(kind, (struct shard_id){name}, out);
 }
 
+// The entry's own writes raise the bounds of its open space, but are not in the store yet.
+static bool was_absent(const struct apply *self, uint8_t kind, uint64_t name, struct txn_id txn) {
+    const struct apply_open_space *open = &self->budget.open_space;
+    if (!self->budget.keeps_ids || name != open->name) { return false; }
+    return kind == APPLY_LOCAL_RECEIPTS
+               ? !open->has_receipts || memcmp(txn.v, open->largest.v, sizeof(txn.v)) > 0
+               : !open->has_legacy;
+}
+
 enum status apply__space_read(struct apply *self, uint8_t kind, uint64_t name, struct txn_id txn,
                               struct buf *out) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    const enum status st =
-        engine_get(self->engine, ENGINE_LOCAL, apply__space_key(kind, name, txn, key), out);
+    if (was_absent(self, kind, name, txn)) { return STATUS_NOT_FOUND; }
+    const enum status st = apply__read_id(self, apply__space_key(kind, name, txn, key), out);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("cannot read the data store: %s", status_text(st));
     }
@@ -89,6 +98,7 @@ enum status apply__space_get(struct apply *self, const struct apply_shard *shard
 }
 
 uint64_t apply__space_size(const struct apply *self, uint64_t name) {
+    ENGINE_MAY_BLOCK("index blocks only, for `shard show`, pins and after merges");
     uint64_t size = 0;
     for (size_t i = 0; i < sizeof(kinds); i++) {
         uint8_t low[APPLY_SHARD_KEY_SIZE];
@@ -105,6 +115,7 @@ uint64_t apply__space_size(const struct apply *self, uint64_t name) {
 // many tombstones it assumes the largest possible id, which only costs lookups.
 static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
                          struct txn_id *io_largest) {
+    ENGINE_MAY_BLOCK("one seek per split or merge");
     uint8_t high[APPLY_OUTCOME_KEY_SIZE];
     memset(high, 0xFF, sizeof(high));
     const struct slice prefix = start_of(kind, name, high);
@@ -136,9 +147,9 @@ static bool find_largest(struct apply *self, uint8_t kind, uint64_t name,
 void apply__space_load(struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *receipts = &shard->receipts;
     if (shard->ingest != NULL) {
-        shard->has_legacy = shard->ingested.has_legacy;
-        receipts->has_own = shard->ingested.has_receipts;
-        receipts->largest = shard->ingested.largest;
+        shard->has_legacy = shard->ingest->seen.has_legacy;
+        receipts->has_own = shard->ingest->seen.has_receipts;
+        receipts->largest = shard->ingest->seen.largest;
         return;
     }
     struct txn_id largest = {0};
@@ -437,8 +448,7 @@ struct engine_cursor *apply__space_cursor(struct apply *self, const struct apply
 
 struct engine_cursor *apply__space_cursor_with_gaps(struct apply *self,
                                                     const struct apply_shard *shard, uint8_t kind) {
-    struct engine_cursor *cursor =
-        merged_create(self, skip_cache_engine(self->budget.skips), shard, kind);
+    struct engine_cursor *cursor = merged_create(self, apply_loop_store(self), shard, kind);
     if (cursor != NULL) { ((struct merged *)cursor)->shows_gaps = true; }
     return cursor;
 }

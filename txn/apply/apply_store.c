@@ -111,6 +111,7 @@ struct apply_shard *apply__shard(struct apply *self, struct shard_id id) {
     }
     struct shard_node *node = find_node(self, id);
     if (node == NULL) {
+        ENGINE_MAY_BLOCK("once when a replica opens");
         struct shard_node *head = (struct shard_node *)self->shards;
         node = mem_alloc(sizeof(*node));
         node->shard.id = id;
@@ -138,8 +139,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     mem_free(node->shard.receipts.inherited);
     bytes_unref(node->shard.lineage);
     command_held_deinit(&node->shard.held);
-    snapshot_ingest_destroy(node->shard.ingest);
-    buf_deinit(&node->shard.ingested.prepared_keys);
+    apply__ingest_stop(&node->shard);
     lock_table_destroy(node->shard.locks);
     apply__forget(self, &node->shard);
     mem_free(node);
@@ -210,6 +210,7 @@ void apply__write_batch(struct apply *self) {
         FATAL("cannot write committed log entries to the data store: %s", status_text(st));
     }
     engine_batch_clear(self->batch);
+    miss_cache_submit(self->budget.misses);
     mvcc_reader_refresh(self->reader);
     if (self->budget.reader != NULL) { mvcc_reader_refresh(self->budget.reader); }
 }
@@ -313,8 +314,7 @@ void apply__remove_shard(struct apply *self, struct shard_id id) {
     apply__drop(self, shard);
     apply__range_remove(self, shard);
     apply__write_batch(self);
-    snapshot_ingest_destroy(shard->ingest);
-    buf_deinit(&shard->ingested.prepared_keys);
+    apply__ingest_stop(shard);
     apply__locks_clear(self, shard);
     apply__forget(self, shard);
     // What this node was told of the shard is no part of the replica: another one, that was told of

@@ -9,12 +9,23 @@ struct visitor {
     struct codec_writer rows;
 };
 
-static enum status find_version(struct apply_walk *self, struct mvcc_reader *reader) {
-    struct mvcc_version version;
-    const enum status st = mvcc_read_stored(reader, self->query.start, self->query.ts, &version);
-    self->ts = version.ts;
-    self->count = st == STATUS_OK || version.ts.v != 0;
-    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+static struct slice truncated(const struct apply_query *query, struct slice value) {
+    if (query->size_max != 0 && value.size > query->size_max) { value.size = query->size_max; }
+    return value;
+}
+
+static enum status find_value(struct apply_walk *self, struct engine *store,
+                              enum engine_family family) {
+    enum status st = engine_get(store, family, self->query.start, &self->rows);
+    if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_OK : st; }
+    self->count = 1;
+    struct buf whole = self->rows;
+    const struct slice kept = truncated(&self->query, buf_slice(&whole));
+    if (kept.size == whole.size) { return STATUS_OK; }
+    buf_init(&self->rows, kept.size);
+    st = buf_append(&self->rows, kept);
+    buf_deinit(&whole);
+    return st;
 }
 
 static enum status find_meta(struct apply_walk *self, struct mvcc_reader *reader) {
@@ -51,6 +62,18 @@ static bool visit_newer(void *ctx, const struct mvcc_version *version) {
     codec_put_slice(&self->rows, version->writers);
     self->walk->count++;
     return true;
+}
+
+static enum status find_version(struct visitor *self, struct mvcc_reader *reader) {
+    const struct apply_query *query = &self->walk->query;
+    struct mvcc_version version;
+    const enum status st = mvcc_read_stored(reader, query->start, query->ts, &version);
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) { return st; }
+    self->walk->ts = version.ts;
+    version.value = truncated(query, version.value);
+    if (query->size_max != 0) { version.meta = version.writers = SLICE_EMPTY; }
+    (void)visit_newer(self, &version);
+    return STATUS_OK;
 }
 
 struct mvcc_version apply_walk_next_version(struct codec_reader *rows) {
@@ -98,8 +121,12 @@ static enum status visit(struct visitor *self, struct engine *store, struct mvcc
                                    .ctx = self};
     struct mvcc_above above = {query->start, query->end, .ts = query->ts, .ctx = self};
     switch (query->kind) {
+    case APPLY_WALK_LOCAL:
+        return find_value(self->walk, store, ENGINE_LOCAL);
+    case APPLY_WALK_EFFECT:
+        return find_value(self->walk, store, ENGINE_EFFECT);
     case APPLY_WALK_VERSION:
-        return find_version(self->walk, reader);
+        return find_version(self, reader);
     case APPLY_WALK_META:
         return find_meta(self->walk, reader);
     case APPLY_WALK_KEYS:

@@ -121,7 +121,9 @@ static bool sends_types(const struct changes_shard *shard, struct slice key) {
 static enum status read_row(const struct changes_reader *reader, struct slice key, struct hlc_ts ts,
                             struct command_row *out, bool *out_expired) {
     struct mvcc_version version = {0};
-    const enum status st = apply_try_read(reader->shard->changes->config.apply, key, ts, &version);
+    ENGINE_MAY_BLOCK("the values of a watch");
+    const enum status st =
+        mvcc_read_stored(apply_reader(reader->shard->changes->config.apply), key, ts, &version);
     mvcc_expire(&version, ts);
     *out_expired = st == STATUS_OK && version.kind == MVCC_DELETE;
     mvcc_forget_delete(&version, gc_of(reader));

@@ -49,7 +49,8 @@ void dispatch_forget(struct dispatch *self, struct shard_id shard);
 
 // --- For requests at a shard's leader ---
 
-// Counts the failures among verified acts, and writes their log entry. Safe to repeat.
+// Counts the failures among verified acts, and writes their log entry. Safe to repeat, as it must
+// be if the writer ends with STATUS_NOT_CACHED.
 void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice acts,
                     struct codec_writer *w);
 // Notes the acts, once that entry is proposed.

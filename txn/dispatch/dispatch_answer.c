@@ -99,7 +99,7 @@ void dispatch_entry(struct dispatch *self, struct shard_id shard, struct slice a
         } else if (is_failure(line, &act) && copied < COPIED_SIZE_MAX) {
             const bool dead = dispatch__fail(dispatch__lead(self, shard), line, &act, w);
             if (dead && MUTANT(BURY_EARLY) && is_out(line, &act)) { dispatch__pass(line); }
-            copied += self->record.size;
+            copied += self->record.size > 0 ? self->record.size : COMMAND_EFFECT_PAYLOAD_SIZE_MAX;
         }
     }
 }
@@ -140,7 +140,7 @@ static void postpone(struct dispatch_queue *queue, const struct command_act *act
     if (line == NULL) { line = dispatch__line_create(queue, act->effect.key); }
     if (line->keepalive == NULL) { line->keepalive = mem_alloc(sizeof(*line->keepalive)); }
     *line->keepalive = (struct dispatch_keepalive){act->effect.position, act->delivery};
-    dispatch__sleep(line, dispatch__now(queue->dispatch) + DISPATCH_SKIP_NS);
+    dispatch__sleep(line, dispatch__now(queue->dispatch) + DISPATCH_MISS_NS);
 }
 
 // Assigns a message to the subscription that is working on it, unless that delivery is over.

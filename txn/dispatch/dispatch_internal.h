@@ -224,8 +224,8 @@ bool dispatch__retry_keepalive(struct dispatch_line *line);
 
 // --- dispatch_walk.c ---
 
-// The pause after STATUS_NOT_CACHED, while a job skips consumed messages.
-enum { DISPATCH_SKIP_NS = 5 * DISPATCH_MS };
+// The pause after STATUS_NOT_CACHED, while a job reads.
+enum { DISPATCH_MISS_NS = 2 * DISPATCH_MS };
 
 void dispatch__walk(void *queue);
 // Has a walk look at the key at that time, or soon after. An empty key stands for all.

@@ -58,6 +58,10 @@ void dispatch_parked_clear(struct dispatch_parked *self) {
     *self = (struct dispatch_parked){.capacity_max = self->capacity_max};
 }
 
+bool dispatch_parked_has(const struct dispatch_parked *self, uint64_t hash) {
+    return find(self, hash) != NULL;
+}
+
 struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, uint64_t hash) {
     const struct dispatch_place *place = find(self, hash);
     if (place == NULL) { return (struct dispatch_failure){0}; }

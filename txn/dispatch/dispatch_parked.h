@@ -24,6 +24,7 @@ struct dispatch_parked {
 };
 
 void dispatch_parked_clear(struct dispatch_parked *self);
+bool dispatch_parked_has(const struct dispatch_parked *self, uint64_t hash);
 // Returns zeros for an effect that is not there.
 struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, uint64_t hash);
 void dispatch_parked_put(struct dispatch_parked *self, uint64_t hash,

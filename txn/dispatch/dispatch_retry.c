@@ -28,7 +28,8 @@ struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
     const struct dispatch *self = lead->dispatch;
     struct dispatch_failure failure = dispatch_parked_get(&self->parked, hash_of(lead, effect));
     if (stored == NULL || stored->due_us == 0) { return failure; }
-    if (failure.counts.last < stored->counts.last) {
+    const bool is_behind = failure.counts.last < stored->counts.last;
+    if (is_behind) {
         failure.counts = stored->counts;
         failure.refusals = stored->refusals;
     }
@@ -38,6 +39,8 @@ struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
         const uint64_t left_us = stored->due_us - wall_us;
         const uint64_t delay_us = UINT64_C(1000) * stored->delay_ms;
         failure.until_ns = dispatch__now(self) + 1000 * (left_us < delay_us ? left_us : delay_us);
+        remember(lead, effect, failure);
+    } else if (is_behind) {
         remember(lead, effect, failure);
     }
     return failure;
@@ -151,6 +154,13 @@ static enum status load(const struct dispatch_lead *lead, const struct command_e
         return STATUS_NOT_FOUND;
     }
     const enum status st = apply_effect_record(self->config.apply, effect, &self->record);
+    // Memory includes a record's state once that has been read. The failures of one request thus
+    // need not be cached all at once.
+    if (st == STATUS_NOT_CACHED && dispatch_parked_has(&self->parked, hash_of(lead, effect))) {
+        *out = (struct command_outbox_row){0};
+        buf_reset(&self->record);
+        return STATUS_OK;
+    }
     return st == STATUS_OK ? command_outbox_record_decode(buf_slice(&self->record), false, out)
                            : st;
 }

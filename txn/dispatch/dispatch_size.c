@@ -22,7 +22,9 @@ static enum status count_slice(struct dispatch_lead *lead) {
          i++) {
         struct slice record = SLICE_EMPTY;
         st = outbox_walk_next(&walk);
-        if (st == STATUS_OK) { st = outbox_reader_value(&walk.reader, &record); }
+        if (st == STATUS_OK) {
+            st = outbox_walk_read(&walk, &record, &(struct command_outbox_row){0});
+        }
         if (st == STATUS_OK) { lead->counting += walk.at.key.size + record.size; }
     }
     if (st == STATUS_NOT_CACHED) { st = STATUS_OK; }

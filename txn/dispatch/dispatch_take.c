@@ -24,7 +24,7 @@ static bool add_head(struct dispatch_line *line, struct outbox_walk *walk, struc
     if (st == STATUS_OK) { st = outbox_walk_read(walk, &record, &row); }
     if (st != STATUS_OK) {
         dispatch__sleep(line, dispatch__now(lead->dispatch) +
-                                  (st == STATUS_NOT_CACHED ? DISPATCH_SKIP_NS : BROKEN_NS));
+                                  (st == STATUS_NOT_CACHED ? DISPATCH_MISS_NS : BROKEN_NS));
         return false;
     }
     line->head = walk->at.position;

@@ -77,8 +77,8 @@ static enum status walk_slice(struct dispatch_queue *queue) {
          i < config->limits.slice && st == STATUS_OK && dispatch__has_room(queue, FULL_EIGHTHS);
          i++) {
         st = outbox_walk_next(&walk);
-        if (st == STATUS_NOT_CACHED) { break; }
         if (st == STATUS_OK && walk.at.topic == queue->topic->id) { st = visit(queue, &walk); }
+        if (st == STATUS_NOT_CACHED) { break; }
         outbox_walk_skip(&walk, queue->topic->id);
     }
     queue->walk_key = st == STATUS_OK || st == STATUS_NOT_CACHED ? bytes_copy(walk.at.key) : NULL;
@@ -108,7 +108,7 @@ void dispatch__walk(void *ctx) {
     queue->rested_ns += DISPATCH_REST * (dispatch__now(self) - began_ns);
     timer_stop(self->config.timers, &queue->timer);
     if (st == STATUS_NOT_CACHED) {
-        timer_by(self->config.timers, &queue->timer, began_ns + DISPATCH_SKIP_NS);
+        timer_by(self->config.timers, &queue->timer, began_ns + DISPATCH_MISS_NS);
     }
     dispatch__walk_plan(queue);
 }

@@ -30,7 +30,8 @@ struct outbox_walk {
     struct command_effect at;  // the record found last; the caller may raise it
     struct outbox_reader reader;
     enum status opened;
-    uint8_t key[SHARD_KEY_SIZE_MAX];
+    struct command_effect before;         // `at`, before the last move
+    uint8_t keys[2][SHARD_KEY_SIZE_MAX];  // of both
     uint8_t end[OUTBOX_KEY_SIZE_MAX];
 };
 // Begins behind an effect, which need not exist. Without an index the walk is UNAVAILABLE.
@@ -39,15 +40,16 @@ void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
 // Ends a walk that was just opened with the effects of its key and topic.
 void outbox_walk_confine(struct outbox_walk *self);
 void outbox_walk_close(struct outbox_walk *self);
-// STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO. STATUS_NOT_CACHED: many consumed messages
-// follow; open another walk from `at` later.
+// STATUS_NOT_FOUND at the end; STATUS_CORRUPT, STATUS_IO. STATUS_NOT_CACHED: a job is reading;
+// open another walk from `at` later.
 NODISCARD enum status outbox_walk_next(struct outbox_walk *self);
 // Goes, without a search, to an effect of the same key and topic that is known to be there. The
 // walk was just opened, and ends with it.
 NODISCARD enum status outbox_walk_to(struct outbox_walk *self, struct command_position position);
 // Passes over the records of the present key, but for those of a topic that is still to come.
 void outbox_walk_skip(struct outbox_walk *self, uint32_t topic);
-// Reads the record found. Views live until the walk moves.
+// Reads the record found. Views live until the walk moves. STATUS_NOT_CACHED: as above, and the
+// last move is undone.
 NODISCARD enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
                                        struct command_outbox_row *out);
 // Returns the wall time from which the first message of a key is due: the latest of its commit, its

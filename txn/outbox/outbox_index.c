@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-enum { KEY_OVERHEAD = 32, STEPS_MAX = 4, VALUE_SIZE_MAX = 1 << 20 };
+enum { KEY_OVERHEAD = 32, STEPS_MAX = 4, READ_AHEAD = 32, VALUE_SIZE_MAX = 1 << 20 };
 
 struct outbox_index {
     struct engine *engine;
@@ -157,12 +157,22 @@ enum status outbox_reader_find(struct outbox_reader *self, struct slice key) {
     return st == STATUS_OK ? STATUS_NOT_FOUND : st;
 }
 
+// Each miss starts its job, so a walk does not wait for them one by one.
+static void read_ahead(struct outbox_reader *self) {
+    const struct outbox_index *index = self->index;
+    const uint32_t first = place_of(index, self->key) + 1;
+    for (uint32_t at = first; at < index->count && at < first + READ_AHEAD; at++) {
+        (void)!engine_get(index->engine, ENGINE_EFFECT, bytes_slice(index->keys[at]), &self->value);
+    }
+}
+
 enum status outbox_reader_value(struct outbox_reader *self, struct slice *out) {
     if (self->cursor != NULL) {
         *out = engine_cursor_value(self->cursor);
         return STATUS_OK;
     }
     const enum status st = engine_get(self->index->engine, ENGINE_EFFECT, self->key, &self->value);
+    if (st == STATUS_NOT_CACHED && !self->is_single) { read_ahead(self); }
     *out = buf_slice(&self->value);
     return st == STATUS_NOT_FOUND ? STATUS_CORRUPT : st;
 }

@@ -26,6 +26,7 @@ void outbox_index_note(struct outbox_index *self, struct slice key, bool there);
 struct outbox_reader {
     struct slice key;  // of the record found
     struct slice end;  // the caller may lower it before the first search
+    bool is_single;    // the caller reads one value at most
     // Private.
     struct outbox_index *index;
     struct engine_cursor *cursor;

@@ -38,14 +38,15 @@ static enum status walk(struct page *self, struct slice end) {
     const struct command_effect *at = &self->walk.at;
     for (;;) {
         enum status st = outbox_walk_next(&self->walk);
-        if (st == STATUS_NOT_FOUND) { return STATUS_OK; }
+        if (st == STATUS_NOT_FOUND || (st == STATUS_OK && slice_compare(at->key, end) >= 0)) {
+            return STATUS_OK;
+        }
+        if (st == STATUS_OK) { st = take(self); }
         if (st == STATUS_NOT_CACHED &&
             (self->effects > 0 || !slice_equal(at->key, request->from.key))) {
             self->next = (struct command_outbox_place){at->key, at->position};
             return STATUS_OK;
         }
-        if (st != STATUS_OK || slice_compare(at->key, end) >= 0) { return st; }
-        st = take(self);
         if (st != STATUS_OK) { return st; }
         if (self->effects == request->limit || self->keys == OUTBOX_PAGE_KEYS_MAX ||
             self->w->buf->size >= COMMAND_OUTBOX_PAGE_SIZE) {

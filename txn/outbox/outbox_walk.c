@@ -12,6 +12,7 @@ void outbox_walk_open(struct outbox_walk *self, struct outbox_index *index,
 void outbox_walk_confine(struct outbox_walk *self) {
     const struct command_effect last = {self->at.key, self->at.topic, COMMAND_POSITION_LAST};
     self->reader.end = outbox_key_encode(&last, self->end);
+    self->reader.is_single = true;
 }
 
 void outbox_walk_close(struct outbox_walk *self) {
@@ -24,10 +25,14 @@ enum status outbox_walk_next(struct outbox_walk *self) {
     const size_t size = outbox_key_encode(&self->at, behind).size;
     behind[size] = 0;
     const enum status st = outbox_reader_find(&self->reader, slice_make(behind, size + 1));
-    return st == STATUS_OK ? outbox_key_decode(self->reader.key, self->key, &self->at) : st;
+    if (st != STATUS_OK) { return st; }
+    self->before = self->at;
+    return outbox_key_decode(self->reader.key, self->keys[self->at.key.data == self->keys[0]],
+                             &self->at);
 }
 
 enum status outbox_walk_to(struct outbox_walk *self, struct command_position position) {
+    self->before = self->at;
     self->at.position = position;
     self->reader.key = outbox_key_encode(&self->at, self->end);
     return self->opened;
@@ -43,6 +48,7 @@ void outbox_walk_skip(struct outbox_walk *self, uint32_t topic) {
 enum status outbox_walk_read(struct outbox_walk *self, struct slice *out_record,
                              struct command_outbox_row *out) {
     const enum status st = outbox_reader_value(&self->reader, out_record);
+    if (st == STATUS_NOT_CACHED) { self->at = self->before; }
     if (st != STATUS_OK) { return st; }
     return command_outbox_record_decode(*out_record, self->at.topic >= COMMAND_TOPIC_DEAD, out);
 }

@@ -165,6 +165,8 @@ struct participant_exec {
     uint64_t patient_ns;   // it waits until then
     uint64_t deadline_ns;  // of the call, as far as is known here
     bool hasty;            // it waited long enough: the answer is what is known now
+    uint32_t sized_count;  // the mutations whose sets have been measured
+    uint64_t sized_size;   // of those sets
     struct waitroom_waiter waiter;
     bool pending;                           // the table of replicas holds proposal or read
     struct participant_proposed *proposed;  // its writes while it is pending; may be NULL

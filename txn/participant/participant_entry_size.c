@@ -12,8 +12,9 @@
 #include <assert.h>
 #include <stdio.h>
 
-enum { MEMORY_DIVISOR = 16, ENTRY_SIZE_MIN = 16 << 20, SEEN_KEYS = 1024 };
+enum { MEMORY_DIVISOR = 16, ENTRY_SIZE_MIN = 16 << 20, SEEN_KEYS = 1024, MISSES_MAX = 64 };
 
+enum { NOT_CACHED_SIZE = 2 * SHARD_VALUE_SIZE_MAX };  // more than any value with its metadata
 static_assert(ENTRY_SIZE_MIN > 2 * COMMAND_SCAN_BYTES_MAX, "the join of a scanned page fits");
 
 // A growing write batch takes twice its size, while each of six memtables may hold an earlier
@@ -47,14 +48,12 @@ static uint64_t joined_size(struct slice key, const struct mvcc_version *newest,
     return size;
 }
 
-// Returns how much of the key's value the mutation stores again. A read gives up only among
-// tombstones, which an existing key's newest version precedes.
+// Returns how much of the key's value the mutation stores again, or NOT_CACHED_SIZE.
 static uint64_t stored_size(const struct participant *self,
                             const struct command_mutation *mutation) {
     struct mvcc_version newest;
-    if (apply_try_read(self->config.apply, mutation->key, HLC_MAX, &newest) != STATUS_OK) {
-        return 0;
-    }
+    const enum status st = apply_try_read(self->config.apply, mutation->key, HLC_MAX, &newest);
+    if (st != STATUS_OK) { return st == STATUS_NOT_CACHED ? NOT_CACHED_SIZE : 0; }
     mvcc_expire(&newest, hlc_from_wall(participant__wall(self)));
     const uint64_t size = newest.value.size + newest.meta.size;
     struct command_merge merge;
@@ -89,22 +88,35 @@ static void refuse(struct participant *self, const struct replica *replica,
                         self->sets_text);
 }
 
-bool participant__refuses_sets(const struct participant_exec *self, const struct replica *replica,
+bool participant__refuses_sets(struct participant_exec *self, const struct replica *replica,
                                struct slice commit, struct command_response *out) {
     const uint64_t limit = entry_size_max(self->participant);
     struct command_commit_reader reader = command_commit_mutations(commit);
     if (reader.mutation_count <= limit / SHARD_VALUE_SIZE_MAX || !replica_is_ready(replica)) {
         return false;
     }
-    uint64_t size = 0;
-    for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
-        if (!lock_changes_set(&mutation)) { continue; }
-        size += stored_size(self->participant, &mutation);
-        if (size <= limit) { continue; }
-        if (is_retry(self, replica, reader.txn)) { break; }
-        refuse(self->participant, replica, &mutation, out);
+    // The sets may not fit in any cache together, so a retry continues at the first miss.
+    uint32_t misses = 0;
+    struct command_mutation mutation;
+    for (uint32_t i = 0; misses < MISSES_MAX && command_commit_each(&reader, &mutation); i++) {
+        if (i < self->sized_count || !lock_changes_set(&mutation)) { continue; }
+        const uint64_t size = stored_size(self->participant, &mutation);
+        misses += size == NOT_CACHED_SIZE;
+        if (misses > 0) { continue; }
+        if (self->sized_size + size > limit) {
+            if (is_retry(self, replica, reader.txn)) { break; }
+            refuse(self->participant, replica, &mutation, out);
+            return true;
+        }
+        self->sized_count = i + 1;
+        self->sized_size += size;
+    }
+    if (misses > 0) {
+        out->status = STATUS_NOT_CACHED;
         return true;
     }
+    self->sized_count = 0;  // the sets may grow while the request waits for a lock
+    self->sized_size = 0;
     return false;
 }
 

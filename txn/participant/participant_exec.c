@@ -5,6 +5,7 @@
 // What goes through the log is in participant_propose.c, reads are in participant_read.c. Either
 // may find that it has to wait (participant_park.c), and then begins anew.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_range.h"
 #include "dataplane/shard/shard_home.h"
@@ -105,6 +106,30 @@ static bool awaits_first_entry(struct participant_exec *self, const struct repli
            participant__park_for(self, AGAIN_NS, participant__ready_until_ns(self));
 }
 
+bool participant__wait_for_read(struct participant_exec *self, struct command_response *out) {
+    MARK("participant.waits_for_read");
+    participant_recycle(self->participant, &self->rows);
+    *out = (struct command_response){0};
+    const bool ended =
+        participant__wait_a_moment(self, "the node is reading from its disk; retry shortly", out);
+    if (!ended) { story_blame(self->story, COMMAND_WAIT_DISK); }
+    return ended;
+}
+
+// The leader looks up an id only to spare a retry its refusal. After a miss it may therefore
+// propose or wait, but not answer.
+static bool exec_of_txn(struct participant_exec *self, struct replica *replica,
+                        struct command_response *out) {
+    struct apply *apply = self->participant->config.apply;
+    apply_lookups_begin(apply);
+    const bool ended = self->kind == COMMAND_COMMIT ? participant__exec_commit(self, replica, out)
+                       : self->kind == COMMAND_PREPARE
+                           ? participant__exec_prepare(self, replica, out)
+                           : participant__exec_resolve(self, replica, out);
+    const bool missed = !apply_lookups_end(apply) || out->status == STATUS_NOT_CACHED;
+    return ended && missed ? participant__wait_for_read(self, out) : ended;
+}
+
 bool participant__exec_again(struct participant_exec *self, struct command_response *out) {
     ASSERT(!self->pending && self->waiter.room == NULL && self->rows.data == NULL);
     *out = (struct command_response){0};
@@ -125,9 +150,10 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     if (self->kind == COMMAND_CEDE) { return participant__exec_cede(self, replica, out); }
     if (self->kind == COMMAND_TICK) { return participant__exec_tick(self, replica, out); }
     if (awaits_first_entry(self, replica)) { return false; }
-    if (self->kind == COMMAND_COMMIT) { return participant__exec_commit(self, replica, out); }
-    if (self->kind == COMMAND_PREPARE) { return participant__exec_prepare(self, replica, out); }
-    if (self->kind == COMMAND_RESOLVE) { return participant__exec_resolve(self, replica, out); }
+    if (self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE ||
+        self->kind == COMMAND_RESOLVE) {
+        return exec_of_txn(self, replica, out);
+    }
     if (self->kind == COMMAND_ACTS) { return participant__exec_acts(self, replica, out); }
     if (self->kind == COMMAND_IMPORT) { return participant__exec_import(self, replica, out); }
     if (self->kind == COMMAND_CLAIM) { return participant__exec_claim(self, replica, out); }
@@ -208,6 +234,8 @@ bool participant_execute(struct participant_exec *self, const struct command_req
                             ? self->arrived_ns + request->budget_us * 1000
                             : UINT64_MAX;
     self->hasty = false;
+    self->sized_count = 0;
+    self->sized_size = 0;
     self->latched = false;
     self->lock.kind = PARTICIPANT_NO_LOCK;
     self->contact = HLC_ZERO;

@@ -295,7 +295,7 @@ NODISCARD bool participant__exec_resolve(struct participant_exec *self, struct r
 // --- participant_entry_size.c: the memory that applying an entry takes ---
 
 // Refuses a verified commit whose sets would exceed the memory limit. Returns whether it did.
-NODISCARD bool participant__refuses_sets(const struct participant_exec *self,
+NODISCARD bool participant__refuses_sets(struct participant_exec *self,
                                          const struct replica *replica, struct slice commit,
                                          struct command_response *out);
 // Proposes as many of the verified resolutions as fit. The gateway resends those without an answer.
@@ -558,6 +558,8 @@ bool participant__has_prepared(const struct participant_exec *self);
 // Both return whether the request has been answered. One that cannot wait is told to retry.
 bool participant__wait_a_moment(struct participant_exec *self, const char *why,
                                 struct command_response *out);
+// The same after STATUS_NOT_CACHED. It discards the rows and *out first.
+bool participant__wait_for_read(struct participant_exec *self, struct command_response *out);
 bool participant__refuse_with(struct participant_exec *self, const struct err *err,
                               struct command_response *out);
 

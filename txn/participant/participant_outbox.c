@@ -102,6 +102,7 @@ bool participant__exec_acts(struct participant_exec *self, struct replica *repli
         w.status != STATUS_OK || entry.size == 0 || participant__propose(self, replica, out);
     self->entry = SLICE_EMPTY;
     participant_recycle(self->participant, &entry);
+    if (w.status == STATUS_NOT_CACHED) { return participant__wait_for_read(self, out); }
     if (out->status == STATUS_OK) { dispatch_note(dispatch, self->shard, acts); }
     return ended;
 }

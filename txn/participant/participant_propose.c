@@ -331,6 +331,7 @@ static bool answers_from_state(struct participant_exec *self, const struct repli
     self->rows = participant__buf_take(self->participant);
     codec_writer_init(&w, &self->rows);
     const bool is_known = preview(self, &w, &result.applied);
+    if (apply_lookups_missed(self->participant->config.apply)) { return true; }  // it waits
     if (is_known && w.status == STATUS_OK) {
         result.applied.payload = buf_slice(&self->rows);
         note_prepare(self, &result);

@@ -101,9 +101,11 @@ static enum status txn_status_rows(struct participant_exec *self) {
     codec_writer_init(&w, &self->rows);
     struct command_outcome outcome;
     struct apply *apply = self->participant->config.apply;
+    apply_lookups_begin(apply);
     enum status st = apply_outcome(apply, self->shard, txn, &outcome);
     struct apply_txn_view record;
     apply_txn_look(apply, self->shard, txn, &record);
+    if (!apply_lookups_end(apply)) { return STATUS_NOT_CACHED; }
     if (st == STATUS_NOT_FOUND && record.state == COMMAND_TXN_COMMITTED) {
         // Its outcome is kept where its first key is.
         MARK("participant.outcome_of_a_participant");
@@ -283,7 +285,6 @@ static bool read_versions(struct participant_exec *self, struct replica *replica
     return walk_ended(self, replica, &walk, out);
 }
 
-// LIMIT: outcomes and effects are read on the loop, cached or not.
 static bool read_execute(struct participant_exec *self, struct replica *replica,
                          struct command_response *out) {
     const enum command_subject subject = command_traits(self->kind).subject;
@@ -305,11 +306,7 @@ static bool read_execute(struct participant_exec *self, struct replica *replica,
         return read_versions(self, replica, out);
     }
     if (st == STATUS_OK) { return read_ended(self, replica, out); }
-    if (st == STATUS_NOT_CACHED) {
-        participant_recycle(self->participant, &self->rows);
-        return participant__wait_a_moment(
-            self, "the node is skipping deleted records; retry shortly", out);
-    }
+    if (st == STATUS_NOT_CACHED) { return participant__wait_for_read(self, out); }
     refuse_read(self, st, detail, out);
     return true;
 }

@@ -32,7 +32,8 @@ static bool may_be_retry(const struct participant_exec *self, struct txn_id txn)
     const enum command_txn_state state = apply_txn_state(apply, self->shard, txn);
     struct command_outcome outcome;
     return (state == COMMAND_TXN_PREPARED || state == COMMAND_TXN_COMMITTED ||
-            apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND) &&
+            apply_outcome(apply, self->shard, txn, &outcome) != STATUS_NOT_FOUND ||
+            apply_lookups_missed(apply)) &&
            !MUTANT(RETRY_TAKEN_AS_STALE);
 }
 

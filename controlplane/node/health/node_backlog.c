@@ -57,22 +57,21 @@ static uint64_t waiting_since_us(const struct command_effect *effect,
     return outbox_due_us(effect, &row);
 }
 
-// Returns the number of bytes read.
+// Returns the number of bytes read, or SIZE_MAX after a cache miss.
 static size_t note_due(struct node_backlog *self, const struct catalog_keyspace *keyspace,
                        struct outbox_walk *walk) {
     const uint64_t line = hash64(walk->at.key, walk->at.topic);
-    const bool is_first = line != self->line;
     const uint32_t slot = command_topic_slot(walk->at.topic);
     uint64_t *due_us = &self->due_us[slot];
     struct command_outbox_row row;
     struct slice record;
+    const bool matters = line != self->line && catalog_topic_at(keyspace, slot) == walk->at.topic &&
+                         !keyspace->settings[slot].paused &&
+                         (*due_us == 0 || *due_us > hlc_wall_us(walk->at.position.commit));
+    const enum status st = matters ? outbox_walk_read(walk, &record, &row) : STATUS_NOT_FOUND;
+    if (st == STATUS_NOT_CACHED) { return SIZE_MAX; }
     self->line = line;
-    if (!is_first || catalog_topic_at(keyspace, slot) != walk->at.topic ||
-        keyspace->settings[slot].paused ||
-        (*due_us != 0 && *due_us <= hlc_wall_us(walk->at.position.commit)) ||
-        outbox_walk_read(walk, &record, &row) != STATUS_OK) {
-        return 0;
-    }
+    if (st != STATUS_OK) { return 0; }
     lower(due_us, waiting_since_us(&walk->at, row));
     return record.size;
 }
@@ -124,9 +123,14 @@ static bool walk_shard(struct node_backlog *self, struct node_core *core,
             self->dead_count++;
             continue;
         }
+        const size_t size = note_due(self, keyspace, &walk);
+        if (size == SIZE_MAX) {
+            st = STATUS_NOT_CACHED;
+            break;
+        }
         const struct hlc_ts commit = walk.at.position.commit;
         self->oldest = self->count++ == 0 ? commit : hlc_smaller(self->oldest, commit);
-        *room -= (uint32_t)min_u64(note_due(self, keyspace, &walk) / READ_UNIT_SIZE, *room - 1);
+        *room -= (uint32_t)min_u64(size / READ_UNIT_SIZE, *room - 1);
     }
     memmove(self->key, walk.at.key.data, walk.at.key.size);
     self->at = walk.at;

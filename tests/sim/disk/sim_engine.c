@@ -223,13 +223,15 @@ static bool meets_tombstones(const struct sim_cursor *self, bool found) {
            hash64_u64(++engine->limited_moves) % engine->tombstones_one_of == 0;
 }
 
+static bool misses(struct sim_engine *self) {
+    return self->miss_one_of != 0 && hash64_u64(++self->cache_moves) % self->miss_one_of == 0;
+}
+
 // After each move: an item of another family, or prefix, is the end; a rotten one is an error.
 static void land(struct sim_cursor *self, bool found) {
-    struct sim_engine *engine = self->engine;
+    if (!self->cache_only && self->family != ENGINE_LOG) { engine_assert_may_block(); }
     count_step(self);
-    if (meets_tombstones(self, found) ||
-        (self->cache_only && engine->miss_one_of != 0 &&
-         hash64_u64(++engine->cache_moves) % engine->miss_one_of == 0)) {
+    if (meets_tombstones(self, found) || (self->cache_only && misses(self->engine))) {
         self->valid = false;
         self->status = STATUS_NOT_CACHED;
         return;
@@ -252,13 +254,11 @@ static void cursor_refresh(struct engine_cursor *base) {
 
 static void cursor_reach(struct engine_cursor *base, enum engine_reach reach) {
     cursor_of(base)->cache_only = reach == ENGINE_REACH_CACHE;
-    cursor_of(base)->applying = cursor_of(base)->limited && reach == ENGINE_REACH_DISK;
     cursor_refresh(base);
 }
 
 static void cursor_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *steps) {
-    (void)skips_max;
-    (void)steps;
+    cursor_of(base)->applying = skips_max == ENGINE_SKIPS_MAX && *steps <= SIM_TURN_STEPS_MAX;
     cursor_of(base)->limited = true;
 }
 
@@ -351,8 +351,8 @@ static struct engine_cursor *point_cursor_create(struct engine *base, enum engin
 
 // --- The store ---
 
-static enum status engine_op_get(struct engine *base, enum engine_family family, struct slice key,
-                                 struct buf *out_value) {
+static enum status get(struct engine *base, enum engine_family family, struct slice key,
+                       struct buf *out_value) {
     struct buf buf;
     struct sim_item item;
     buf_init(&buf, KEY_SIZE_MAX);
@@ -363,6 +363,17 @@ static enum status engine_op_get(struct engine *base, enum engine_family family,
     if (item.corrupt) { return STATUS_CORRUPT; }
     buf_reset(out_value);
     return buf_append(out_value, item.value);
+}
+
+static enum status engine_op_get(struct engine *base, enum engine_family family, struct slice key,
+                                 struct buf *out_value) {
+    engine_assert_may_block();
+    return get(base, family, key, out_value);
+}
+
+static enum status engine_op_get_cached(struct engine *base, enum engine_family family,
+                                        struct slice key, struct buf *out_value) {
+    return misses(engine_of(base)) ? STATUS_NOT_CACHED : get(base, family, key, out_value);
 }
 
 static struct sim_node *apply(struct sim_node *root, const struct sim_batch *batch,
@@ -436,6 +447,7 @@ static struct sim_sum sum_of_range(const struct sim_engine *self, enum engine_fa
 
 static uint64_t engine_op_approximate_size(struct engine *base, enum engine_family family,
                                            struct slice start, struct slice end) {
+    engine_assert_may_block();
     return sum_of_range(const_engine_of(base), family, start, end).size
            << const_engine_of(base)->size_shift;
 }
@@ -573,6 +585,7 @@ struct engine *sim_engine_create(const struct sim_engine_options *options) {
     static const struct engine_ops ops = {
         .close = engine_op_close,
         .get = engine_op_get,
+        .get_cached = engine_op_get_cached,
         .batch_create = batch_create,
         .cursor_create = cursor_create,
         .point_cursor_create = point_cursor_create,

@@ -50,16 +50,18 @@ uint64_t sim_engine_crash(struct engine *engine, struct prng *prng);
 void sim_engine_crash_at(struct engine *engine, uint64_t sequence);
 // Writes give STATUS_NO_SPACE while full (also those that only remove); flushes too.
 void sim_engine_set_full(struct engine *engine, bool full);
-// Lets one in so many moves of a cursor on the cache alone end with STATUS_NOT_CACHED; 0 = none.
+// Lets one in so many cache-only gets and cursor moves end with STATUS_NOT_CACHED; 0 = none.
 void sim_engine_set_misses(struct engine *engine, uint32_t one_of);
 // Multiplies the results of engine_approximate_size by 2^shift.
 void sim_engine_inflate_sizes(struct engine *engine, uint32_t shift);
 // Lets one in so many moves of a limited cursor give up, as before many tombstones; 0 = none.
 void sim_engine_set_tombstones(struct engine *engine, uint32_t one_of);
+// Of the state machine, in a run with short turns. A client's read gets more.
+enum { SIM_TURN_STEPS_MAX = 64 };
 // Moves of range cursors over versions and outbox messages.
 struct sim_engine_steps {
     uint64_t unlimited;  // without a limit on tombstones
-    uint64_t applying;  // through a limited view that reaches the disk, as the state machine's does
+    uint64_t applying;   // through a view with at most SIM_TURN_STEPS_MAX steps
 };
 // Returns the moves since the last call.
 struct sim_engine_steps sim_engine_take_steps(struct engine *engine);

@@ -147,3 +147,16 @@ lightcone_cc_test(
         "//storage/engine:write_buffer",
     ],
 )
+
+lightcone_cc_test(
+    name = "miss_cache_test",
+    srcs = ["miss_cache_test.c"],
+    deps = [
+        ":scratch_dir",
+        "//dataplane/base",
+        "//storage/engine:miss_cache",
+        "//storage/engine:rocksdb_engine",
+        "//tests/lib:fake_jobs",
+        "//tests/sim/disk",
+    ],
+)

@@ -29,9 +29,9 @@ static enum status counted_get(struct engine *engine, enum engine_family family,
 }
 
 // The hook runs once the cursor's view is fixed.
-static void hooked_refresh(struct engine_cursor *cursor) {
+static void hooked_reach(struct engine_cursor *cursor, enum engine_reach reach) {
     cursor->ops = cursor_ops;
-    engine_cursor_refresh(cursor);
+    engine_cursor_reach(cursor, reach);
     void (*hook)(struct engine_cursor *) = during_seek;
     during_seek = NULL;
     if (hook != NULL) { hook(cursor); }
@@ -42,7 +42,7 @@ static struct engine_cursor *hooked_cursor(struct engine *engine, enum engine_fa
     struct engine_cursor *cursor = store_ops->cursor_create(engine, family);
     cursor_ops = cursor->ops;
     ops = *cursor_ops;
-    ops.refresh = hooked_refresh;
+    ops.reach = hooked_reach;
     cursor->ops = &ops;
     store_seeks++;
     return cursor;

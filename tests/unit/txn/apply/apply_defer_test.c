@@ -220,6 +220,9 @@ static void test_point_read_over_collected_versions_waits_for_a_job(void **state
     assert_int_equal(apply_try_read(f.apply, KEY("g"), HLC_MAX, &version), STATUS_NOT_CACHED);
     next_turn();
     assert_int_equal(apply_try_read(f.apply, KEY("g"), HLC_MAX, &version), STATUS_NOT_FOUND);
+    for (int i = 0; i <= 100; i++) {
+        (void)apply_collect(f.apply, 1);  // ages that result
+    }
     assert_int_equal(apply_by_job(commit(OPS(ABSENT("g"), PUT("g", "1")))), STATUS_OK);
 }
 
@@ -507,9 +510,13 @@ static void send_chunks(void) {
                          STATUS_OK);
         assert_int_equal(leader.machine->export_brief(leader.apply, view, &leader.payload),
                          STATUS_OK);
-        assert_int_equal(
-            f.machine->ingest_brief(f.apply, ONE, buf_slice(&leader.payload), &verdict), STATUS_OK);
+        const struct slice brief = buf_slice(&leader.payload);
+        assert_int_equal(f.machine->ingest_brief(f.apply, ONE, brief, &verdict), STATUS_NOT_CACHED);
+        fake_jobs_finish(&jobs);
+        assert_int_equal(f.machine->ingest_brief(f.apply, ONE, brief, &verdict), STATUS_OK);
         if (verdict == STATE_SAME) { continue; }
+        assert_int_equal(f.machine->ingest(f.apply, ONE, buf_slice(&message)), STATUS_NOT_CACHED);
+        fake_jobs_finish(&jobs);
         assert_int_equal(f.machine->ingest(f.apply, ONE, buf_slice(&message)), STATUS_OK);
     }
     leader.machine->export_close(leader.apply, view);

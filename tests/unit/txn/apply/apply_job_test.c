@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -161,33 +162,80 @@ static void test_recent_size_is_that_of_a_job_for_the_present_range(void **state
     assert_in_range(size, 1, whole / 5);
 }
 
-static void foresee(const struct op *ops) {
-    const struct log_entry entry = {.kind = LOG_ENTRY_COMMAND,
-                                    .payload = fixture_commit(&f, fixture_id(7777), ops)};
-    m->foresee(m->ctx, &entry, 1);
+// --- Entries that miss every cache ---
+
+enum { COLD_ENTRIES = 100 };
+
+static struct log_entry entries[COLD_ENTRIES];
+static struct bytes *payloads[COLD_ENTRIES];
+
+static void add_entry(uint32_t i, const struct op *ops) {
+    payloads[i] = bytes_copy(fixture_commit(&f, fixture_id(7000 + i), ops));
+    entries[i] = (struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = bytes_slice(payloads[i])};
 }
 
-static void test_keys_that_entries_will_read_are_looked_up_ahead(void **state) {
-    (void)state;
+static void make_cold(void) {
+    sim_engine_set_misses(f.engine, 1);
     apply_set_jobs(f.apply, &jobs.port);
-    foresee(OPS(PUT("k001", "v")));
-    m->foresee(m->ctx,
-               &(struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = SLICE_LITERAL("?")}, 1);
-    assert_int_equal(jobs.count, 0);
-    foresee(OPS(EXISTS("k001"), PUT("k001", "v")));
-    foresee(OPS(COUNT_UP("n")));
-    foresee(OPS(COUNT_UP("m")));
+    apply_begin_turn(f.apply, 100);
+}
+
+// Returns how often the entry was deferred. All jobs of a round run at the same time.
+static uint32_t apply_cold(uint32_t i) {
+    uint32_t rounds = 0;
+    enum status st;
+    (void)engine_forbid_blocking(true);
+    while ((st = fixture_apply(&f, 1, entries[i].payload).status) == STATUS_NOT_CACHED) {
+        assert_true(m->waits(m->ctx, ONE));
+        f.index[0]--;
+        f.clock.v--;
+        if (i == 0 && rounds == 0) { m->foresee(m->ctx, ONE, entries, COLD_ENTRIES); }
+        for (uint32_t count = jobs.count; count > 0; count--) {
+            fake_jobs_run(&jobs);
+            fake_jobs_done(&jobs);
+        }
+        assert_true(++rounds < 1000);
+    }
+    (void)engine_forbid_blocking(false);
+    assert_int_equal(st, STATUS_OK);
+    bytes_unref(payloads[i]);
+    return rounds;
+}
+
+static void test_entries_behind_a_deferred_one_are_read_in_parallel(void **state) {
+    (void)state;
+    for (uint32_t i = 0; i < COLD_ENTRIES; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof(key), "k%03u", i);
+        add_entry(i, OPS(EXISTS(key), PUT(key, "new")));
+    }
+    make_cold();
+    m->foresee(m->ctx, ONE, entries, COLD_ENTRIES);
+    assert_int_equal(jobs.count, 0);  // nothing has missed yet
+    uint32_t rounds = 0;
+    for (uint32_t i = 0; i < COLD_ENTRIES; i++) {
+        rounds += apply_cold(i);
+    }
+    assert_in_range(rounds, 1, COLD_ENTRIES / 10);
+    assert_string_equal(fixture_get(&f, "k099"), "new");
+}
+
+static void test_an_entry_may_read_more_than_any_cache_holds(void **state) {
+    (void)state;
+    enum { KEYS = 24 };
+    static char value[1000000];
+    memset(value, 'v', sizeof(value) - 1);
+    char keys[KEYS][8];
+    struct op conditions[KEYS + 1] = {0};
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(keys[i], sizeof(keys[i]), "big%02d", i);
+        assert_int_equal(fixture_run(&f, 1, OPS(PUT(keys[i], value))).status, STATUS_OK);
+        conditions[i] = EXISTS(keys[i]);
+    }
+    add_entry(1, conditions);
+    make_cold();
+    assert_in_range(apply_cold(1), 2, KEYS);
     fake_jobs_finish(&jobs);
-    assert_int_equal(jobs.accepted[JOB_SHORT], 2);
-    // All of this store is cached: jobs become rare.
-    for (int i = 0; i < 1000; i++) {
-        foresee(OPS(COUNT_UP("n")));
-        fake_jobs_finish(&jobs);
-    }
-    assert_in_range(jobs.accepted[JOB_SHORT], 9, 20);
-    while (jobs.count == 0) {
-        foresee(OPS(COUNT_UP("n")));  // for the teardown
-    }
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
@@ -197,7 +245,8 @@ int main(void) {
         TEST(test_digest_of_jobs_is_that_of_its_moment),
         TEST(test_snapshot_of_jobs_has_the_same_bytes),
         TEST(test_walks_may_be_closed_under_their_jobs),
-        TEST(test_keys_that_entries_will_read_are_looked_up_ahead),
+        TEST(test_entries_behind_a_deferred_one_are_read_in_parallel),
+        TEST(test_an_entry_may_read_more_than_any_cache_holds),
         TEST(test_middle_of_a_job_counts_while_the_range_stays),
         TEST(test_recent_size_is_that_of_a_job_for_the_present_range),
     };

@@ -402,11 +402,15 @@ static void test_apply_txn_any_budget_gives_the_same(void **state) {
         struct fixture f;
         open_fixture(&f, sim_engine_create(&(struct sim_engine_options){0}));
         sim_engine_set_tombstones(f.engine, seed % 5);
+        sim_engine_set_misses(f.engine, seed % 3);
         apply_set_jobs(f.apply, &jobs.port);
         for (uint32_t i = 0; i < ENTRIES; i++) {
             apply_begin_turn(f.apply, (seed + i) % 8);
+            (void)engine_forbid_blocking(true);
             run_step(&f, &history->steps[i]);
+            (void)engine_forbid_blocking(false);
         }
+        fake_jobs_finish(&jobs);
         apply_set_jobs(f.apply, NULL);
         assert_int_equal(state_digest(&f), expected);
         fixture_close(&f);

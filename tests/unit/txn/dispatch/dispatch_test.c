@@ -2,6 +2,7 @@
 // Leaders and a gateway with consumers: what is sent, when, and to which of them. Each effect has
 // one letter as its payload.
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/lib/receiver.h"
@@ -46,10 +47,10 @@ static int teardown(void **state) {
     return 0;
 }
 
-// Begins anew, with room for one key in each state.
-static void make_tight(void) {
+// Begins anew, with room for so many ready keys, and one in each other state.
+static void make_tight(uint32_t ready) {
     world_destroy(world);
-    world_dispatch_limits = (struct dispatch_limits){1, 8, 4096, 2, 1000000000};
+    world_dispatch_limits = (struct dispatch_limits){ready, 8, 4096, 2, 1000000000};
     world = world_create_led();
 }
 
@@ -94,7 +95,7 @@ static enum status emit_in(struct slice key, const char *letter, uint64_t ms) {
     struct world_call call;
     struct buf value;
     struct codec_writer w;
-    buf_init(&value, 64);
+    buf_init(&value, 1 << 20);
     codec_writer_init(&w, &value);
     command_emit_encode(&w,
                         &(struct command_emit){0, 1, due, .payload = slice_from_string(letter)});
@@ -132,9 +133,12 @@ static uint64_t sum(enum command_sum which) {
         struct codec_writer w;
         buf_init(&page, 1 << 20);
         codec_writer_init(&w, &page);
-        assert_int_equal(
-            dispatch_tally(node->dispatch, shard_map_by_id(node->map, WORLD_LEFT), &request, &w),
-            STATUS_OK);
+        const struct shard_descriptor *shard = shard_map_by_id(node->map, WORLD_LEFT);
+        enum status st;
+        while ((st = dispatch_tally(node->dispatch, shard, &request, &w)) == STATUS_NOT_CACHED) {
+            world_run(world, 1);
+        }
+        assert_int_equal(st, STATUS_OK);
         assert_int_equal(command_tally_add(buf_slice(&page), tallies, &request), STATUS_OK);
         if (request.from.key.size > 0) {
             request.from.key.data = memcpy(key, request.from.key.data, request.from.key.size);
@@ -285,7 +289,7 @@ static void test_a_removal_that_a_failed_transfer_refused_is_made_later(void **s
 
 static void test_keys_without_room_are_found_by_walks(void **state) {
     (void)state;
-    make_tight();
+    make_tight(1);
     subscribe(&one, GATEWAY, 1, 0);
     emit_many('a', 1000, 0);
     one.answers = COMMAND_DONE;
@@ -297,7 +301,7 @@ static void test_keys_without_room_are_found_by_walks(void **state) {
 static void test_a_backlog_of_new_keys_starves_no_other(void **state) {
     (void)state;
     enum { BACKLOG = 40, WARMUP = 20 };
-    make_tight();
+    make_tight(8);  // two of which are kept for walks
     subscribe(&one, GATEWAY, 1, 0);
     emit_many('b', BACKLOG, 0);
     emit(KEY("c"), "x");  // the last key is not a new one
@@ -313,7 +317,7 @@ static void test_a_backlog_of_new_keys_starves_no_other(void **state) {
 
 static void test_parked_keys_without_room_come_at_their_time(void **state) {
     (void)state;
-    make_tight();
+    make_tight(1);
     subscribe(&one, GATEWAY, 64, COMMAND_LATER);
     emit_many('a', 20, 0);
     emit_many('b', 3, 4000);
@@ -382,7 +386,7 @@ static void test_the_table_of_failures_keeps_a_million(void **state) {
 
 static void test_no_effect_overtakes_a_parked_one_whose_line_has_gone(void **state) {
     (void)state;
-    make_tight();
+    make_tight(1);
     assert_int_equal(emit_in(KEY("a"), "a", 3000), STATUS_OK);
     assert_int_equal(emit_in(KEY("b"), "b", 2000), STATUS_OK);
     subscribe(&one, GATEWAY, 64, COMMAND_DONE);
@@ -774,6 +778,61 @@ static void test_a_deleted_topic_rejects_emits_but_not_their_retries(void **stat
     assert_int_equal(emit_in(KEY("b"), "b", 0), STATUS_NOT_FOUND);
 }
 
+// --- Cache misses ---
+
+static void test_a_miss_neither_admits_an_emit_nor_refuses_its_retry(void **state) {
+    (void)state;
+    commits = 1;
+    emit(KEY("a"), "a");
+    world->topic.deleted = true;
+    mark_reset_all();
+    world_make_cold(world);
+    commits--;
+    emit(KEY("a"), "a");
+    const uint64_t waits = mark_count("participant.waits_for_read");
+    assert_true(waits > 0);
+    commits = 0;  // an unknown id below a known one needs a lookup
+    assert_int_equal(emit_in(KEY("b"), "b", 0), STATUS_NOT_FOUND);
+    assert_true(mark_count("participant.waits_for_read") > waits);
+}
+
+static void test_uncached_messages_are_counted_and_delivered_once(void **state) {
+    (void)state;
+    emit_many('a', 300, 0);
+    emit_many('a', 100, 0);
+    world_make_cold(world);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 400);
+    assert_int_equal(sum(COMMAND_SUM_READY), 300);
+    subscribe(&one, GATEWAY, 64, COMMAND_DONE);
+    assert_int_equal(strlen(after(2000)), 400);
+    assert_int_equal(sum(COMMAND_SUM_EFFECTS), 0);
+}
+
+static void test_failures_are_logged_although_no_cache_holds_all_their_messages(void **state) {
+    (void)state;
+    enum { MESSAGES = 80 };
+    static char payload[COMMAND_EFFECT_PAYLOAD_SIZE_MAX - 100];
+    memset(payload, 'x', sizeof(payload) - 1);
+    struct buf acts;
+    buf_init(&acts, 1 << 20);
+    struct codec_writer w = codec_rewrite(&acts);
+    for (uint8_t i = 0; i < MESSAGES; i++) {
+        const uint8_t key[] = {0, 0, 0, 1, 'a', i};
+        emit(slice_make(key, sizeof(key)), payload);
+        const struct hlc_ts at = apply_latest(world_node(world, 1)->apply, WORLD_LEFT);
+        command_act_encode(&w, &(struct command_act){COMMAND_LATER,
+                                                     {slice_make(key, sizeof(key)), 1, {at, 0}},
+                                                     .later_ms = 60000,
+                                                     .delivery = {.gateway = GATEWAY, .tries = 1}});
+    }
+    world_make_cold(world);
+    struct world_call call;
+    world_send(world_node(world, 1), &call, COMMAND_ACTS, KEY("a"), buf_slice(&acts));
+    assert_int_equal(finish(&call), STATUS_OK);
+    assert_int_equal(sum(COMMAND_SUM_PARKED), MESSAGES);
+    buf_deinit(&acts);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -814,6 +873,9 @@ int main(void) {
         CASE(test_unread_deliveries_stay_alive),
         CASE(test_a_message_returns_if_its_removal_and_its_gateway_are_lost),
         CASE(test_a_deleted_topic_rejects_emits_but_not_their_retries),
+        CASE(test_a_miss_neither_admits_an_emit_nor_refuses_its_retry),
+        CASE(test_uncached_messages_are_counted_and_delivered_once),
+        CASE(test_failures_are_logged_although_no_cache_holds_all_their_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

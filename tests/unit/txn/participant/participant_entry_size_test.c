@@ -182,6 +182,16 @@ static void test_a_retry_gets_its_outcome_after_the_sets_grew(void **state) {
     assert_int_equal(expect(commit(2, 0, SETS), STATUS_OK)->certificate.timestamp.v, first.v);
 }
 
+static void test_sets_are_measured_although_no_cache_holds_them_all(void **state) {
+    (void)state;
+    const struct hlc_ts first = expect(commit(1, 0, SETS), STATUS_OK)->certificate.timestamp;
+    fill_first(SETS);
+    world_make_cold(world);
+    expect(commit(2, 0, SETS), STATUS_RESOURCE_EXHAUSTED);
+    assert_int_equal(expect(commit(1, 0, SETS), STATUS_OK)->certificate.timestamp.v, first.v);
+    expect(commit(3, 0, SETS - 1), STATUS_OK);
+}
+
 static void test_resolutions_are_spread_over_entries(void **state) {
     (void)state;
     fill_first(2 * SETS - 1);
@@ -287,6 +297,7 @@ static void test_a_join_counts_the_values_that_it_keeps(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_too_many_large_sets_are_refused),
+        TEST(test_sets_are_measured_although_no_cache_holds_them_all),
         TEST(test_a_retry_gets_its_outcome_after_the_sets_grew),
         TEST(test_resolutions_are_spread_over_entries),
         TEST(test_late_resolutions_count_newer_versions_once),

@@ -357,6 +357,10 @@ static void test_replica_that_was_emptied_meanwhile_reads_again(void **state) {
     m->remove(m->ctx, WORLD_LEFT);
     fake_jobs_run(&jobs);
     m->ingest_begin(m->ctx, WORLD_LEFT);
+    assert_int_equal(m->ingest(m->ctx, WORLD_LEFT, buf_slice(&chunk)), STATUS_NOT_CACHED);
+    struct job *compare = jobs.items[--jobs.count];  // it overtakes the read
+    compare->run(compare);
+    compare->done(compare);
     assert_int_equal(m->ingest(m->ctx, WORLD_LEFT, buf_slice(&chunk)), STATUS_OK);
     m->ingest_end(m->ctx, WORLD_LEFT, applied, SLICE_LITERAL("base"));
     buf_deinit(&chunk);

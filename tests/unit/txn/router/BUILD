@@ -11,6 +11,7 @@ lightcone_cc_library(
         "//dataplane/replica",
         "//dataplane/shard",
         "//dataplane/support",
+        "//tests/lib:fake_jobs",
         "//tests/lib:fake_log",
         "//tests/sim/disk",
         "//txn/apply",

@@ -334,7 +334,31 @@ static void node_destroy(struct world_node *node) {
     mem_free(node->log);
 }
 
+enum { COLD_STEPS = 1000 };
+
+void world_make_cold(struct world *self) {
+    self->is_cold = true;
+    fake_jobs_init(&self->jobs);
+    for (struct world_node *node = self->nodes; node < self->nodes + WORLD_NODES; node++) {
+        sim_engine_set_misses(node->engine, 1);
+        apply_set_jobs(node->apply, &self->jobs.port);
+        apply_begin_turn(node->apply, COLD_STEPS);
+    }
+}
+
+static void run_jobs(struct world *self) {
+    for (uint32_t count = self->jobs.count; count > 0; count--) {
+        fake_jobs_run(&self->jobs);
+        fake_jobs_done(&self->jobs);
+    }
+    for (struct world_node *node = self->nodes; node < self->nodes + WORLD_NODES; node++) {
+        apply_begin_turn(node->apply, COLD_STEPS);
+        if (self->now_ns / 1000000 % 100 == 0) { (void)apply_collect(node->apply, 1); }
+    }
+}
+
 void world_destroy(struct world *self) {
+    fake_jobs_finish(&self->jobs);
     for (uint32_t i = 0; i < WORLD_NODES; i++) {
         node_destroy(&self->nodes[i]);
     }
@@ -417,6 +441,8 @@ static void deliver_all(struct world *self) {
 
 void world_run(struct world *self, uint64_t ms) {
     for (uint64_t i = 0; i < ms; i++) {
+        const bool forbade = engine_forbid_blocking(self->is_cold);
+        if (self->is_cold) { run_jobs(self); }
         for (uint32_t n = 0; n < WORLD_NODES; n++) {
             struct world_node *node = &self->nodes[n];
             replica_table_on_time(node->table);
@@ -436,6 +462,7 @@ void world_run(struct world *self, uint64_t ms) {
             world_turn(node);
         }
         deliver_all(self);
+        (void)engine_forbid_blocking(forbade);
         self->now_ns += 1000000;
     }
 }

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "dataplane/base/prng.h"
+#include "tests/lib/fake_jobs.h"
 #include "tests/lib/fake_log.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "txn/changes/changes.h"
@@ -80,6 +81,8 @@ struct world {
     bool privileged;             // the calls that start are root's
     struct story *next_story;    // of the next call that starts; may be NULL
     struct command_topic topic;  // the settings of every topic
+    bool is_cold;
+    struct fake_jobs jobs;  // of a cold world
 };
 
 // Of the worlds that are created from now on.
@@ -91,6 +94,8 @@ extern uint64_t world_memory_mb;
 struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_leaders);
 // The usual one: room for 64 calls, led as above; no mark is set.
 struct world *world_create_led(void);
+// From now on every cache of the stores misses, a job takes a millisecond, and no node may block.
+void world_make_cold(struct world *self);
 void world_destroy(struct world *self);
 struct world_node *world_node(struct world *self, uint32_t id);
 // Descriptor of a shard; the caller deinitialises it.
