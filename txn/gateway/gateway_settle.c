@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Settling an id: the shard that was named makes it aborted, if it knows nothing of it. The caller
 // may have named another key than the transaction's first, and then that shard never heard of what
-// committed elsewhere. So all others of the keyspace are asked before, some at a time; what one of
-// them knows is the answer, and nothing is settled.
+// committed elsewhere. So all shards of the keyspace are asked before, some at a time; what one of
+// them knows is the answer, and nothing is settled. That includes the named one, which may split.
 //
 //   ASKING --- all know nothing ---> the call goes to the shard that it names
 //      +------ an outcome, or prepared, or silence ---> told
@@ -93,25 +93,23 @@ static void conclude(struct gateway_settling *self) {
 
 // The next shard that is to be asked; false when there is none.
 static bool next_key(struct gateway_settling *self, struct asked *asked) {
-    while (self->at_size > 0) {
-        const struct slice at = slice_make(self->at, self->at_size);
-        const struct shard_descriptor *shard = shard_map_find(self->gateway->config.map, at);
-        if (shard == NULL) {
-            self->problem = STATUS_UNAVAILABLE;
-            return false;
-        }
-        memcpy(asked->key, self->at, self->at_size);
-        asked->call.key = slice_make(asked->key, self->at_size);
-        asked->call.epoch = shard->epoch;
-        uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
-        const struct slice last = command_keyspace_end(self->call->key, end);
-        const struct slice border = bytes_slice(shard->end);
-        const bool more = border.size > 0 && (last.size == 0 || slice_compare(border, last) < 0);
-        self->at_size = more ? border.size : 0;
-        if (more) { memcpy(self->at, border.data, border.size); }
-        if (!shard_descriptor_contains(shard, self->call->key)) { return true; }
+    if (self->at_size == 0) { return false; }
+    const struct slice at = slice_make(self->at, self->at_size);
+    const struct shard_descriptor *shard = shard_map_find(self->gateway->config.map, at);
+    if (shard == NULL) {
+        self->problem = STATUS_UNAVAILABLE;
+        return false;
     }
-    return false;
+    memcpy(asked->key, self->at, self->at_size);
+    asked->call.key = slice_make(asked->key, self->at_size);
+    asked->call.epoch = shard->epoch;
+    uint8_t end[SHARD_KEYSPACE_PREFIX_SIZE];
+    const struct slice last = command_keyspace_end(self->call->key, end);
+    const struct slice border = bytes_slice(shard->end);
+    const bool more = border.size > 0 && (last.size == 0 || slice_compare(border, last) < 0);
+    self->at_size = more ? border.size : 0;
+    if (more) { memcpy(self->at, border.data, border.size); }
+    return true;
 }
 
 static void drive(struct gateway_settling *self);

@@ -76,7 +76,7 @@ static void test_settle_goes_to_the_shard_when_no_other_knows(void **state) {
     struct fixture *f = *state;
     settle(f);
     assert_null(world_find(f->world, COMMAND_RESOLVE, WORLD_B));
-    assert_null(world_find(f->world, COMMAND_TXN_STATUS, WORLD_B));
+    answer(f, WORLD_B, STATUS_NOT_FOUND, SLICE_EMPTY);
     answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_EMPTY);
     assert_null(world_find(f->world, COMMAND_RESOLVE, WORLD_B));
     // Settled there by such another key.
@@ -90,6 +90,7 @@ static void test_settle_goes_to_the_shard_when_no_other_knows(void **state) {
 static void test_settle_tells_what_committed_elsewhere(void **state) {
     struct fixture *f = *state;
     settle(f);
+    answer(f, WORLD_B, STATUS_NOT_FOUND, SLICE_EMPTY);
     answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_EMPTY);
     answer(f, WORLD_C, STATUS_OK, outcome(STATUS_OK));
     const struct command_txn_answer known = told(f);
@@ -100,9 +101,22 @@ static void test_settle_tells_what_committed_elsewhere(void **state) {
     assert_null(world_find(f->world, COMMAND_RESOLVE, WORLD_B));
 }
 
+// Regression: the named shard was not asked, so after its split only the named key's half answered.
+static void test_settle_asks_the_named_shard_again_after_a_split(void **state) {
+    struct fixture *f = *state;
+    settle(f);
+    answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_EMPTY);
+    answer(f, WORLD_C, STATUS_NOT_FOUND, SLICE_EMPTY);
+    answer(f, WORLD_B, STATUS_STALE_SHARD_MAP, SLICE_EMPTY);
+    answer(f, WORLD_B, STATUS_NOT_FOUND, SLICE_EMPTY);
+    answer(f, WORLD_C, STATUS_OK, outcome(STATUS_OK));
+    assert_int_equal(told(f).state, COMMAND_TXN_COMMITTED);
+}
+
 static void test_settle_waits_for_what_is_prepared_elsewhere(void **state) {
     struct fixture *f = *state;
     settle(f);
+    answer(f, WORLD_B, STATUS_NOT_FOUND, SLICE_EMPTY);
     answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_LITERAL("\1"));
     answer(f, WORLD_C, STATUS_NOT_FOUND, SLICE_EMPTY);
     const struct command_txn_answer busy = told(f);
@@ -113,6 +127,7 @@ static void test_settle_waits_for_what_is_prepared_elsewhere(void **state) {
 static void test_settle_says_nothing_while_a_shard_is_silent(void **state) {
     struct fixture *f = *state;
     settle(f);
+    answer(f, WORLD_B, STATUS_NOT_FOUND, SLICE_EMPTY);
     answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_EMPTY);
     world_silence(f->world, world_find(f->world, COMMAND_TXN_STATUS, WORLD_C),
                   STATUS_DEADLINE_EXCEEDED);
@@ -134,6 +149,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_settle_goes_to_the_shard_when_no_other_knows),
         TEST(test_settle_tells_what_committed_elsewhere),
+        TEST(test_settle_asks_the_named_shard_again_after_a_split),
         TEST(test_settle_waits_for_what_is_prepared_elsewhere),
         TEST(test_settle_says_nothing_while_a_shard_is_silent),
         TEST(test_settle_that_is_cancelled_leaves_nothing),
