@@ -104,10 +104,10 @@ static uint32_t catalog_nodes(void *ctx, struct node_id *out_nodes) {
     return node_core__group(ctx, out_nodes);
 }
 
-// The versions and effects of its keys: what else is kept of a shard is small beside them.
 static uint64_t state_size(void *ctx, struct shard_id shard) {
     const struct node_core *self = ctx;
-    return shard_id_equal(shard, SHARD_CATALOG) ? 0 : apply_size(self->apply, shard);
+    if (shard_id_equal(shard, SHARD_CATALOG)) { return 0; }
+    return apply_size(self->apply, shard) + apply_receipts_size(self->apply, shard);
 }
 
 static void create_table(struct node_core *self) {

@@ -216,10 +216,11 @@ static void add_size(struct node_core *core, struct shard_id shard,
     const struct replica *replica = replica_table_find(core->table, shard);
     if (replica == NULL || !replica_is_leader(replica)) { return; }
     uint64_t size = 0;
-    if (!shard_id_equal(shard, SHARD_CATALOG) && !apply_recent_size(core->apply, shard, &size)) {
-        return;
+    uint64_t mib = 0;
+    if (!shard_id_equal(shard, SHARD_CATALOG)) {
+        if (!apply_recent_size(core->apply, shard, &size)) { return; }
+        mib = (size + apply_receipts_size(core->apply, shard)) >> MIB_SHIFT;
     }
-    const uint64_t mib = size >> MIB_SHIFT;
     out->sizes[out->size_count++] =
         (struct operations_size){shard, mib < INT32_MAX ? (uint32_t)mib : INT32_MAX, .size = size,
                                  .epoch = replica_descriptor(replica)->epoch};

@@ -334,7 +334,10 @@ void operations_hear(struct operations *self, struct node_id from,
     }
     for (uint32_t i = 0; i < beat->size_count; i++) {
         struct operations_shard *shard = operations__find_shard(self, beat->sizes[i].shard);
-        if (shard != NULL) { shard->mib = beat->sizes[i].mib; }
+        if (shard != NULL) {
+            shard->mib = beat->sizes[i].mib;
+            shard->data_mib = beat->has_load ? beat->sizes[i].size >> 20 : shard->mib;
+        }
     }
     operations__hear_load(self, node, beat);
 }

@@ -56,10 +56,10 @@ struct operations_heartbeat {
     uint32_t size_count;
     struct operations_size {
         struct shard_id shard;
-        uint32_t mib;
+        uint32_t mib;  // with the receipts of transactions
         // The rest is sent only with `has_load`.
         uint32_t rate;
-        uint64_t size;              // in bytes
+        uint64_t size;              // in bytes, without receipts
         uint64_t epoch;             // in which both were measured; 0 = not measured yet
     } sizes[OPERATIONS_SIZES_MAX];  // of shards that it leads, in turn
     uint32_t step_count;

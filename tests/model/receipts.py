@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 # Keys and ticks. The first two ticks have a write each, and a receipt expires two ticks after its write.
 SCOPES = ((2, 3), (3, 1))
-MUTANTS = "FIRST_KEY_ONLY NARROW_SETTLE SUPERSEDES_UNCOVERED ONE_PER_ID IGNORES_WATERMARK LOWER_WATERMARK".split()
+MUTANTS = "FIRST_KEY_ONLY NARROW_SETTLE SUPERSEDES_UNCOVERED ONE_PER_ID IGNORES_WATERMARK LOWER_WATERMARK MERGE_REVIVES".split()
 
 
 class Violation(Exception):
@@ -40,6 +40,7 @@ class State(NamedTuple):
     now: int = 0
     resolved: int = -1  # all cross-shard commits up to this time are resolved on all their participants
     promised: frozenset[Receipt] = frozenset()  # each write, with the keys under which it must be found
+    is_recovered: bool = False  # a shard has lost its receipts; replicas must still agree
 
 
 class Model:
@@ -86,6 +87,9 @@ class Model:
                 for kind in ("abort", "commit", "part") if is_open else ("abort",):
                     yield Receipt(kind, attempt, state.now, first, last)
 
+    def passed_on(self, stored: frozenset[Receipt], shard: Shard) -> frozenset[Receipt]:
+        return frozenset(it for it in stored if it.first < shard.end and shard.start <= it.last or self.mutant == "MERGE_REVIVES")
+
     def changes(self, state: State, i: int) -> Iterator[tuple[Shard, ...]]:
         """Yields what may replace the shards from the i-th on, without a write."""
         shard, *rest = state.shards[i:]
@@ -96,7 +100,9 @@ class Model:
         if rest:
             right = rest[0]
             watermark = (min if self.mutant == "LOWER_WATERMARK" else max)(shard.watermark, right.watermark)
-            yield (Shard(shard.start, right.end, watermark, shard.lazy | right.lazy, shard.eager | right.eager), *rest[1:])
+            lazy = self.passed_on(shard.lazy, shard) | self.passed_on(right.lazy, right)
+            eager = self.passed_on(shard.eager, shard) | self.passed_on(right.eager, right)
+            yield (Shard(shard.start, right.end, watermark, lazy, eager), *rest[1:])
 
     def successors(self, state: State) -> Iterator[State]:
         has_written = len(state.promised) > min(state.now, 1)
@@ -107,6 +113,9 @@ class Model:
         for i, shard in enumerate(state.shards):
             for tail in self.changes(state, i):
                 yield state._replace(shards=state.shards[:i] + tail)
+            if not state.is_recovered:
+                empty = shard._replace(lazy=frozenset(), eager=frozenset())
+                yield state._replace(shards=(*state.shards[:i], empty, *state.shards[i + 1:]), is_recovered=True)
             for promise in () if has_written else self.writes(state, shard):
                 shards = (*state.shards[:i], self.write(state, shard, promise), *state.shards[i + 1:])
                 yield state._replace(shards=shards, promised=state.promised | {promise})
@@ -116,7 +125,7 @@ class Model:
             known = self.visible(shard.eager, shard, state.now)
             if known != self.visible(shard.lazy, shard, state.now):
                 raise Violation(f"the replicas differ: {state}")
-            for it in state.promised:
+            for it in () if state.is_recovered else state.promised:
                 is_needed = state.now - it.at < 2 or it.kind == "part" and it.at > state.resolved
                 if not is_needed or it.last < shard.start or it.first >= shard.end:
                     continue

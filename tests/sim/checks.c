@@ -281,10 +281,10 @@ static void compare_digest(struct sim_checks *self, struct sim_shard_record *rec
 
 // What is kept by transaction, as txn/apply lays it out. Nodes drop what is old each in its own
 // time: where anything gets so old, only the product's own digest, which skips it, can tell.
-static uint64_t outcomes_sum(const struct sim_node *node, struct shard_id shard) {
-    enum { OUTCOME = 0x11, KEY_SIZE = 1 + sizeof(uint64_t) };
-    uint8_t from[KEY_SIZE] = {OUTCOME};
-    uint8_t to[KEY_SIZE] = {OUTCOME};
+static uint64_t outcomes_sum(const struct sim_node *node, struct shard_id shard, uint8_t kind) {
+    enum { KEY_SIZE = 1 + sizeof(uint64_t) };
+    uint8_t from[KEY_SIZE] = {kind};
+    uint8_t to[KEY_SIZE] = {kind};
     for (unsigned i = 0; i < sizeof(uint64_t); i++) {
         from[1 + i] = (uint8_t)(shard.v >> 8 * (sizeof(uint64_t) - 1 - i));
         to[1 + i] = (uint8_t)((shard.v + 1) >> 8 * (sizeof(uint64_t) - 1 - i));
@@ -315,7 +315,11 @@ static void check_sum(struct sim_checks *self, struct sim_shard_record *record,
         sim_data_digest(self->node, ENGINE_EFFECT, from, to);
     // After a split each store has outcomes in spaces of its own; the product's digest has them.
     const bool drops = self->world->plan.kept_us != 0 || shard->epoch > 1 || collects;
-    const uint64_t outcomes = drops ? 0 : outcomes_sum(self->node, record->id);
+    static const uint8_t kinds[] = {0x11, 0x1E, 0x1F};  // legacy outcomes, receipts and prepares
+    uint64_t outcomes = 0;
+    for (size_t i = 0; i < sizeof(kinds) && !drops; i++) {
+        outcomes += outcomes_sum(self->node, record->id, kinds[i]);
+    }
     compare_digest(self, record, applied, versions + outcomes);
 }
 

@@ -567,7 +567,9 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         apply__retain(self, shard, entry, out);
         return;
     }
-    apply__note_writes(shard, entry->timestamp, entry->timestamp);
+    if (!command_is_resolve(entry->payload)) {
+        apply__note_writes(shard, entry->timestamp, entry->timestamp);
+    }
     apply__reads_begin(self);
     if (command_is_prepare(entry->payload)) {
         apply__prepare(self, shard, entry, out);

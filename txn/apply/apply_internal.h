@@ -130,6 +130,7 @@ struct apply_shard {
     uint64_t life;             // see apply_life; 0 = not asked for yet
     uint64_t size;             // as a job has found it, in `size_life`
     uint64_t effects_size;     // its share
+    uint64_t receipts_size;    // besides
     uint64_t size_life;
     bool size_wanted;  // by the next job
     uint64_t applied;
@@ -265,6 +266,7 @@ NODISCARD enum status apply__cede(struct apply *self, struct apply_shard *shard,
 
 // Returns the estimate for versions and effects between two keys of versions.
 uint64_t apply__size_between(struct engine *engine, struct slice low, struct slice high);
+uint64_t apply__receipts_size(struct apply *self, const struct apply_shard *shard);
 void apply__size_abandon(struct apply *self);
 void apply__middle_drop(struct apply_shard *shard);
 

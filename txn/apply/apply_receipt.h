@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // apply_receipt.h - what a participant stores of a finished request.
-// Invariants: a receipt never changes. A shard knows the receipts that it wrote or inherited, if
+// Invariants: a receipt never changes. A shard knows the receipts that it wrote or inherited, while
 //             they overlap its range and have not expired. Their order and location do not matter.
 // Ownership:  a receipt views its encoding; a set is a buffer of encoded receipts of one id.
 // Thread:     sets are pure; the rest runs on the shard loop.
@@ -52,6 +52,10 @@ struct apply_inherited {
     uint64_t name;
     struct txn_id largest;
     struct hlc_ts latest;  // at or above all times in its receipts
+    // The highest start and the lowest end of the ranges that it has passed through. They may
+    // cross. A merge must not revive what lies outside, because only some replicas still store it.
+    struct bytes *start;
+    struct bytes *end;
 };
 
 // Where this store keeps a shard's receipts. It differs between replicas.
@@ -81,6 +85,8 @@ bool apply__use_receipts(struct apply *self, struct apply_shard *shard);
 // Applies a watermark: all commits up to it are resolved on all their participants.
 void apply__raise_watermark(struct apply *self, struct apply_shard *shard, struct hlc_ts watermark);
 
+// Narrows the range of `age` to that of an inherited space, and borrows it.
+struct apply__age apply__age_within(struct apply__age age, const struct apply_inherited *space);
 // These change the list of inherited spaces, in memory and in the batch.
 void apply__receipts_close(struct apply *self, struct apply_shard *shard);
 void apply__receipts_inherit(struct apply *self, const struct apply_shard *from,
@@ -89,6 +95,7 @@ void apply__receipts_leave(struct apply *self, struct apply_shard *shard);
 // Drops the inherited spaces whose receipts have all expired.
 void apply__receipts_expire(struct apply *self, struct apply_shard *shard);
 void apply__receipts_load(struct apply *self, struct apply_shard *shard);
+void apply__receipts_unload(struct apply_shard *shard);
 // Returns how many shards other than `except` have inherited the space.
 uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct shard_id except);
 // Removes a space's receipts and prepared records in the batch, unless a shard has inherited it.

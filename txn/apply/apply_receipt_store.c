@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //   0x1E | be64 space | id -> a set of receipts
 //   0x1F | be64 space | id -> the record of a prepared transaction (apply_record.c)
-//   0x20 | be64 shard      -> (u64 name | largest id | u64 latest)* of the spaces it has inherited
+//   0x20 | be64 shard      -> (u64 name | largest id | u64 latest | slice start, end)*
 //
 // A shard writes to the space of its current epoch. A split or merge closes that space, and the
 // resulting shards inherit it, so neither copies anything. A snapshot has only the receipts that
@@ -20,7 +20,6 @@
 
 // Watermarks per lifetime of a receipt, and requests per watermark while none arrives.
 enum { WATERMARKS = 4, REQUESTS = 16 };
-enum { INHERITED_SIZE = 2 * sizeof(uint64_t) + sizeof(struct txn_id) };
 
 static bool is_above(struct txn_id txn, struct txn_id other) {
     return memcmp(txn.v, other.v, sizeof(txn.v)) > 0;
@@ -28,11 +27,21 @@ static bool is_above(struct txn_id txn, struct txn_id other) {
 
 // --- Lookups ---
 
-static void read_space(struct apply *self, uint64_t name, struct txn_id txn) {
+static void merge(const struct apply_shard *shard, struct buf *set, struct slice stored,
+                  const struct apply__age *age) {
+    if (apply__receipts_merge(set, stored, age) != STATUS_OK) {
+        FATAL("shard %llu: cannot decode a transaction", (unsigned long long)shard->id.v);
+    }
+}
+
+static void read_space(struct apply *self, const struct apply_shard *shard,
+                       const struct apply_inherited *space, struct txn_id txn) {
     struct apply_receipt_cache *cache = &self->receipts;
-    if (apply__space_read(self, APPLY_LOCAL_RECEIPTS, name, txn, &cache->set) == STATUS_OK &&
-        buf_append(&cache->stored, buf_slice(&cache->set)) != STATUS_OK) {
-        FATAL("out of memory for a transaction");
+    // Ids that begin with the time are mostly above the largest one of a space.
+    if (!is_above(txn, space->largest) &&
+        apply__space_read(self, APPLY_LOCAL_RECEIPTS, space->name, txn, &cache->set) == STATUS_OK) {
+        merge(shard, &cache->stored, buf_slice(&cache->set),
+              &(struct apply__age){.start = space->start, .end = space->end});
     }
 }
 
@@ -44,13 +53,12 @@ static struct slice stored_of(struct apply *self, const struct apply_shard *shar
     if (decided.size > 0) { return decided; }
     if (cache->shard != shard || !txn_id_equal(cache->txn, txn)) {
         buf_reset(&cache->stored);
-        // Ids that begin with the time are mostly above the largest one of a space.
-        if (spaces->has_own && !is_above(txn, spaces->largest)) {
-            read_space(self, shard->space, txn);
+        if (spaces->has_own) {
+            const struct apply_inherited own = {shard->space, .largest = spaces->largest};
+            read_space(self, shard, &own, txn);
         }
         for (uint32_t i = 0; i < spaces->count; i++) {
-            if (is_above(txn, spaces->inherited[i].largest)) { continue; }
-            read_space(self, spaces->inherited[i].name, txn);
+            read_space(self, shard, &spaces->inherited[i], txn);
         }
         cache->shard = apply_lookups_missed(self) ? NULL : shard;
         cache->txn = txn;
@@ -64,9 +72,7 @@ struct slice apply__receipts_of(struct apply *self, const struct apply_shard *sh
     buf_reset(&self->receipts.set);
     if (stored.size == 0) { return SLICE_EMPTY; }
     const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
-    if (apply__receipts_merge(&self->receipts.set, stored, &age) != STATUS_OK) {
-        FATAL("shard %llu: cannot decode a transaction", (unsigned long long)shard->id.v);
-    }
+    merge(shard, &self->receipts.set, stored, &age);
     return buf_slice(&self->receipts.set);
 }
 
@@ -120,6 +126,8 @@ void apply__raise_watermark(struct apply *self, struct apply_shard *shard,
     struct command_receipts *state = &shard->held.receipts;
     if (!state->are_used || !hlc_before(state->watermark, watermark)) { return; }
     MARK("apply.watermark");
+    // An idle shard must age past its inherited spaces, which may end at `awaited`.
+    if (state->due.v != 0) { apply__note_writes(shard, self->now, self->now); }
     state->watermark = watermark;
     state->due = hlc_before(watermark, state->awaited)
                      ? hlc_add_us(watermark, self->kept_us / WATERMARKS)
@@ -148,11 +156,51 @@ static bool has_inherited(const struct apply_shard *shard, uint64_t name) {
     return false;
 }
 
-static void add(struct apply_shard *shard, struct apply_inherited space) {
-    struct apply_receipt_spaces *spaces = &shard->receipts;
-    if (has_inherited(shard, space.name)) { return; }
+// An empty end is above all keys.
+static bool ends_by(const struct bytes *end, const struct bytes *other) {
+    return other->size == 0 ||
+           (end->size > 0 && slice_compare(bytes_slice(end), bytes_slice(other)) <= 0);
+}
+
+static bool starts_by(const struct bytes *start, const struct bytes *other) {
+    return slice_compare(bytes_slice(start), bytes_slice(other)) <= 0;
+}
+
+struct apply__age apply__age_within(struct apply__age age, const struct apply_inherited *space) {
+    if (starts_by(age.start, space->start)) { age.start = space->start; }
+    if (ends_by(space->end, age.end)) { age.end = space->end; }
+    return age;
+}
+
+static bool includes(const struct apply_inherited *self, const struct apply_inherited *other) {
+    return self->name == other->name && starts_by(self->start, other->start) &&
+           ends_by(other->end, self->end);
+}
+
+static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
+    bytes_unref(spaces->inherited[at].start);
+    bytes_unref(spaces->inherited[at].end);
+    spaces->inherited[at] = spaces->inherited[--spaces->count];
+}
+
+// A union may have several ranges of one space, none of which includes another.
+static void add(struct apply_receipt_spaces *spaces, struct apply_inherited space) {
+    for (uint32_t i = spaces->count; i-- > 0;) {
+        if (includes(&spaces->inherited[i], &space)) { return; }
+        if (includes(&space, &spaces->inherited[i])) { remove_at(spaces, i); }
+    }
+    (void)bytes_ref(space.start);
+    (void)bytes_ref(space.end);
     spaces->inherited = mem_realloc(spaces->inherited, (spaces->count + 1) * sizeof(space));
     spaces->inherited[spaces->count++] = space;
+}
+
+void apply__receipts_unload(struct apply_shard *shard) {
+    while (shard->receipts.count > 0) {
+        remove_at(&shard->receipts, 0);
+    }
+    mem_free(shard->receipts.inherited);
+    shard->receipts.inherited = NULL;
 }
 
 static void store(struct apply *self, const struct apply_shard *shard) {
@@ -165,6 +213,8 @@ static void store(struct apply *self, const struct apply_shard *shard) {
         codec_put_u64(&w, space->name);
         codec_put_raw(&w, slice_make(space->largest.v, sizeof(space->largest.v)));
         codec_put_u64(&w, space->latest.v);
+        codec_put_slice(&w, bytes_slice(space->start));
+        codec_put_slice(&w, bytes_slice(space->end));
     }
     if (w.status != STATUS_OK) { FATAL("out of memory for the range of a shard"); }
     if (shard->receipts.count == 0) {
@@ -178,32 +228,52 @@ void apply__receipts_load(struct apply *self, struct apply_shard *shard) {
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     struct buf value;
     buf_init(&value, APPLY_RECEIPTS_SIZE_MAX);
-    const enum status st =
-        engine_get(self->engine, ENGINE_LOCAL,
-                   apply__shard_key(APPLY_LOCAL_INHERITED, shard->id, key), &value);
-    if ((st != STATUS_OK && st != STATUS_NOT_FOUND) || value.size % INHERITED_SIZE != 0) {
-        FATAL("shard %llu: cannot read its range: %s", (unsigned long long)shard->id.v,
-              status_text(st != STATUS_OK ? st : STATUS_CORRUPT));
-    }
+    enum status st = engine_get(self->engine, ENGINE_LOCAL,
+                                apply__shard_key(APPLY_LOCAL_INHERITED, shard->id, key), &value);
     struct codec_reader r;
-    for (codec_reader_init(&r, buf_slice(&value)); codec_remaining(&r) > 0;) {
+    for (codec_reader_init(&r, buf_slice(&value)); st == STATUS_OK && codec_remaining(&r) > 0;) {
         struct apply_inherited space = {.name = codec_get_u64(&r)};
-        memcpy(space.largest.v, codec_get_raw(&r, sizeof(space.largest.v)).data,
-               sizeof(space.largest.v));
+        const struct slice largest = codec_get_raw(&r, sizeof(space.largest.v));
         space.latest.v = codec_get_u64(&r);
-        add(shard, space);
+        space.start = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
+        space.end = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
+        st = r.status;
+        if (st == STATUS_OK) {
+            memcpy(space.largest.v, largest.data, largest.size);
+            add(&shard->receipts, space);
+        }
+        bytes_unref(space.start);
+        bytes_unref(space.end);
+    }
+    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
+        FATAL("shard %llu: cannot read its range: %s", (unsigned long long)shard->id.v,
+              status_text(st));
     }
     buf_deinit(&value);
 }
 
 void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
-    struct apply_receipt_spaces *spaces = &shard->receipts;
-    if (!spaces->has_own) { return; }
-    add(shard, (struct apply_inherited){shard->space, spaces->largest,
-                                        hlc_larger(self->now, shard->held.receipts.awaited)});
-    spaces->has_own = false;
-    spaces->largest = (struct txn_id){0};
-    apply__note_writes(shard, self->now, self->now);  // so that an idle shard ages past the space
+    const struct apply_receipt_spaces *spaces = &shard->receipts;
+    if (!spaces->has_own && spaces->count == 0) { return; }
+    struct apply_receipt_spaces closed = {0};
+    for (uint32_t i = 0; i < spaces->count; i++) {
+        struct apply_inherited space = spaces->inherited[i];
+        const struct apply__age age =
+            apply__age_within(apply__age_of(self, shard, self->now), &space);
+        if (!MUTANT(MERGE_REVIVES_RECEIPTS)) {
+            space.start = age.start;
+            space.end = age.end;
+        }
+        add(&closed, space);
+    }
+    if (spaces->has_own) {
+        add(&closed, (struct apply_inherited){shard->space, spaces->largest,
+                                              hlc_larger(self->now, shard->held.receipts.awaited),
+                                              shard->range_start, shard->range_end});
+        apply__note_writes(shard, self->now, self->now);  // so that an idle shard ages past it
+    }
+    apply__receipts_unload(shard);
+    shard->receipts = closed;
     store(self, shard);
 }
 
@@ -211,7 +281,7 @@ void apply__receipts_inherit(struct apply *self, const struct apply_shard *from,
                              struct apply_shard *to) {
     if (from->receipts.count == 0 || MUTANT(RECEIPTS_LEFT)) { return; }
     for (uint32_t i = 0; i < from->receipts.count; i++) {
-        add(to, from->receipts.inherited[i]);
+        add(&to->receipts, from->receipts.inherited[i]);
     }
     store(self, to);
 }
@@ -234,7 +304,7 @@ void apply__receipts_release(struct apply *self, uint64_t name) {
 static void drop(struct apply *self, struct apply_shard *shard, uint32_t at) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     const uint64_t name = spaces->inherited[at].name;
-    spaces->inherited[at] = spaces->inherited[--spaces->count];
+    remove_at(spaces, at);
     apply__receipts_release(self, name);
     store(self, shard);
 }
@@ -243,8 +313,7 @@ void apply__receipts_leave(struct apply *self, struct apply_shard *shard) {
     while (shard->receipts.count > 0) {
         drop(self, shard, 0);
     }
-    mem_free(shard->receipts.inherited);
-    shard->receipts.inherited = NULL;
+    apply__receipts_unload(shard);
 }
 
 void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {

@@ -391,6 +391,10 @@ void apply__resolve(struct apply *self, struct apply_shard *shard, const struct 
         struct resolving resolving = {
             .apply = self, .shard = shard, .item = item, .now = entry->timestamp};
         resolve_one(&resolving);
+        // A watermark reaches every shard, and must not make the idle ones sweep again.
+        if (item->decision != COMMAND_DECIDE_FORGET || resolving.recorded) {
+            apply__note_writes(shard, entry->timestamp, entry->timestamp);
+        }
         trace_note(self->trace, &item->txn,
                    (struct trace_event){.kind = TRACE_APPLIED,
                                         .what = (uint8_t)trace_of_decision(item->decision),

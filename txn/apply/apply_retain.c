@@ -43,12 +43,7 @@ void apply__held_store(struct apply *self, const struct apply_shard *shard,
 }
 
 void apply__held_put(struct apply *self, const struct apply_shard *shard) {
-    if (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.journal.imported.v != 0 ||
-        shard->held.ceded || shard->held.merged.v != 0 || shard->held.gaps.older_us != 0 ||
-        shard->held.backup_count > 0 || shard->held.receipts.are_used ||
-        command_fence_is_used(&shard->held.fence)) {
-        apply__held_store(self, shard, HLC_ZERO);
-    }
+    if (command_held_is_used(&shard->held)) { apply__held_store(self, shard, HLC_ZERO); }
 }
 
 void apply__held_load(struct apply *self, struct apply_shard *shard) {
@@ -331,7 +326,7 @@ void apply_space(struct apply *self, struct shard_id id, struct command_space *o
                                   .outcomes_size = apply__space_size(self, shard->space),
                                   .census = shard->garbage.census};
     out->effects_size += span_size(self, &spans, APPLY_SPAN_JOURNAL);
-    out->outcomes_size += span_size(self, &spans, APPLY_SPAN_RECEIPTS);
+    out->outcomes_size += apply__receipts_size(self, shard);
     for (uint32_t i = 0; i < shard->closed_count; i++) {
         out->outcomes_size += apply__space_size(self, shard->closed[i].name);
     }

@@ -8,6 +8,12 @@
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
 
+// A space of receipts, which counts in equal parts for its heirs on this node.
+struct share {
+    uint64_t name;
+    uint32_t heirs;  // 0 ends a list
+};
+
 struct measure {
     struct shard_id shard;
     uint64_t life;
@@ -15,6 +21,8 @@ struct measure {
     struct bytes *high;
     uint64_t size;
     uint64_t effects_size;  // its share
+    struct share *shares;
+    uint64_t receipts_size;  // besides
 };
 
 struct apply_size_job {
@@ -44,12 +52,51 @@ uint64_t apply_size(struct apply *self, struct shard_id id) {
     return span == NULL ? 0 : apply__size_between(self->engine, span->start, span->end);
 }
 
+static struct share *shares_of(const struct apply *self, const struct apply_shard *shard) {
+    struct share *shares = mem_alloc_array(shard->receipts.count + 2, sizeof(*shares));
+    uint32_t count = 0;
+    if (shard->receipts.has_own) { shares[count++] = (struct share){shard->space, 1}; }
+    for (uint32_t i = 0; i < shard->receipts.count; i++) {
+        const uint64_t name = shard->receipts.inherited[i].name;
+        uint32_t at = 0;
+        while (at < count && shares[at].name != name) {
+            at++;
+        }
+        if (at < count) { continue; }
+        shares[count++] = (struct share){name, apply__receipts_heirs(self, name, shard->id) + 1};
+    }
+    return shares;
+}
+
+static uint64_t size_of(struct engine *engine, const struct share *shares) {
+    uint64_t size = 0;
+    for (const struct share *it = shares; it->heirs > 0; it++) {
+        uint8_t low[APPLY_SHARD_KEY_SIZE];
+        uint8_t high[APPLY_SHARD_KEY_SIZE];
+        size += engine_approximate_size(
+                    engine, ENGINE_LOCAL,
+                    apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){it->name}, low),
+                    apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){it->name + 1}, high)) /
+                it->heirs;
+    }
+    return size;
+}
+
+uint64_t apply__receipts_size(struct apply *self, const struct apply_shard *shard) {
+    ENGINE_MAY_BLOCK("index blocks only, for `shard show` and pins");
+    struct share *shares = shares_of(self, shard);
+    const uint64_t size = size_of(self->engine, shares);
+    mem_free(shares);
+    return size;
+}
+
 // --- In a job ---
 
 static void destroy(struct apply_size_job *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         bytes_unref(self->measures[i].low);
         bytes_unref(self->measures[i].high);
+        mem_free(self->measures[i].shares);
     }
     mem_free(self->measures);
     mem_free(self);
@@ -64,6 +111,7 @@ static void run(struct job *job) {
         measure->effects_size = engine_approximate_size(self->engine, ENGINE_EFFECT, low, high);
         measure->size = measure->effects_size +
                         engine_approximate_size(self->engine, ENGINE_VERSION, low, high);
+        measure->receipts_size = size_of(self->engine, measure->shares);
     }
 }
 
@@ -77,6 +125,7 @@ static void done(struct job *job) {
             if (shard == NULL) { continue; }
             shard->size = self->measures[i].size;
             shard->effects_size = self->measures[i].effects_size;
+            shard->receipts_size = self->measures[i].receipts_size;
             shard->size_life = self->measures[i].life;
         }
         self->apply->size_job = NULL;
@@ -93,7 +142,7 @@ static void add(struct apply_size_job *self, struct apply_shard *shard) {
     self->measures = mem_realloc(self->measures, (self->count + 1) * sizeof(*self->measures));
     self->measures[self->count++] =
         (struct measure){shard->id, apply_life(self->apply, shard->id), bytes_copy(span->start),
-                         bytes_copy(span->end), .size = 0};
+                         bytes_copy(span->end), .shares = shares_of(self->apply, shard)};
 }
 
 // A job that is refused is forgotten: its callers ask again.
@@ -135,6 +184,11 @@ uint64_t apply_effects_size(struct apply *self, struct shard_id id) {
     }
     (void)apply_recent_size(self, id, &(uint64_t){0});
     return shard->effects_size;
+}
+
+uint64_t apply_receipts_size(struct apply *self, struct shard_id id) {
+    const struct apply_shard *shard = apply__shard(self, id);
+    return self->jobs == NULL ? apply__receipts_size(self, shard) : shard->receipts_size;
 }
 
 void apply__size_abandon(struct apply *self) {

@@ -210,18 +210,15 @@ void apply__span_cursors(struct apply *self, const struct apply_shard *shard,
 }
 
 static void meta_encode(const struct apply_shard *shard, struct buf *out) {
-    const bool holds =
-        (shard->held.gc.v != 0 || shard->held.pin_count > 0 || shard->held.backup_count > 0 ||
-         shard->held.journal.imported.v != 0 || shard->held.merged.v != 0 ||
-         shard->held.gaps.older_us != 0 || (shard->held.ceded && !MUTANT(CEDE_NOT_SENT)) ||
-         shard->held.receipts.are_used || command_fence_is_used(&shard->held.fence)) &&
-        !MUTANT(FRONTIER_NOT_SENT);
+    struct command_held held = shard->held;
+    if (MUTANT(CEDE_NOT_SENT)) { held.ceded = false; }
+    const bool holds = command_held_is_used(&held) && !MUTANT(FRONTIER_NOT_SENT);
     struct codec_writer w;
     buf_init(out, SNAPSHOT_META_SIZE_MAX);
     codec_writer_init(&w, out);
     codec_put_u8(&w, holds ? META_FORMAT_HELD : META_FORMAT);
     codec_put_u64(&w, shard->timestamp.v);
-    if (holds) { command_held_encode(&w, &shard->held); }
+    if (holds) { command_held_encode(&w, &held); }
     if (w.status != STATUS_OK) { FATAL("out of memory for a snapshot header"); }
 }
 

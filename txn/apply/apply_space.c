@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Outcomes and records lie in spaces: 0x11 or 0x14 | be64 name | id. A shard writes to its open
+// What is kept by transaction lies in spaces: kind | be64 name | id. A shard writes to its open
 // space. A SPLIT closes that one, both halves list it, and nothing is written there afterwards; so
-// a split copies nothing.
+// a split copies nothing. Receipts have lists of their own (apply_receipt_store.c).
 //
-// What a shard knows of an id is the record of the newest space that has one. That alone is state:
+// In the legacy format, what a shard knows of an id is the record of the newest space that has one. That alone is state:
 // snapshots and digests show it as if it lay in the open space, and a snapshot leaves it there.
 // Lists are thus each store's own affair. After a merge, a lineage decides among the closed spaces
 // (apply_lineage.h).
@@ -242,6 +242,7 @@ struct source {
     uint64_t name;
     struct engine_cursor *cursor;
     uint8_t prefix[APPLY_SHARD_KEY_SIZE];
+    struct apply__age age;  // of receipts
 };
 
 struct merged {
@@ -250,7 +251,7 @@ struct merged {
     const struct source *at;  // NULL = behind the last record
     struct bytes *lineage;    // may be NULL
     struct bytes *evaluated;  // by it, unless the open space has the id
-    struct apply__age age;
+    uint64_t kept_us;
     struct buf receipts;  // of all sources
     bool shows_gaps;
     enum status status;
@@ -310,7 +311,7 @@ static void evaluate(struct merged *self) {
     }
     bytes_unref(self->evaluated);
     self->evaluated =
-        apply__lineage_evaluate(self->lineage, self->key[0], self->age.kept_us, stored, count);
+        apply__lineage_evaluate(self->lineage, self->key[0], self->kept_us, stored, count);
     mem_free(stored);
 }
 
@@ -323,7 +324,7 @@ static void merge_receipts(struct merged *self) {
     for (uint32_t i = 0; i < self->count && self->status == STATUS_OK; i++) {
         if (!is_at_id(self, &self->sources[i])) { continue; }
         self->status = apply__receipts_merge(
-            &self->receipts, engine_cursor_value(self->sources[i].cursor), &self->age);
+            &self->receipts, engine_cursor_value(self->sources[i].cursor), &self->sources[i].age);
     }
     if (self->status != STATUS_OK) { self->at = NULL; }
 }
@@ -395,11 +396,11 @@ static void merged_destroy(struct engine_cursor *cursor) {
     struct merged *self = (struct merged *)cursor;
     for (uint32_t i = 0; i < self->count; i++) {
         engine_cursor_destroy(self->sources[i].cursor);
+        bytes_unref(self->sources[i].age.start);
+        bytes_unref(self->sources[i].age.end);
     }
     bytes_unref(self->evaluated);
     bytes_unref(self->lineage);
-    bytes_unref(self->age.start);
-    bytes_unref(self->age.end);
     buf_deinit(&self->receipts);
     mem_free(self);
 }
@@ -422,16 +423,21 @@ static struct engine_cursor *merged_create(const struct apply *self, struct engi
     merged->cursor.ops = &ops;
     merged->count = count;
     merged->lineage = is_legacy ? bytes_ref(shard->lineage) : NULL;
-    merged->age = apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
-    (void)bytes_ref(merged->age.start);
-    (void)bytes_ref(merged->age.end);
+    merged->kept_us = self->kept_us;
     buf_init(&merged->receipts, APPLY_RECEIPTS_SIZE_MAX);
     (void)start_of(kind, shard->space, merged->key);
     for (uint32_t i = 0; i < count; i++) {
         uint64_t name = shard->space;
-        if (i > 0) {
-            name = is_legacy ? shard->closed[i - 1].name : shard->receipts.inherited[i - 1].name;
+        struct apply__age *age = &merged->sources[i].age;
+        *age = apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
+        if (i > 0 && is_legacy) {
+            name = shard->closed[i - 1].name;
+        } else if (i > 0) {
+            name = shard->receipts.inherited[i - 1].name;
+            *age = apply__age_within(*age, &shard->receipts.inherited[i - 1]);
         }
+        (void)bytes_ref(age->start);
+        (void)bytes_ref(age->end);
         uint8_t high[APPLY_SHARD_KEY_SIZE];
         (void)start_of(kind, name, merged->sources[i].prefix);
         merged->sources[i].name = name;

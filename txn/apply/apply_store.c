@@ -136,7 +136,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     bytes_unref(node->shard.range_end);
     bytes_unref(node->shard.move_next);
     mem_free(node->shard.closed);
-    mem_free(node->shard.receipts.inherited);
+    apply__receipts_unload(&node->shard);
     bytes_unref(node->shard.lineage);
     command_held_deinit(&node->shard.held);
     apply__ingest_stop(&node->shard);

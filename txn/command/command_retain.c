@@ -109,6 +109,12 @@ bool command_pin_follows(const struct command_pin *self) {
     return slice_has_prefix(slice_from_string(self->owner), SLICE_LITERAL(SHARD_FOLLOW_PIN_OWNER));
 }
 
+bool command_held_is_used(const struct command_held *self) {
+    return self->gc.v != 0 || self->pin_count > 0 || self->journal.imported.v != 0 || self->ceded ||
+           self->merged.v != 0 || self->gaps.older_us != 0 || self->backup_count > 0 ||
+           self->receipts.are_used || command_fence_is_used(&self->fence);
+}
+
 void command_held_encode(struct codec_writer *w, const struct command_held *self) {
     codec_put_u64(w, self->gc.v);
     command_fence_encode(w, &self->fence);

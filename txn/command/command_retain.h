@@ -97,6 +97,8 @@ struct command_held {
     uint32_t backup_count;
     struct command_backup backups[COMMAND_BACKUPS_MAX];
 };
+// Returns whether there is anything to store.
+bool command_held_is_used(const struct command_held *self);
 void command_held_encode(struct codec_writer *w, const struct command_held *self);
 // Allocates the pins; the caller frees them, also after an error of the reader.
 void command_held_decode(struct codec_reader *r, struct command_held *out);

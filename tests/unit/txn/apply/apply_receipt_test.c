@@ -159,6 +159,60 @@ static void test_an_abort_outlives_a_merge_with_a_later_attempt(void **state) {
     assert_int_equal(state_of('a', 1), COMMAND_TXN_ABORTED);
 }
 
+// Regression: a replica that still stored the other half's receipt knew it again after the merge.
+static void test_a_merge_with_a_recovered_shard_revives_nothing(void **state) {
+    struct buf stale;
+    bool last = false;
+    buf_init(&stale, 1 << 20);
+    assert_int_equal(split('f'), STATUS_OK);
+    struct state_export *export = lazy.machine->export_open(lazy.apply, shard_of('k'));
+    assert_int_equal(lazy.machine->export_next(lazy.apply, export, 1 << 16, &stale, &last),
+                     STATUS_OK);
+    lazy.machine->export_close(lazy.apply, export);
+    assert_int_equal(teardown(state) + setup(state), 0);
+
+    assert_int_equal(commit(1, OPS(PUT("k", "1"))).status, STATUS_OK);
+    assert_int_equal(split('f'), STATUS_OK);
+    send_snapshot('a');
+    const struct shard_id right = shard_of('k');
+    for (int i = 0; i < 2; i++) {  // from the copy that missed the commit
+        const struct state_machine *machine = stores[i]->machine;
+        machine->ingest_begin(machine->ctx, right);
+        assert_int_equal(machine->ingest(machine->ctx, right, buf_slice(&stale)), STATUS_OK);
+        machine->ingest_end(machine->ctx, right, 20, SLICE_LITERAL("base"));
+    }
+    buf_deinit(&stale);
+    merge('f');
+    assert_int_equal(commit(1, OPS(PUT("k", "1"))).status, STATUS_OK);
+    assert_string_equal(fixture_get(&lazy, "k"), "1");
+}
+
+// Regression: it counted as a write, so every shard of the keyspace was swept four times a day.
+static void test_a_watermark_leaves_an_idle_shard_idle(void **state) {
+    (void)state;
+    struct hlc_ts want;
+    (void)commit(1, OPS(PUT("a", "1")));
+    pass_hours('a', 30);
+    raise_gc('a');
+    raise_watermark('a');
+    const uint64_t later_us = hlc_wall_us(lazy.clock) + 30 * HOUR_US;
+    assert_false(apply_frontier_due(eager.apply, shard_of('a'), later_us, 4 * HOUR_US, &want));
+}
+
+static void test_heirs_share_the_size_of_receipts(void **state) {
+    (void)state;
+    for (uint64_t txn = 0; txn < 100; txn++) {
+        (void)commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "k", "1")));
+    }
+    fixture_flush(&eager);
+    const uint64_t whole = apply_receipts_size(eager.apply, shard_of('a'));
+    assert_true(whole > 100 * sizeof(struct txn_id));
+    assert_int_equal(split('f'), STATUS_OK);
+    assert_int_equal(apply_receipts_size(eager.apply, shard_of('k')), whole / 2);
+    merge('f');
+    assert_int_equal(apply_receipts_size(eager.apply, shard_of('k')), whole);
+}
+
 static void test_an_upgrade_keeps_outcomes_and_prepares(void **state) {
     (void)state;
     fixture_version = 0;
@@ -263,6 +317,9 @@ int main(void) {
         TEST(test_compactions_drop_expired_receipts),
         TEST(test_two_commits_with_one_id_survive_a_merge),
         TEST(test_an_abort_outlives_a_merge_with_a_later_attempt),
+        TEST(test_a_merge_with_a_recovered_shard_revives_nothing),
+        TEST(test_a_watermark_leaves_an_idle_shard_idle),
+        TEST(test_heirs_share_the_size_of_receipts),
         TEST(test_an_upgrade_keeps_outcomes_and_prepares),
         cmocka_unit_test(test_replicas_agree_in_random_histories),
     };
