@@ -16,6 +16,8 @@
 #include <string.h>
 #include <sys/random.h>
 
+static_assert((int)LOCK_OWNER_DIGITS == LC_OWNER_DIGITS, "nodes and clients agree on an owner");
+
 // A request gets this long even when the caller's wait is about to end, or the lock is lost.
 enum { REQUEST_MS_MIN = 2000 };
 enum { NODE_WAIT_MS = 1000 };  // the holder is read again after each such wait

@@ -26,6 +26,7 @@ lightcone_cc_library(
         "//txn/coordinator",
         "//txn/crdt",
         "//txn/lock",
+        "//txn/participant",
         "//txn/router",
         "//txn/trace",
     ],

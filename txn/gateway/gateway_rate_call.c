@@ -12,6 +12,7 @@
 #include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_rate.h"
+#include "txn/participant/participant.h"
 
 struct gateway_payer {
     struct router_call *call;
@@ -27,26 +28,17 @@ struct gateway_payer {
 
 // --- Costs ---
 
-static bool renews_or_releases(const struct command_mutation *mutation, struct slice held) {
-    return mutation->kind == COMMAND_DELETE ||
-           (mutation->kind == COMMAND_PUT && mutation->expiry.kind == COMMAND_EXPIRES_AFTER &&
-            slice_equal(held, mutation->value));
-}
-
 // A lock's holder, an outbox consumer and a restore must be able to finish. Shards check a
 // restore's run against their fence, but accept any ID without one.
 static bool is_upkeep(struct slice payload, struct command_commit_reader commit) {
     if (commit.restore.run != 0) { return true; }
     struct command_commit_reader mutations = command_commit_mutations(payload);
     struct command_mutation mutation;
-    struct command_condition condition;
     while (command_commit_each(&mutations, &mutation)) {
         if (mutation.kind == COMMAND_CONSUME) { continue; }
-        return commit.mutation_count == 1 && commit.condition_count == 1 &&
-               commit.read_count == 0 && payload.size <= GATEWAY_SHARE_COST_MIN &&
-               command_commit_next_condition(&commit, &condition) == STATUS_OK &&
-               condition.kind == COMMAND_VALUE_EQUALS && slice_equal(condition.key, mutation.key) &&
-               renews_or_releases(&mutation, condition.value);
+        const struct participant_lock_use use = participant_lock_use_of(commit);
+        return payload.size <= GATEWAY_SHARE_COST_MIN &&
+               (use.kind == PARTICIPANT_RENEWS || use.kind == PARTICIPANT_RELEASES);
     }
     return commit.mutation_count > 0;
 }

@@ -137,8 +137,11 @@ struct participant_lock_use {
         PARTICIPANT_RELEASES
     } kind;
     uint32_t ttl_ms;
-    uint64_t hash;  // of the key
+    bool is_marked;  // by lock_value.h; otherwise it is an older client's lock, or looks like one
+    uint64_t hash;   // of the key, if it is marked
 };
+// Takes a verified commit that has just been opened.
+struct participant_lock_use participant_lock_use_of(struct command_commit_reader commit);
 
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,

@@ -8,6 +8,7 @@
 //
 // Waiters cannot be queued themselves, because clients use a new owner and id for each attempt.
 // Those that share a gateway are proposed in random order.
+#include "dataplane/base/assert.h"
 #include "dataplane/base/lock_value.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -19,33 +20,29 @@ enum {
     REACTION_NS = 2000000,  // of a gateway, apart from the network
     MARGIN_NS = 3000000,
     SHUFFLE_NS = 100000,
-    RELEASE_NS_MAX = 1000000000,
     // A waiter that has just lost is back within this time, plus this many round trips.
     RETRY_NS = 2000000000,
     RETRY_TRIPS = 10,
 };
 
-static struct participant_lock_use use_of(struct command_commit_reader commit) {
+struct participant_lock_use participant_lock_use_of(struct command_commit_reader commit) {
     struct command_condition test;
     struct command_mutation write;
-    struct participant_lock_use use = {PARTICIPANT_NO_LOCK, .hash = 0};
+    struct participant_lock_use use = {.kind = PARTICIPANT_NO_LOCK};
     if (commit.read_count != 0 || commit.condition_count != 1 || commit.mutation_count != 1 ||
         command_commit_next_condition(&commit, &test) != STATUS_OK ||
-        !command_commit_each(&commit, &write)) {
+        !command_commit_each(&commit, &write) || !slice_equal(test.key, write.key)) {
         return use;
     }
-    const bool puts_owner = write.kind == COMMAND_PUT && lock_value_is_marked(write.value);
-    const bool tests_owner = test.kind == COMMAND_VALUE_EQUALS && lock_value_is_marked(test.value);
-    if (puts_owner && test.kind == COMMAND_ABSENT) { use.kind = PARTICIPANT_ACQUIRES; }
-    if (tests_owner && puts_owner) { use.kind = PARTICIPANT_RENEWS; }
+    const bool tests_owner = test.kind == COMMAND_VALUE_EQUALS;
     if (tests_owner && write.kind == COMMAND_DELETE) { use.kind = PARTICIPANT_RELEASES; }
-    if (use.kind == PARTICIPANT_NO_LOCK || !slice_equal(test.key, write.key)) {
-        return (struct participant_lock_use){PARTICIPANT_NO_LOCK, .hash = 0};
-    }
-    use.hash = participant__place(write.key);
-    if (puts_owner && write.expiry.kind == COMMAND_EXPIRES_AFTER) {
+    if (write.kind == COMMAND_PUT && write.expiry.kind == COMMAND_EXPIRES_AFTER) {
+        if (test.kind == COMMAND_ABSENT) { use.kind = PARTICIPANT_ACQUIRES; }
+        if (tests_owner && slice_equal(test.value, write.value)) { use.kind = PARTICIPANT_RENEWS; }
         use.ttl_ms = (uint32_t)min_u64(write.expiry.ttl_ms, UINT32_MAX);
     }
+    use.is_marked = lock_value_is_marked(tests_owner ? test.value : write.value);
+    if (use.is_marked) { use.hash = participant__place(write.key); }
     return use;
 }
 
@@ -66,6 +63,7 @@ static uint64_t trip_ns(const struct participant_exec *self, struct node_id gate
 // Returns from when the attempt may be proposed.
 static uint64_t turn_ns(const struct participant_exec *self,
                         const struct participant_handoff *handoff) {
+    if (handoff->release != NULL) { return UINT64_MAX; }
     const uint64_t next_trip_ns = trip_ns(self, handoff->next);
     const uint64_t arrival_ns = handoff->free_ns + next_trip_ns + REACTION_NS;
     return node_id_equal(participant__gateway(self), handoff->next)
@@ -76,20 +74,15 @@ static uint64_t turn_ns(const struct participant_exec *self,
 bool participant__awaits_turn(struct participant_exec *self,
                               const struct command_commit_reader *commit) {
     const bool has_waited = self->lock.kind != PARTICIPANT_NO_LOCK;
-    self->lock = use_of(*commit);
-    struct participant_handoff *handoff = slot_of(self);
-    if (self->lock.kind == PARTICIPANT_NO_LOCK || handoff->lock_hash != self->lock.hash) {
+    self->lock = participant_lock_use_of(*commit);
+    if (!self->lock.is_marked) { self->lock.kind = PARTICIPANT_NO_LOCK; }
+    const struct participant_handoff *handoff = slot_of(self);
+    if (self->lock.kind != PARTICIPANT_ACQUIRES || handoff->lock_hash != self->lock.hash ||
+        handoff->next.v == 0) {
         return false;
     }
     const uint64_t now_ns = participant__now(self->participant);
-    if (self->lock.kind == PARTICIPANT_RELEASES) {
-        handoff->held_until_ns = now_ns;
-        handoff->free_ns = now_ns + RELEASE_NS_MAX;
-    }
-    if (self->lock.kind != PARTICIPANT_ACQUIRES || handoff->next.v == 0 ||
-        now_ns < handoff->held_until_ns) {
-        return false;
-    }
+    if (handoff->release == NULL && now_ns < handoff->held_until_ns) { return false; }
     const uint64_t halfway_ns = self->arrived_ns + (self->deadline_ns - self->arrived_ns) / 2;
     const uint64_t until_ns = min_u64(turn_ns(self, handoff), halfway_ns);
     if (has_waited && now_ns >= until_ns) { return false; }
@@ -119,6 +112,13 @@ static void note_winner(struct participant_handoff *self, const struct participa
     }
 }
 
+void participant__note_release(const struct participant_exec *self) {
+    ASSERT(self->pending);
+    if (self->lock.kind == PARTICIPANT_RELEASES && slot_of(self)->lock_hash == self->lock.hash) {
+        slot_of(self)->release = self;
+    }
+}
+
 void participant__note_lock_use(const struct participant_exec *self, enum status applied) {
     if (self->lock.kind == PARTICIPANT_NO_LOCK) { return; }
     struct participant_handoff *handoff = slot_of(self);
@@ -129,10 +129,11 @@ void participant__note_lock_use(const struct participant_exec *self, enum status
         }
         note_loser(handoff, self, now_ns);
     }
-    if (handoff->lock_hash != self->lock.hash ||
-        (applied != STATUS_OK && self->lock.kind != PARTICIPANT_RELEASES)) {
-        return;
+    if (handoff->release == self) {
+        handoff->release = NULL;
+        waitroom_pass(self->participant->room, self->shard, line_of(self));
     }
+    if (handoff->lock_hash != self->lock.hash || applied != STATUS_OK) { return; }
     if (self->lock.kind == PARTICIPANT_ACQUIRES) { note_winner(handoff, self, now_ns); }
     // The TTL, which is 0 for a release, began between the request's arrival and now.
     handoff->held_until_ns = self->arrived_ns + self->lock.ttl_ms * UINT64_C(1000000);

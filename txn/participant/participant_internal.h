@@ -169,6 +169,8 @@ struct participant_handoff {
     uint64_t forfeit_ns;      // after this, `next` loses a turn that it misses
     uint64_t held_until_ns;   // the lock is known to be held until then
     uint64_t free_ns;         // and is free then, unless it is renewed
+    // The latest release, while it is pending. It is only compared.
+    const struct participant_exec *release;
 };
 
 // A large result that was sent. A collision in the table costs only a copy.
@@ -359,6 +361,8 @@ enum participant_yield participant__yield_to_reservation(struct participant_exec
 // Takes a verified commit that has just been opened. Returns true if it now waits.
 NODISCARD bool participant__awaits_turn(struct participant_exec *self,
                                         const struct command_commit_reader *commit);
+// Call the first once a commit is pending, and the second with its result, even a failure.
+void participant__note_release(const struct participant_exec *self);
 void participant__note_lock_use(const struct participant_exec *self, enum status applied);
 
 // --- participant_read.c ---

@@ -138,6 +138,7 @@ static void on_proposed(struct replica_proposal *proposal,
     }
     struct command_response response = {0};
     const bool applied = result->status == STATUS_OK;
+    participant__note_lock_use(self, applied ? result->applied.status : result->status);
     if (applied && participant__fence_refused(self, result->applied.status, &response)) {
         participant__exec_answer(self, &response);
         return;
@@ -145,7 +146,6 @@ static void on_proposed(struct replica_proposal *proposal,
     if (applied && result->applied.status != STATUS_STALE_SHARD_MAP) {
         if (waits_after_all(self, result)) { return; }
         note_prepare(self, result);
-        participant__note_lock_use(self, result->applied.status);
         answer_applied(self, result, &response);
         explain_refusal(self, result, &response);
         if (self->kind == COMMAND_RETAIN) { participant__answer_space(self, &response); }
@@ -492,6 +492,7 @@ bool participant__exec_commit(struct participant_exec *self, struct replica *rep
     name_request(self, &reader, &entry);
     self->proposed_txn = reader.txn;
     ended = propose_writes(self, replica, merges, NULL, out);
+    if (self->pending) { participant__note_release(self); }
     participant__unreserve(self, reader.txn);
     self->entry = SLICE_EMPTY;  // the log has its own copy
     participant_recycle(self->participant, &entry);

@@ -271,6 +271,24 @@ static void test_rate_exempts_renewals_and_restores(void **state) {
     assert_int_equal(f->world->started, 2);
 }
 
+static void test_rate_exempts_a_release_but_no_acquisition(void **state) {
+    struct fixture *f = *state;
+    struct command_condition test = {COMMAND_ABSENT, .key = KEY("a")};
+    struct command_mutation write = {COMMAND_PUT, test.key, KEY("me"),
+                                     .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = 1000}};
+    const struct command_commit commit = {
+        {{1}}, .condition_count = 1, .conditions = &test, .mutation_count = 1, .mutations = &write};
+    spend(f, 50 * RATE);
+    start(f, &commit);
+    test = (struct command_condition){COMMAND_VALUE_EQUALS, KEY("a"), .value = KEY("me")};
+    write = (struct command_mutation){COMMAND_DELETE, .key = KEY("b")};
+    start(f, &commit);
+    assert_int_equal(f->world->started, 0);
+    write.key = test.key;
+    start(f, &commit);
+    assert_int_equal(f->world->started, 1);
+}
+
 static void test_rate_calls_can_be_canceled(void **state) {
     struct fixture *f = *state;
     start(f, NULL);
@@ -299,6 +317,7 @@ int main(void) {
         TEST(test_rate_refuses_only_new_commits),
         TEST(test_rate_lets_ongoing_work_finish),
         TEST(test_rate_exempts_renewals_and_restores),
+        TEST(test_rate_exempts_a_release_but_no_acquisition),
         TEST(test_rate_calls_can_be_canceled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

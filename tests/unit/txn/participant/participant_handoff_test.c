@@ -9,7 +9,8 @@
 
 #include <cmocka.h>
 
-#define OWNER "0123456789abcdef012310cc10cc10cc"
+#define OWNER        "0123456789abcdef012310cc10cc10cc"
+#define FORMER_OWNER "ffffffffffffffffffff10cc10cc10cc"
 enum { LEADER = 1, FOLLOWER = 2, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000, RACES = 30 };
 enum { TTL_MS = 6000 };
 
@@ -50,18 +51,18 @@ static uint32_t finish(struct world_call *call) {
     return ms;
 }
 
-static void begin_release(struct world_call *call, const char *value) {
+static void begin_release(struct world_call *call, const char *value, uint64_t timeout_ms) {
     const struct command_condition held = {COMMAND_VALUE_EQUALS, KEY("a"),
                                            .value = slice_from_string(value)};
     const struct command_mutation remove = {COMMAND_DELETE, .key = KEY("a")};
     const struct command_commit commit = {
         .condition_count = 1, .conditions = &held, .mutation_count = 1, .mutations = &remove};
-    world_commit(world_node(world, LEADER), call, ++last_id, TIMEOUT_MS, &commit);
+    world_commit(world_node(world, LEADER), call, ++last_id, timeout_ms, &commit);
 }
 
 static void release(const char *value) {
     struct world_call call;
-    begin_release(&call, value);
+    begin_release(&call, value, TIMEOUT_MS);
     assert_in_range(finish(&call), 0, ROUND_TRIP_MS / 4);
 }
 
@@ -195,7 +196,7 @@ static void test_a_poller_does_not_take_the_turn_at_a_release(void **state) {
     release(OWNER);
     (void)attempt(LEADER, STATUS_OK);  // the leader's turn
     (void)attempt(DISTANT, STATUS_CONDITION_FAILED);
-    begin_release(&released, OWNER);
+    begin_release(&released, OWNER, TIMEOUT_MS);
     put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
     (void)finish(&released);
     expect_distant_gateway_to_beat(&poll);
@@ -205,6 +206,52 @@ static void test_a_turn_is_kept_at_an_expiry(void **state) {
     (void)state;
     struct world_call poll;
     hold_while_distant_gateway_waits();
+    world_run(world, TTL_MS + 2);
+    put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
+    expect_distant_gateway_to_beat(&poll);
+}
+
+// Regression: a release that was never proposed held back all attempts for a second.
+static void test_a_refused_release_delays_nobody(void **state) {
+    (void)state;
+    struct world_call call;
+    const struct world_part writer = {
+        .id = 1000, .attempt = 1, .begin = hlc_from_wall(1700000000000000), .key = KEY("a")};
+    hold_while_distant_gateway_waits();
+    world_prepare(world_node(world, LEADER), &call, &writer, TIMEOUT_MS);
+    world_run(world, 10);
+    assert_int_equal(world_answer(&call).state, COMMAND_TXN_PREPARED);
+    world_call_deinit(&call);
+    begin_release(&call, OWNER, 20);
+    world_run(world, 30);
+    assert_int_equal(call.ended, 1);
+    assert_int_not_equal(call.status, STATUS_OK);
+    world_call_deinit(&call);
+    world_resolve(world_node(world, LEADER), &call, &writer, COMMAND_DECIDE_ABORT, HLC_ZERO);
+    (void)finish(&call);
+    assert_in_range(attempt(LEADER, STATUS_CONDITION_FAILED), 0, ROUND_TRIP_MS / 4);
+}
+
+static void test_a_release_by_a_former_owner_delays_nobody(void **state) {
+    (void)state;
+    struct world_call released;
+    struct world_call poll;
+    hold_while_distant_gateway_waits();
+    begin_release(&released, FORMER_OWNER, TIMEOUT_MS);
+    put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
+    assert_in_range(finish(&poll), 0, ROUND_TRIP_MS / 4);
+    (void)finish(&released);
+    assert_int_equal(released.status, STATUS_CONDITION_FAILED);
+}
+
+// Regression: the leader assumed that the lock was free, and so gave nobody a turn at its expiry.
+static void test_a_turn_outlasts_a_release_by_a_former_owner(void **state) {
+    (void)state;
+    struct world_call released;
+    struct world_call poll;
+    hold_while_distant_gateway_waits();
+    begin_release(&released, FORMER_OWNER, TIMEOUT_MS);
+    (void)finish(&released);
     world_run(world, TTL_MS + 2);
     put_if_absent(&poll, LEADER, OWNER, TIMEOUT_MS);
     expect_distant_gateway_to_beat(&poll);
@@ -245,6 +292,9 @@ int main(void) {
         TEST(test_a_gateway_that_stays_away_forfeits_its_turn),
         TEST(test_a_poller_does_not_take_the_turn_at_a_release),
         TEST(test_a_turn_is_kept_at_an_expiry),
+        TEST(test_a_refused_release_delays_nobody),
+        TEST(test_a_release_by_a_former_owner_delays_nobody),
+        TEST(test_a_turn_outlasts_a_release_by_a_former_owner),
         TEST(test_an_uncontended_lock_is_not_delayed),
         TEST(test_other_values_are_not_delayed),
         TEST(test_a_short_timeout_is_met),
