@@ -25,6 +25,7 @@ os.environ.setdefault("LIGHTCONED", str(BIN / "api/daemon/lightconed"))
 os.environ.setdefault("LIGHTCONE", str(BIN / "api/cli/lightcone"))
 from apart import start_wires  # noqa: E402
 from cluster import Cluster, free_ports, get, pb, wait  # noqa: E402,F401
+from slow_sync import TRAP, default_disk  # noqa: E402
 
 ECHO = str(BIN / "tests/bench/echo_server")
 KEYS = 100000
@@ -35,6 +36,12 @@ NODE_CACHE_MB = 256  # the default of a node, which the harness lowers
 def child_seconds():
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
+
+
+def server_environment(more: dict[str, str]) -> dict[str, str]:
+    """Gives another system the disk that SLOW_DISK selects for our nodes."""
+    disk = default_disk()
+    return {**os.environ, **(disk.preload(more) if disk else {})}
 
 
 def stop(process):
@@ -96,6 +103,7 @@ class Ours(Peer):
         self.cluster = Cluster(self.nodes, self.settings, advertise=ends)
         for node in self.cluster.nodes:
             node.program = self.program or node.program
+            node.environment = dict(TRAP)  # etcd needs it, and both should pay its overhead
             if self.cache_mb:
                 node.config.write_text(re.sub(r"cache_mb: \d+", f"cache_mb: {self.cache_mb}", node.config.read_text()))
         try:
@@ -183,7 +191,7 @@ class Etcd(Peer):
         self.kill()
         # A session each, as our nodes have: the kernel shares processors between sessions.
         self.processes = [subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
-                                           start_new_session=True) for command in self.commands]
+                                           start_new_session=True, env=server_environment(TRAP)) for command in self.commands]
         self.pids = [process.pid for process in self.processes]
         wait(self.is_ready, 120, "a linearizable read at each etcd member")
 
@@ -261,7 +269,8 @@ class Postgres(Peer):
             self.process = subprocess.Popen(
                 [self.bin / "postgres", "-D", data, "-k", self.directory, "-p", str(self.port), "-c", "listen_addresses=127.0.0.1",
                  "-c", "fsync=on", "-c", "synchronous_commit=on", "-c", "max_connections=300", "-c", "shared_buffers=256MB"],
-                cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, **self.options)
+                cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, env=server_environment({}),
+                **self.options)
         end = time.monotonic() + 20
         while subprocess.run([self.bin / "pg_isready", "-q", "-h", "127.0.0.1", "-p", str(self.port)], check=False).returncode != 0:
             if self.process.poll() is not None or time.monotonic() > end:

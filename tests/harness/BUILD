@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load(":defs.bzl", "script_test")
+load(":defs.bzl", "cluster_test", "script_test")
 
 package(default_visibility = ["//tests:__subpackages__"])
 
@@ -23,6 +23,7 @@ filegroup(
         ["*.py"],
         exclude = ["*_test.py"],
     ) + [
+        "slow_disk.c",
         "//:clients",
         "//:examples",
         "//api/cli:lightcone",
@@ -48,6 +49,10 @@ script_test(
         "stalls.py",
     ],
 )
+
+cluster_test(name = "dead_node_test")
+
+cluster_test(name = "slow_disk_test")
 
 # The tests of real nodes that deploy/test runs under the sanitizers.
 test_suite(

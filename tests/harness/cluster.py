@@ -18,6 +18,7 @@ from typing import Any
 import grpc
 
 from ports import free_ports
+from slow_sync import default_disk
 from stubs import pb, rpc
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -87,6 +88,7 @@ class Node:
         self.own_session = True  # Linux may share the processor between sessions first, whatever the priorities
         self.credentials = None  # of this process's calls, where the node speaks TLS (secure.py)
         self.page_cache = None  # if set, a kill loses unsynced writes (tests/chaos/power_cut.py)
+        self.disk = default_disk()  # if set, an emulated disk (slow_sync.py)
         self.process = None
         self._channel = None
 
@@ -105,7 +107,9 @@ class Node:
         return rpc.AdminStub(self.channel)
 
     def start(self):
+        self.report_death(-signal.SIGKILL, os.EX_SOFTWARE)  # Nemeses cause both before a restart.
         environment = self.page_cache.begin(self.environment) if self.page_cache else self.environment
+        environment = self.disk.preload(environment) if self.disk else environment
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([*self.command, self.program, "--config", str(self.config)], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, start_new_session=self.own_session,
@@ -115,7 +119,15 @@ class Node:
     def alive(self):
         return self.process is not None and self.process.poll() is None
 
+    def report_death(self, *expected: int) -> None:
+        """Prints the end of the log if the node has died. unittest does not tell a fixture, least of all a shared one, that a case failed."""
+        code = self.process.poll() if self.process is not None else None
+        if code and code not in expected:
+            print(f"--- node {self.number} has died with exit code {code}; its log ends", *self.log_text().splitlines()[-60:],
+                  sep="\n", file=sys.stderr, flush=True)
+
     def kill(self):
+        self.report_death(-signal.SIGKILL)
         self.process.send_signal(signal.SIGKILL)
         self.process.wait(timeout=30)
         self.process = None
@@ -132,6 +144,7 @@ class Node:
 
     def stop(self):
         """SIGTERM; the exit code. A node that does not end is killed, and the test fails."""
+        self.report_death()
         process, self.process = self.process, None
         process.terminate()
         try:
@@ -142,6 +155,7 @@ class Node:
             raise
 
     def close(self):
+        self.report_death()
         if self.process is not None:
             self.process.kill()
             self.process.wait()

@@ -1,67 +1,54 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A slow disk: a library that, preloaded into a node, delays each sync by the milliseconds in the file DATA_DIR.sync_ms.
-
-Emptying the file releases a sync that is waiting.
-"""
+"""Slow disks, emulated by preloading slow_disk.c: as a fault of one store, or as the disk of a benchmark."""
+import functools
 import os
 import pathlib
+import re
 import subprocess
+import sys
+import tempfile
 
-SOURCE = r"""
-#include <dlfcn.h>
-#include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
-#include <unistd.h>
-
-enum { PATH_SIZE = 4096, STEP_MS = 10 };
-
-static long wanted_ms(const char *control) {
-    char text[32] = "";
-    int fd = open(control, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) { return 0; }
-    ssize_t size = read(fd, text, sizeof(text) - 1);
-    close(fd);
-    return size > 0 ? strtol(text, NULL, 10) : 0;
-}
-
-// .../data2/log/000007.log -> .../data2.sync_ms
-static void hold(int fd) {
-    char link[64];
-    char path[PATH_SIZE];
-    char control[PATH_SIZE + 16];
-    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    ssize_t size = readlink(link, path, sizeof(path) - 1);
-    if (size <= 0) { return; }
-    path[size] = '\0';
-    char *at = strstr(path, STORE);
-    if (at == NULL) { return; }
-    *at = '\0';
-    snprintf(control, sizeof(control), "%s.sync_ms", path);
-    for (long ms = 0; ms < wanted_ms(control); ms += STEP_MS) {
-        nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
-    }
-}
-
-int fdatasync(int fd) {
-    int (*next)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
-    hold(fd);
-    return next(fd);
-}
-
-int fsync(int fd) {
-    int (*next)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fsync");
-    hold(fd);
-    return next(fd);
-}
-"""
+TRAP = {"SLOW_DISK_TRAP": "1"}  # for the environment of a program that bypasses the C library
 
 
 def slow_sync_library(folder: str | pathlib.Path, store: str = "log") -> str:
-    """Compiles the library for the node's `log` or `data` store, and returns the value for LD_PRELOAD."""
-    library = os.path.join(folder, "slow_sync.so")
-    subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", f'-DSTORE="/{store}/"', "-shared", "-fPIC", "-o", library, "-x", "c", "-", "-ldl"],
-                   input=SOURCE, text=True, check=True)
+    """Returns the value for LD_PRELOAD that delays each sync of a node's `log` or `data` store by the milliseconds in DATA_DIR.sync_ms.
+
+    Emptying that file releases a sync that is waiting.
+    """
+    library = os.path.join(folder, "slow_disk.so")
+    subprocess.run([os.environ.get("CC", "gcc"), "-D_GNU_SOURCE", f'-DSTORE="/{store}/"', "-shared", "-fPIC", "-pthread", "-o", library,
+                    str(pathlib.Path(__file__).with_name("slow_disk.c")), "-ldl"], check=True)
     return library
+
+
+class SlowDisk:
+    """A disk on which every sync, and every random read of a table, takes a fixed time. Servers that share it do not delay each other."""
+
+    def __init__(self, sync_ms: int = 0, read_ms: int = 0) -> None:
+        self.folder = tempfile.TemporaryDirectory(prefix="lightcone-disk-")
+        os.chmod(self.folder.name, 0o755)  # PostgreSQL runs as another user.
+        self.library = slow_sync_library(self.folder.name)
+        self.control = pathlib.Path(self.folder.name, "disk")
+        self.set(sync_ms, read_ms)
+
+    def set(self, sync_ms: int, read_ms: int) -> None:
+        """Takes effect at once."""
+        self.control.with_suffix(".sync_ms").write_text(str(sync_ms))
+        self.control.with_suffix(".read_ms").write_text(str(read_ms))
+
+    def preload(self, environment: dict[str, str]) -> dict[str, str]:
+        """Returns the environment with this disk behind any other preloaded library."""
+        return {**environment, "SLOW_DISK_CONTROL": str(self.control), "LD_PRELOAD": f"{environment.get('LD_PRELOAD', '')} {self.library}"}
+
+
+@functools.cache
+def default_disk() -> SlowDisk | None:
+    """Returns the disk that SLOW_DISK=SYNC_MS[,READ_MS] selects for all servers."""
+    if not (text := os.environ.get("SLOW_DISK")):
+        return None
+    if not (match := re.fullmatch(r"(\d+)(?:,(\d+))?", text)):
+        raise SystemExit(f"SLOW_DISK: expected SYNC_MS or SYNC_MS,READ_MS, but got {text!r}")
+    sync_ms, read_ms = map(int, match.groups("0"))
+    print(f"emulating disks with syncs of {sync_ms} ms and reads of {read_ms} ms", file=sys.stderr)
+    return SlowDisk(sync_ms, read_ms)
