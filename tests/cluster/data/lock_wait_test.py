@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A C program that has lost a race for a lock, and therefore waits in the node."""
+"""Clients that wait for a lock in the node."""
 import subprocess
+import unittest
 
-from cluster import ROOT, put
+from cluster import ROOT, Cluster, put, transfer, wait
 from command_case import CommandCase
 from grpc_proxy import Breakpoint
+from slow_sync import slow_sync_library
 from stubs import pb
 
 
 class LockWaitTest(CommandCase):
+    """A C program that has lost a race for a lock."""
+
     def setUp(self):
         """Holds the waiter's first Acquire, while the lock is free."""
         super().setUp()
@@ -50,3 +54,27 @@ class LockWaitTest(CommandCase):
         self.assertEqual(self.result()[0], "CANCELLED")
         self.node.data_service.Acquire(self.acquires[0], timeout=60)  # The request arrives late.
         self.assertEqual(self.rows(), {})
+
+
+class LaggingReplicaTest(unittest.TestCase):
+    def test_a_release_is_heard_from_the_leader(self):
+        """The observer's own replica never learns of the release, because its log cannot sync."""
+        def is_held_at_follower():
+            request = pb.ReadRequest(keyspace="t", keys=[b"k"], consistency=pb.CONSISTENCY_ANY)
+            return follower.data_service.Read(request, timeout=60).rows[0].found
+        cluster = Cluster(3, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}")
+        leader, _, follower = cluster.nodes
+        follower.environment = {"LD_PRELOAD": slow_sync_library(cluster.directory.name)}
+        self.enterContext(cluster).found().create("t", shards=1)
+        transfer(cluster, cluster.shards("t", leader)[0].id, next(number for number, node in cluster.node_ids().items() if node is leader))
+        put(leader, "t", b"k", b"f" * 32, timeout=60)
+        wait(is_held_at_follower, 60, "the lock at the follower")
+        states = follower.data_service.Observe(pb.ObserveRequest(keyspace="t", key=b"k"), timeout=60)
+        self.addCleanup(states.cancel)
+        self.assertTrue(next(states).HasField("holder"))
+        follower.data.with_suffix(".sync_ms").write_text("600000")
+        for _ in range(300):  # more than a leader sends without an acknowledgment
+            put(leader, "t", b"filler", b"", timeout=60)
+        leader.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[{"delete": {"key": b"k"}}]), timeout=60)
+        next(state for state in states if not state.HasField("holder"))
+        self.assertTrue(is_held_at_follower(), "the follower has caught up, so the test shows nothing")
