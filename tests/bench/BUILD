@@ -129,6 +129,19 @@ lightcone_cc_binary(
     ],
 )
 
+# Open-loop puts and gets, for cloud.py.
+lightcone_cc_binary(
+    name = "probe",
+    srcs = ["probe.c"],
+    deps = [
+        ":program",
+        ":random",
+        "//api/client",
+        "//dataplane/base",
+        "//deploy/bazel/sys:m",
+    ],
+)
+
 # Scans, YCSB and a TPC-C-like workload on Lightcone and etcd.
 lightcone_cc_binary(
     name = "app_load",
@@ -190,6 +203,19 @@ cluster_test(
         "cpu:3",
         "full",
         "qualify",
+    ],
+)
+
+cluster_test(
+    name = "cloud_test",
+    data = [
+        "cloud.py",
+        "measure.py",
+        ":probe",
+    ],
+    tags = [
+        "cpu:3",
+        "full",
     ],
 )
 

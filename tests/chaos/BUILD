@@ -32,6 +32,7 @@ filegroup(
         "idle_connections_test.py",
         "power_cut_test.py",
         "slow_syncs_test.py",
+        "soak_cloud_test.py",
     ],
 )]
 
@@ -55,6 +56,18 @@ cluster_test(
     name = "slow_syncs_test",
     data = [":fixtures"],
     tags = ["full"],
+)
+
+cluster_test(
+    name = "soak_cloud_test",
+    data = [
+        ":fixtures",
+        "//tests/cluster/etcd:support",
+    ],
+    tags = [
+        "cpu:3",
+        "full",
+    ],
 )
 
 cluster_test(

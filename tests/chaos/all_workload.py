@@ -37,6 +37,7 @@ class Feature:
     clients = 0  # threads that call `step`
     pause = 0.1  # mean seconds between two steps
     drains = False  # its clients keep running after the writers have stopped
+    keyspace = KEYSPACE  # of its clients
 
     def __init__(self, load: "Workload") -> None:
         self.load = load
@@ -92,9 +93,9 @@ class Workload:
     def note(self, text: str) -> None:
         self.history.append(Note(time.time(), text))
 
-    def connect(self, chance: random.Random) -> lightcone.Database:
+    def connect(self, chance: random.Random, keyspace: str = KEYSPACE) -> lightcone.Database:
         nodes = chance.sample(self.cluster.nodes, len(self.cluster.nodes))
-        return lightcone.connect(f"lightcone://{','.join(node.rpc for node in nodes)}/{KEYSPACE}", timeout=TIMEOUT, certs=self.certs)
+        return lightcone.connect(f"lightcone://{','.join(node.rpc for node in nodes)}/{keyspace}", timeout=TIMEOUT, certs=self.certs)
 
     @contextlib.contextmanager
     def mix(self, chance: random.Random) -> Iterator[list[Part]]:
@@ -150,7 +151,7 @@ class Workload:
             for feature in among or self.features:
                 for number in range(feature.clients if feature.drains == draining else 0):
                     chance = random.Random(f"{self.seed}/{type(feature).__name__}/{number}")
-                    db = stack.enter_context(self.connect(chance))
+                    db = stack.enter_context(self.connect(chance, feature.keyspace))
                     thread = threading.Thread(target=self._client, args=(feature, chance, db, stop), daemon=True)
                     thread.start()
                     stack.callback(thread.join)

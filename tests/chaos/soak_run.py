@@ -13,13 +13,16 @@ from typing import Any
 import all_features
 import all_nemeses
 import all_run
+import cloud_profile
 import power_cut
 import secure
+import soak_cloud
 import soak_samples
 from all_workload import DEADLINE, Workload
 from cluster import Node, wait
 from etcd_servers import SecureEtcdCluster
 from nemeses import Nemesis, progress
+from slow_sync import SlowDisk
 from soak_etcd import Etcd, EtcdWatches
 from soak_features import Access, Erasures, Limits, Pacing, Strict
 from soak_trends import SAMPLES_MIN
@@ -92,13 +95,20 @@ def _attack(nemeses: list[Nemesis], load: Workload, seconds: float, samples: pat
         load.wait_for_goals()
 
 
-def run(seed: int, seconds: float, samples: pathlib.Path) -> list[str]:
+def run(seed: int, seconds: float, samples: pathlib.Path, cloud: soak_cloud.Cloud | None = None) -> list[str]:
     """Returns the failures other than trends."""
     Nemesis.spared = 1
     all_nemeses.FullDisks.reserve_mb = 256  # the default
     cluster = SecureEtcdCluster(4, http=True)
     os.environ["LIGHTCONE_CERTS"] = str(cluster.root)
-    soak_samples.use_defaults(cluster)
+    if cloud:
+        all_nemeses.FullDisks.SIZE_MB += 2 * cloud.megabytes
+        disk = SlowDisk()
+        for node in cluster.nodes:
+            cloud_profile.configure(node, cloud.megabytes)
+            node.disk = disk
+    else:
+        soak_samples.use_defaults(cluster)
     with cluster.directory, contextlib.ExitStack() as stack:
         nemeses = all_run.prepare([*all_nemeses.ALL.values(), Renewal], seed, cluster, None, stack)
         all_nemeses.preload_shims(cluster)
@@ -109,6 +119,10 @@ def run(seed: int, seconds: float, samples: pathlib.Path) -> list[str]:
             stack.callback(node.close)
             node.start()
         soak_samples.found(cluster)
-        soak_samples.fill_cache(cluster)
-        failures = all_run.drive(cluster, seed, FEATURES, lambda load: _attack(nemeses, load, seconds, samples), str(samples.parent))
+        soak_samples.fill_cache(cluster, cloud_profile.cache_mb(cloud.megabytes) if cloud else None)
+        if cloud:
+            soak_cloud.load_data(cluster, cloud.megabytes)
+            disk.set(cloud.sync_ms, cloud_profile.READ_MS)
+        features = (*FEATURES, *(soak_cloud.FEATURES if cloud else ()))
+        failures = all_run.drive(cluster, seed, features, lambda load: _attack(nemeses, load, seconds, samples), str(samples.parent))
     return failures

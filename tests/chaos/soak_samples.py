@@ -25,6 +25,7 @@ HOT_KEY = GROUPS[-1] + b"counter"  # has the longest history
 CALLS = 21
 FILLER_SIZES = (7900, 7900, 7900, 7900, Limits.VALUE_SIZE)  # half the bytes in ordinary 8 KiB blocks
 FILLER_PASSES = 8
+UNFLUSHED = 32 << 20  # Reads of a memtable do not fill the cache.
 METRICS = ("memory_", "txn_commits", "replicas")
 
 
@@ -40,15 +41,15 @@ def found(cluster: Cluster) -> None:
     cluster.create(PROBE, shards=0, splits=[b"b"], options=OPTIONS, policy={"regions": "region1,region2,region3", "leaders": "region1"})
 
 
-def fill_cache(cluster: Cluster) -> None:
+def fill_cache(cluster: Cluster, cache_mb: int | None) -> None:
     """Brings the first node's block cache to a steady state, because the way there would look like a leak.
 
     The cache counts a block's whole allocation, whose last pages become resident only once blocks of other sizes have used them.
     """
     first, name = cluster.nodes[0], "filler"
     cluster.create(name, shards=1, replicas=1, policy={"regions": "region1"})
-    budget = scrape.series(first)['memory_budget_bytes{owner="block_cache"}']
-    keys = [b"%06d" % number for number in range(int(1.3 * budget / statistics.mean(FILLER_SIZES)))]
+    budget = cache_mb << 20 if cache_mb else scrape.series(first)['memory_budget_bytes{owner="block_cache"}']  # ignores limits.cache_mb
+    keys = [b"%06d" % number for number in range(int(max(1.3 * budget, budget + UNFLUSHED) / statistics.mean(FILLER_SIZES)))]
     batches = [keys[start:start + 32] for start in range(0, len(keys), 32)]
     for batch in batches:
         puts = [{"put": {"key": key, "value": random.randbytes(random.choice(FILLER_SIZES))}} for key in batch]
@@ -84,6 +85,7 @@ def _latencies(load: Workload) -> dict[str, Any]:
     first = load.cluster.nodes[0]
     for node in control.nodes:  # The shims take time too.
         node.environment, node.page_cache = first.environment, PageCache(node.data, first.page_cache.library, random.Random())
+        node.disk = first.disk
     times: dict[str, Any] = collections.defaultdict(lambda: {"soak": [], "control": []})
     with control:
         found(control)

@@ -16,7 +16,7 @@ SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
 RESHARDED = "t"  # Its shards share the outcomes of their ancestors, which each node stores once.
-SHORT_RETENTION = "tenant"  # Its history has no reason to grow.
+SHORT_RETENTION = ("tenant", "other")  # Their history has no reason to grow.
 
 
 class Series(NamedTuple):
@@ -64,7 +64,7 @@ def _retained(sample: Any) -> float:
     """Returns the MiB of history and outcomes on all replicas."""
     size = 0
     for name, shards in sample["shards"].items():
-        size += sum(it["replicas"] * it["history"] for it in shards if name != SHORT_RETENTION)
+        size += sum(it["replicas"] * it["history"] for it in shards if name not in SHORT_RETENTION)
         if name == RESHARDED:
             size += len(sample["nodes"]) * max(it["outcomes"] for it in shards)
         else:

@@ -72,6 +72,9 @@ class SamplesTest(unittest.TestCase):
         self.expect(growing("t", "history"))
         self.expect(growing("tenant", "outcomes"))
         self.expect(growing("tenant", "history"), "tables beyond retained data, MiB")
+        self.expect(growing("large", "history"))
+        self.expect(growing("other", "outcomes"))
+        self.expect(growing("other", "history"), "tables beyond retained data, MiB")
         self.expect(growing("t", "outcomes"), "tables beyond retained data, MiB")
 
     def test_latency_is_relative_to_the_control(self):
