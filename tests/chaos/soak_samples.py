@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any
 
 import scrape
+from all_history import Commit
 from all_workload import DEADLINE, GROUPS, KEYSPACE, TIMEOUT, Workload
 from cluster import Cluster, Node, cli, get, put, transfer
 from power_cut import PageCache
@@ -140,5 +141,6 @@ def _shards(node: Node) -> dict[str, list[dict[str, int]]]:
 
 def take(load: Workload) -> dict[str, Any]:
     nodes = load.cluster.nodes
-    return {"time": time.time(), "latencies": _latencies(load), "shards": persist(load, lambda: _shards(nodes[0])),
-            "nodes": [_resources(node) for node in nodes]}
+    participants = sum(len({op.key[:len(GROUPS[0])] for op in commit.ops}) for commit in load.history.of(Commit))  # about one per group
+    return {"time": time.time(), "participants": participants, "latencies": _latencies(load),
+            "shards": persist(load, lambda: _shards(nodes[0])), "nodes": [_resources(node) for node in nodes]}

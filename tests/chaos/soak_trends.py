@@ -15,7 +15,8 @@ EXECUTOR = "default-executo"  # gRPC starts these threads on demand, up to two p
 SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
-RESHARDED = "t"  # Its shards share the outcomes of their ancestors, which each node stores once.
+RESHARDED = "t"  # Its shards do not report the outcomes that they inherit, so the commits are counted instead.
+OUTCOME_SIZE = 64  # in the tables of one replica; 40 to 58 were measured
 SHORT_RETENTION = ("tenant", "other")  # Their history has no reason to grow.
 
 
@@ -66,7 +67,7 @@ def _retained(sample: Any) -> float:
     for name, shards in sample["shards"].items():
         size += sum(it["replicas"] * it["history"] for it in shards if name not in SHORT_RETENTION)
         if name == RESHARDED:
-            size += len(sample["nodes"]) * max(it["outcomes"] for it in shards)
+            size += min(it["replicas"] for it in shards) * OUTCOME_SIZE * sample["participants"]
         else:
             size += sum(it["replicas"] * it["outcomes"] for it in shards)
     return size / MIB

@@ -4,7 +4,7 @@ import math
 import random
 import unittest
 
-from soak_trends import EXECUTOR, MIB, Series, check
+from soak_trends import EXECUTOR, MIB, OUTCOME_SIZE, Series, check
 
 
 def rises(shape, count, seed):
@@ -15,7 +15,7 @@ def rises(shape, count, seed):
 
 def samples(change, count=24):
     """`change` gets the time, a sample and its first node."""
-    made = [{"shards": {}, "latencies": {"put": {"soak": [900], "control": [800]}},
+    made = [{"shards": {}, "participants": 0, "latencies": {"put": {"soak": [900], "control": [800]}},
              "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": {}, "cpus": 2, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {}}]}
             for _ in range(count)]
     for at, sample in enumerate(made):
@@ -76,6 +76,15 @@ class SamplesTest(unittest.TestCase):
         self.expect(growing("other", "outcomes"))
         self.expect(growing("other", "history"), "tables beyond retained data, MiB")
         self.expect(growing("t", "outcomes"), "tables beyond retained data, MiB")
+
+    def test_the_commits_explain_one_outcome_per_participant_and_replica(self):
+        def growing(copies):
+            def change(t, sample, node):
+                sample.update(participants=10**6 * t, shards={"t": 2 * [{"replicas": 3, "history": 0, "outcomes": 0}]})
+                node["sizes"]["data/N.sst"] = copies * OUTCOME_SIZE * sample["participants"]
+            return change
+        self.expect(growing(3))
+        self.expect(growing(4), "tables beyond retained data, MiB")
 
     def test_latency_is_relative_to_the_control(self):
         self.expect(lambda t, sample, node: sample["latencies"]["put"].update(soak=[900 + 9000 * t], control=[800 + 8000 * t]))
