@@ -207,7 +207,7 @@ def main() -> None:
         bench.settle()
         print(f"loaded {options.megabytes} MB in {time.monotonic() - start:.0f} s; cache {cloud_profile.cache_mb(options.megabytes)} MiB, "
               f"reads of {READ_MS} ms, a backlog of {bench.backlog} changes\ngoal: the other keyspace's p99 rises at most {GOAL} times")
-        print(ROW.format("sync ms", "event", "rounds", "s each", "CPU %", "op", "samples", "p99 ms", "during", "slowest", "ratio", "goal"), flush=True)
+        print(ROW.format("sync ms", "event", "rounds", "s each", "CPU %", "op", "samples", "p99 ms", "during", "slowest", "ratio", "goal"))
         with bench.traffic():
             for sync_ms in options.sync_ms:
                 bench.disk.set(sync_ms, READ_MS)
