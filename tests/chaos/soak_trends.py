@@ -15,7 +15,7 @@ EXECUTOR = "default-executo"  # gRPC starts these threads on demand, up to two p
 SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 # What a node may hold whatever its data: an active, a spare and a recycled segment, log.retain_mb, and space for a full disk.
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
-RESHARDED = "t"  # Its shards do not report the outcomes that they inherit, so the commits are counted instead.
+RESHARDED = "t"  # Its shards share inherited outcomes in ways that differ by node, so the commits are counted instead.
 OUTCOME_SIZE = 64  # in the tables of one replica; 40 to 58 were measured
 SHORT_RETENTION = ("tenant", "other")  # Their history has no reason to grow.
 
