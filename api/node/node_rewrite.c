@@ -8,6 +8,7 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/loop/thread.h"
 #include "storage/engine/rocksdb_rewrite.h"
+#include "txn/apply/apply_index.h"
 
 #include <string.h>
 
@@ -108,8 +109,15 @@ static enum status advance(struct node_rewrite *self, struct err *err) {
     enum status st = STATUS_OK;
     switch (self->stage) {
     case STAGE_SHARDS:
-    case STAGE_SHARDS_AGAIN:
         return node_purge_shards(&self->purge, node->core, err);
+    case STAGE_SHARDS_AGAIN:
+        st = node_purge_shards(&self->purge, node->core, err);
+        // The change index names deleted keys until they would have expired.
+        for (uint32_t i = 0; i < self->request.scope.count && st == STATUS_OK; i++) {
+            const uint32_t keyspace = self->request.scope.keyspaces[i];
+            apply_index_drop(node_core_apply(node->core), keyspace, keyspace + 1);
+        }
+        return st;
     case STAGE_LOGS:
         st = node_purge_logs(&self->purge, node->core, err);
         self->log_ticket = raftlog_ticket(node->log);

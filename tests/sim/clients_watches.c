@@ -6,6 +6,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "tests/sim/world.h"
+#include "txn/apply/apply_index.h"
 
 enum { MS = 1000000, IDLE_US = 2000000 };
 #define INTERVAL_NS UINT64_C(8000000000)
@@ -19,6 +20,77 @@ static uint64_t hash_change(const struct sim_world *world, struct command_change
     if (sim_plan_collects(&world->plan) && !change.old.found) { change.old.version = HLC_ZERO; }
     const uint64_t seed = hash64(change.now.writers, hash64(change.key, change.expired));
     return hash_row(&change.old, hash_row(&change.now, seed));
+}
+
+static struct command_row row_at(struct apply *state, struct slice key, struct hlc_ts ts) {
+    struct mvcc_version version = {0};
+    const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
+    return (struct command_row){found, .value = version.value, .version = version.ts,
+                                .expires = version.expires, .writers = version.writers};
+}
+
+// Returns when a version expires; zero if it never does, or is overwritten by then.
+static struct hlc_ts expiry_of(struct apply *state, struct slice key, struct hlc_ts ts) {
+    const struct hlc_ts expires = row_at(state, key, ts).expires;
+    struct mvcc_version last;
+    const bool stays = expires.v != 0 &&
+                       mvcc_read_stored(apply_reader(state), key, expires, &last) == STATUS_OK &&
+                       hlc_equal(last.ts, ts);
+    return stays ? expires : HLC_ZERO;
+}
+
+// --- The change index ---
+
+static bool has_entry(struct engine *store, struct apply_index_entry entry) {
+    uint8_t key[APPLY_INDEX_KEY_SIZE_MAX];
+    struct buf value;
+    buf_init(&value, 1);
+    const enum status st = engine_get(store, ENGINE_LOCAL, apply_index_key(&entry, key), &value);
+    buf_deinit(&value);
+    return st != STATUS_NOT_FOUND;
+}
+
+// An expiry that a later version has canceled needs no entry.
+static void check_index(struct sim_node *node, struct shard_id id) {
+    struct apply *state = node_core_apply(node->core);
+    const struct apply_coverage coverage = apply_coverage(state, id);
+    const struct shard_range range = apply_range(state, id);
+    const struct hlc_ts gc = apply_gc(state, id);
+    uint8_t space[MVCC_KEY_SIZE_MAX];
+    struct engine_cursor *cursor = engine_cursor_create(node->data, ENGINE_VERSION);
+    engine_cursor_seek(cursor, slice_make(space, mvcc_key_encode(range.start, HLC_MAX, space)));
+    for (; engine_cursor_valid(cursor); engine_cursor_next(cursor)) {
+        struct apply_index_entry entry = {(uint32_t)coverage.keyspace, .place.key.data = space};
+        struct command_place *place = &entry.place;
+        const enum status st =
+            mvcc_key_decode(engine_cursor_key(cursor), space, &place->key.size, &place->ts);
+        ASSERT(st == STATUS_OK);
+        if (slice_compare(place->key, range.end) >= 0) { break; }
+        bool complete = !hlc_before(hlc_larger(coverage.writes_after, gc), place->ts) ||
+                        has_entry(node->data, entry);
+        struct mvcc_version version;
+        if (mvcc_version_decode(engine_cursor_value(cursor), place->ts, &version) == STATUS_OK &&
+            hlc_before(hlc_larger(coverage.expiries_after, gc), version.expires) &&
+            !hlc_before(coverage.expiries_until, version.expires)) {
+            place->ts = expiry_of(state, place->key, place->ts);
+            entry.expires = true;
+            complete = complete && (place->ts.v == 0 || has_entry(node->data, entry));
+        }
+        if (!complete) { sim_fail(node->world, "watch: the index lacks a change that it covers"); }
+    }
+    engine_cursor_destroy(cursor);
+}
+
+// Most replicas never serve a watcher from their index, so it is checked directly.
+static void check_indexes(struct sim_world *world) {
+    ENGINE_MAY_BLOCK("a checker");
+    for (uint32_t i = 0; i < world->plan.node_count; i++) {
+        struct sim_node *node = &world->nodes[i];
+        for (struct shard_id id = {0};
+             node->up && (id = apply_next_indexed(node_core_apply(node->core), id)).v != 0;) {
+            check_index(node, id);
+        }
+    }
 }
 
 // --- Watchers ---
@@ -100,6 +172,7 @@ static void wake(void *ctx) {
 static void open_watch(struct sim_stream *stream) {
     struct sim_watcher *self = (struct sim_watcher *)stream;
     self->open_sum = 0;
+    check_indexes(stream->world);
     if (stream->world->plan.strict && self->origin.v == 0 && self->resolved.v == 0) {
         self->origin_min = stream->world->scenarios.real_time.seen;
     }
@@ -141,13 +214,6 @@ void sim_watches_deinit(struct sim_world *world) {
 
 // --- The judge ---
 
-static struct command_row row_at(struct apply *state, struct slice key, struct hlc_ts ts) {
-    struct mvcc_version version = {0};
-    const bool found = mvcc_read(apply_reader(state), key, ts, &version) == STATUS_OK;
-    return (struct command_row){found, .value = version.value, .version = version.ts,
-                                .expires = version.expires, .writers = version.writers};
-}
-
 // Returns the hash of the change at a timestamp, or 0 if that is outside the spell.
 static uint64_t hash_at(const struct sim_world *world, const struct sim_watch_spell *spell,
                         struct apply *state, struct command_place at, bool expired) {
@@ -156,16 +222,6 @@ static uint64_t hash_at(const struct sim_world *world, const struct sim_watch_sp
     return hash_change(world, (struct command_change){
                                   at.key, row_at(state, at.key, at.ts),
                                   row_at(state, at.key, (struct hlc_ts){at.ts.v - 1}), expired});
-}
-
-// Returns when a version expires; zero if it never does, or is overwritten by then.
-static struct hlc_ts expiry_of(struct apply *state, struct slice key, struct hlc_ts ts) {
-    const struct hlc_ts expires = row_at(state, key, ts).expires;
-    struct mvcc_version last;
-    const bool stays = expires.v != 0 &&
-                       mvcc_read_stored(apply_reader(state), key, expires, &last) == STATUS_OK &&
-                       hlc_equal(last.ts, ts);
-    return stays ? expires : HLC_ZERO;
 }
 
 // Returns the sum that a shard's versions add to the watcher's, and raises the goal to the latest.
@@ -227,6 +283,7 @@ static bool have_all(struct sim_world *world) {
 }
 
 void sim_watches_finish(struct sim_world *world) {
+    check_indexes(world);
     judge(world);
     // Idle shards have to close more than their last entries allow.
     for (uint32_t i = 0; i < world->plan.node_count; i++) {

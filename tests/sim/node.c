@@ -471,7 +471,9 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                            ? DISPATCH_LIMITS
                            : (struct dispatch_limits){1 + self->position, 500, 8, 2, 0};
     config->dispatch.backoff_ns = 50000000;
-    if (self->position % 3 != 0) { config->changes = (struct changes_limits){8000, 7, 1000}; }
+    if (self->position % 3 != 0) {
+        config->changes = (struct changes_limits){8000, 7, 1000, 300000, 3000000};
+    }
     sim_node_describe(self, &config->self);
     if (plan->grants) {
         (void)snprintf(config->self.certificate, sizeof(config->self.certificate), "n%" PRIu32,

@@ -30,9 +30,8 @@ typedef void (*apply_effect_fn)(void *ctx, struct shard_id shard,
 
 // Follows the versions of all shards. The calls come in the middle of an entry.
 struct apply_observer {
-    void (*written)(void *ctx, struct shard_id shard, struct slice key, struct hlc_ts ts,
-                    struct hlc_ts expires);
-    // The shard's state was dropped, or its range changed in another way than below.
+    void (*written)(void *ctx, struct shard_id shard, struct slice key, struct hlc_ts ts);
+    // The shard's state or change index was dropped, or its range changed other than by a split.
     void (*reset)(void *ctx, struct shard_id shard);
     // The versions from `key` on now belong to `right`, in this store.
     void (*split)(void *ctx, struct shard_id shard, struct slice key, struct shard_id right);

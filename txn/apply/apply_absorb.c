@@ -250,6 +250,7 @@ static void port_absorb(void *ctx, struct shard_id id, const struct log_entry *e
     join_spaces(&pair);
     join_held(&pair);
     join_garbage(&pair);
+    apply__index_absorb(self, left, pair.right);
     join_ranges(&pair);
     lock_table_each(left->locks, move_prepared, &pair);
     ASSERT(left->applied + 1 == entry->index);

@@ -24,8 +24,9 @@ static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
     struct apply_shard *shard = apply__shard(self, self->applying);
     shard->expiry_bound = hlc_larger(shard->expiry_bound, expires);
     apply__recent_note(self, shard, key, ts);
+    apply__index_add(self, shard, (struct command_place){ts, key}, expires);
     if (self->observer.written != NULL) {
-        self->observer.written(self->observer.ctx, self->applying, key, ts, expires);
+        self->observer.written(self->observer.ctx, self->applying, key, ts);
     }
 }
 

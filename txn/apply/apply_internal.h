@@ -13,6 +13,7 @@
 #include "txn/apply/apply.h"
 #include "txn/apply/apply_decided.h"
 #include "txn/apply/apply_garbage.h"
+#include "txn/apply/apply_index.h"
 #include "txn/apply/apply_lineage.h"
 #include "txn/apply/apply_merged.h"
 #include "txn/apply/apply_reads.h"
@@ -44,6 +45,7 @@ enum {
     APPLY_JOURNAL_BOUND_SIZE = APPLY_SHARD_KEY_SIZE + sizeof(uint64_t),
 };
 enum { LOCAL_VALUE_SIZE_MAX = 512 + COMMAND_COUNTERS_SIZE_MAX + COMMAND_ORIGIN_SIZE_MAX };
+enum { APPLY_LOCAL_COVERAGE = 0x28, APPLY_LOCAL_INDEX = 0x29 };  // apply_index.c
 
 struct apply {
     struct engine *engine;
@@ -137,6 +139,7 @@ struct apply_shard {
     struct hlc_ts timestamp;   // largest of its applied commands
     struct command_held held;  // of a sealed shard: that of its snapshot
     struct apply_garbage garbage;
+    struct apply_coverage coverage;
     struct hlc_ts expiry_bound;  // the largest expiry time that was written or swept
     bool has_shares;             // a version that was written or swept has counter shares
     bool expiry_bound_known;     // both cover all stored versions

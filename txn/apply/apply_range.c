@@ -376,6 +376,7 @@ static void make_right(struct apply *self, const struct apply_shard *left,
         &(struct shard_range){left->epoch + 1, order->split->key, bytes_slice(left->range_end)});
     apply__put_base(self, right->id, order->base);
     apply__put_applied(self, right);
+    apply__index_cover(self, right, left->coverage);
     if (self->observer.split != NULL) {
         self->observer.split(self->observer.ctx, left->id, order->split->key, right->id);
     }

@@ -138,6 +138,7 @@ static void forget_index(struct apply *self, struct apply_shard *shard) {
                                     APPLY_LOCAL_HELD};
     uint8_t key[APPLY_SHARD_KEY_SIZE];
     command_held_deinit(&shard->held);
+    apply__index_cover(self, shard, (struct apply_coverage){0});
     for (size_t i = 0; i < sizeof(marks); i++) {
         engine_remove(self->batch, ENGINE_LOCAL, apply__shard_key(marks[i], shard->id, key));
     }

@@ -87,6 +87,7 @@ static void load(struct apply *self, struct apply_shard *shard) {
     }
     shard->applied = get_index(self, APPLY_LOCAL_APPLIED, shard->id, &shard->timestamp);
     self->largest = hlc_larger(self->largest, shard->timestamp);
+    apply__index_load(self, shard);
 }
 
 static struct shard_node *find_node(const struct apply *self, struct shard_id id) {

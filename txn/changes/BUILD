@@ -16,6 +16,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
+        "//dataplane/port",
         "//dataplane/replica",
         "//storage/engine",
         "//storage/mvcc",

@@ -3,13 +3,14 @@
 // The replica does not tell when `closed` moves: while a reader needs that, the shard is polled.
 #include "txn/changes/changes.h"
 
+#include "dataplane/base/minmax.h"
 #include "txn/changes/changes_internal.h"
 
-enum { POLL_NS = 2000000 };
+enum { POLL_NS = 2000000, RECENT_SIZE_MAX = 256 << 10 };
 #define GONE_NS UINT64_C(3000000000)  // a reader with nothing to keep
 
 static void reader_destroy(struct changes_reader *reader) {
-    changes__release_indexes(reader);
+    changes__release_tasks(reader);
     HASH_DEL(reader->shard->readers, reader);
     bytes_unref(reader->asked);
     mem_free(reader);
@@ -19,7 +20,7 @@ static void shard_destroy(struct changes *self, struct changes_shard *shard) {
     while (shard->readers != NULL) {
         reader_destroy(shard->readers);
     }
-    changes__cache_clear(shard);
+    changes__task_release(shard->backfill);
     changes_set_clear(&shard->notes);
     timer_stop(self->config.timers, &shard->timer);
     timer_stop(self->config.timers, &shard->next_turn);
@@ -65,21 +66,21 @@ static void trim_notes(struct changes_shard *shard) {
 static void on_reset(void *ctx, struct shard_id id) {
     struct changes *self = ctx;
     struct changes_shard *shard = find_shard(self, id);
+    changes__recent_add(self, id, (struct command_place){0});
     if (shard == NULL) { return; }
     if (env_has_version(self->config.env, CLUSTER_VERSION_6)) { refuse_readers(self, shard); }
     shard_destroy(self, shard);
 }
 
-static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts,
-                       struct hlc_ts expires) {
+static void on_version(void *ctx, struct shard_id id, struct slice key, struct hlc_ts ts) {
     struct changes *self = ctx;
     struct changes_shard *shard = find_shard(self, id);
+    changes__recent_add(self, id, (struct command_place){ts, key});
     if (shard == NULL) { return; }
     if (hlc_before(shard->floor, ts)) {
         changes_set_add(&shard->notes, (struct command_place){ts, key});
         trim_notes(shard);
     }
-    if (expires.v != 0) { changes__cache_add_expiry(shard, (struct command_place){expires, key}); }
     if (shard->awaited && shard->on_demand) {
         timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
     } else if (shard->awaited && !shard->urgent) {
@@ -119,11 +120,12 @@ static bool follow(struct changes_shard *shard, struct replica *replica) {
 
 // --- Readers ---
 
-// A slow client keeps the index that it is reading.
+// A slow client keeps a window that took a long scan.
 static uint64_t lifetime_ns(const struct changes_reader *reader) {
-    const struct changes_handle *writes = &reader->handles[CHANGES_WRITES];
     if (reader->request.mode != COMMAND_WATCH_FETCH) { return COMMAND_WATCH_STANDBY_NS + GONE_NS; }
-    return writes->entry != NULL && !writes->waiting ? CHANGES_KEPT_NS : GONE_NS;
+    const struct changes_window *window = reader->window;
+    const bool costly = window != NULL && window->state == CHANGES_LOADED && window->slices > 1;
+    return costly ? CHANGES_KEPT_NS : GONE_NS;
 }
 
 // Returns when the reader is to be looked at again.
@@ -134,6 +136,7 @@ static uint64_t tend(struct changes_reader *reader, bool led, uint64_t now_ns) {
         changes__serve(reader, led ? COMMAND_CHANGES_SERVED : COMMAND_CHANGES_UNLED,
                        now_ns >= due_ns);
     }
+    changes__window_shrink(reader->window);
     if (reader->has_yielded) {
         timer_by(shard->changes->config.timers, &shard->next_turn, now_ns + 1);
     }
@@ -163,14 +166,13 @@ static void on_timer(void *ctx) {
     shard->urgent = false;
     shard->awaited = false;
     timer_by(self->config.timers, &shard->timer, shard->asked_ns + CHANGES_KEPT_NS);
-    struct hlc_ts slowest = shard->closed;
     for (struct changes_reader *next, *reader = shard->readers; reader != NULL; reader = next) {
         next = reader->hh.next;
-        slowest = hlc_smaller(slowest, reader->request.after.ts);
         timer_by(self->config.timers, &shard->timer, tend(reader, led, now_ns));
     }
     trim_notes(shard);
-    changes__cache_evict(shard, slowest);
+    mvcc_reader_destroy(self->cache_reader);  // it would keep its files on the disk
+    self->cache_reader = NULL;
 }
 
 static void on_next_turn(void *ctx) {
@@ -194,6 +196,7 @@ static struct changes_shard *shard_for(struct changes *self, struct shard_id id)
                                         .timer = {.fire = on_timer, .ctx = shard},
                                         .next_turn = {.fire = on_next_turn, .ctx = shard}};
         HASH_ADD(hh, self->shards, id, sizeof(id), shard);
+        changes__recent_recall(shard);
     }
     shard->asked_ns = env_now(self->config.env);
     timer_by(self->config.timers, &shard->timer, TIMER_AT_ONCE);
@@ -203,18 +206,19 @@ static struct changes_shard *shard_for(struct changes *self, struct shard_id id)
 static void on_split(void *ctx, struct shard_id id, struct slice key, struct shard_id right_id) {
     struct changes *self = ctx;
     struct changes_shard *left = find_shard(self, id);
+    on_reset(self, right_id);
     if (left == NULL) { return; }
     refuse_readers(self, left);
     while (left->readers != NULL) {
         reader_destroy(left->readers);
     }
-    on_reset(self, right_id);
+    changes__task_release(left->backfill);
+    left->backfill = NULL;
     struct changes_shard *right = shard_for(self, right_id);
     right->asked_ns = left->asked_ns;
     right->floor = left->floor;
     right->first_floor = left->first_floor;
     changes_set_split(&left->notes, key, &right->notes);
-    changes__cache_split(left, key, right);
 }
 
 static struct changes_reader *reader_for(struct changes_shard *shard, struct node_id from,
@@ -230,6 +234,12 @@ static struct changes_reader *reader_for(struct changes_shard *shard, struct nod
     return reader;
 }
 
+static bool is_one_key(const struct command_watch *request) {
+    return request->end.size == request->start.size + 1 &&
+           request->end.data[request->start.size] == 0 &&
+           slice_has_prefix(request->end, request->start);
+}
+
 enum status changes_on_watch(struct changes *self, struct node_id from, struct slice body) {
     struct command_watch request;
     if (command_watch_decode(body, &request) != STATUS_OK) { return STATUS_CORRUPT; }
@@ -242,10 +252,13 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
         return STATUS_OK;
     }
     struct changes_shard *shard = shard_for(self, request.shard);
+    // The versions of one key are already stored by time.
+    if (!is_one_key(&request)) { (void)changes__index_use(shard); }
     if (hlc_equal(request.after.ts, HLC_MAX)) {
+        const struct hlc_ts floor = hlc_larger(shard->floor, shard->first_floor);
         changes__send(
             self, from,
-            &(struct command_changes){request.feed, request.number, .next = {.ts = shard->floor}});
+            &(struct command_changes){request.feed, request.number, .next = {.ts = floor}});
         return STATUS_OK;
     }
     if (request.on_demand) { note_demand(shard, request.need); }
@@ -259,17 +272,25 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
     reader->asked_ns = shard->asked_ns;
     reader->asked_after = request.after.ts;
     reader->waits = true;
-    return command_watch_decode(bytes_slice(reader->asked), &reader->request);
+    const enum status st = command_watch_decode(bytes_slice(reader->asked), &reader->request);
+    changes__window_pass(reader->window, request.after);
+    return st;
 }
 
 // --- Life ---
 
 struct changes *changes_create(const struct changes_config *config) {
     struct changes *self = mem_alloc(sizeof(*self));
-    *self = (struct changes){*config, .scan_timer = {.fire = changes__cache_scan, .ctx = self}};
+    *self = (struct changes){*config, .task_timer = {.fire = changes__tasks_run, .ctx = self},
+                             .upkeep_timer = {.fire = changes__index_tend, .ctx = self}};
+    timer_by(config->timers, &self->upkeep_timer,
+             env_now(config->env) + config->limits.upkeep_us * 1000);
+    engine_view_init(&self->cache, apply_store(config->apply), ENGINE_REACH_CACHE);
     apply_set_observer(config->apply,
                        &(struct apply_observer){on_version, on_reset, on_split, self});
-    buf_init(&self->rows, COMMAND_PAYLOAD_SIZE_MAX);
+    for (int i = 0; i < 2; i++) {
+        buf_init(&self->recent[i].records, min_u64(config->limits.size_max / 16, RECENT_SIZE_MAX));
+    }
     buf_init(&self->message, COMMAND_PAYLOAD_SIZE_MAX);
     return self;
 }
@@ -279,13 +300,17 @@ void changes_destroy(struct changes *self) {
     while (self->shards != NULL) {
         shard_destroy(self, self->shards);
     }
-    timer_stop(self->config.timers, &self->scan_timer);
+    changes__task_release(self->trim);
+    timer_stop(self->config.timers, &self->task_timer);
+    timer_stop(self->config.timers, &self->upkeep_timer);
     apply_set_observer(self->config.apply, &(struct apply_observer){0});
-    buf_deinit(&self->rows);
+    buf_deinit(&self->recent[0].records);
+    buf_deinit(&self->recent[1].records);
     buf_deinit(&self->message);
     mem_free(self);
 }
 
 size_t changes_memory_size(const struct changes *self) {
-    return self->notes_size + self->index_size;
+    return self->notes_size + self->tasks_size + self->recent[0].records.size +
+           self->recent[1].records.size;
 }

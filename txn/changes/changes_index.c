@@ -1,321 +1,387 @@
 // SPDX-License-Identifier: Apache-2.0
-// Versions are stored by key, so a scan visits the whole range. A full index keeps the earliest
-// wanted positions, so each scan makes progress however many there are. Its zone map lets the next
-// scan skip the parts of the range that were written at other times.
-#include "txn/changes/changes_index.h"
-
+// Decides what the change index covers. A watch starts it, a backfill adds what was written before,
+// and a trim removes what no watch can ask for. Coverage grows only after the entries are written,
+// and shrinks before they are removed.
+//
+// A trim removes entries one by one. While the store has a range deletion, every read is a job.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
-#include "dataplane/codec/codec.h"
-#include "storage/mvcc/mvcc.h"
+#include "dataplane/base/minmax.h"
+#include "txn/changes/changes_internal.h"
 
-#include <string.h>
+#include <stdlib.h>
 
-enum { STEPS_BEFORE_SEEK = 8, STEP_SIZE_MAX = 4 << 20, SLACK_US = 10000000, ZONE_SHARE = 2 };
+enum {
+    KEYS_SIZE_MAX = 128 << 10,  // of one batch
+    SLICES_PER_JOB = 4,
+    SLACK_US = 10000000,
+    WATCHED_PERIODS = 2,  // how far `watched` may lag
+    IDLE_HORIZONS = 7,
+};
+#define BACKFILL_RETRY_NS UINT64_C(10000000000)
 
-// --- Zone maps ---
-// zone: u64 earliest | u64 latest | slice end
+// --- Coverage ---
 
-enum { ENCODED_SIZE_MAX = 4 << 20 };
-
-static void changes_zones_init(struct changes_zones *self, struct hlc_ts until, size_t *total) {
-    *self = (struct changes_zones){.until = until};
-    self->total = total;
-    buf_init(&self->encoded, ENCODED_SIZE_MAX);
+// Returns the timestamp up to which no watch needs entries. The rows of a restored keyspace lie
+// below its first GC threshold.
+static struct hlc_ts floor_of(const struct changes *self, struct shard_id id) {
+    const struct hlc_ts gc = apply_gc(self->config.apply, id);
+    return hlc_equal(apply_fence(self->config.apply, id)->created, gc) ? HLC_ZERO : gc;
 }
 
-static void changes_zones_clear(struct changes_zones *self) {
-    if (self->total == NULL) { return; }
-    *self->total -= self->encoded.size;
-    buf_deinit(&self->encoded);
-    *self = (struct changes_zones){0};
+// A shard lies within one keyspace, but its range is unknown until its replica opens.
+static bool is_bounded(struct shard_range range) {
+    return range.start.size >= SHARD_KEYSPACE_PREFIX_SIZE && range.end.size > 0;
 }
 
-// Appends the zone that ends before an encoded key. Does nothing to a complete or cleared map.
-static void changes_zones_add(struct changes_zones *self, struct changes_zone zone,
-                              struct slice end) {
-    if (self->until.v == 0 || self->is_complete) { return; }
-    const size_t before = self->encoded.size;
-    struct codec_writer w;
-    codec_writer_init(&w, &self->encoded);
-    codec_put_u64(&w, zone.earliest.v);
-    codec_put_u64(&w, zone.latest.v);
-    codec_put_slice(&w, end);
-    *self->total += self->encoded.size - before;
-    if (w.status != STATUS_OK) { changes_zones_clear(self); }
+static struct hlc_ts now_of(const struct changes *self) {
+    return hlc_peek(self->config.hlc, env_wall_us(self->config.env));
 }
 
-// Returns the first encoded key from `at` on that may have a version in the window.
-static struct slice changes_zones_skip(struct changes_zones *self, struct changes_zone window,
-                                       struct slice at) {
-    while (self->is_complete && self->offset < self->encoded.size) {
-        ASSERT(!hlc_before(self->until, window.latest));
-        struct codec_reader r;
-        codec_reader_init(
-            &r, slice_make(self->encoded.data + self->offset, self->encoded.size - self->offset));
-        const uint64_t earliest = codec_get_u64(&r);
-        const uint64_t latest = codec_get_u64(&r);
-        const struct slice end = codec_get_slice(&r, ENCODED_SIZE_MAX);
-        ASSERT(r.status == STATUS_OK);
-        if (slice_compare(at, end) < 0) {
-            if (earliest <= window.latest.v && window.earliest.v <= latest) { break; }
-            at = end;
+// A key whose long TTL is renewed often would otherwise leave entries far beyond the retention.
+static void raise_ceiling(const struct changes *self, struct shard_id id, struct hlc_ts now,
+                          struct apply_coverage *coverage) {
+    const uint64_t horizon_us = self->config.limits.horizon_us;
+    if (hlc_before(coverage->ceiling, hlc_add_us(now, horizon_us / 2))) {
+        coverage->ceiling = hlc_add_us(now, horizon_us);
+    }
+    // Nothing expires above the bound, so the index lacks nothing there.
+    const struct hlc_ts bound = apply_expiry_bound(self->config.apply, id);
+    const bool covers_none = !hlc_before(coverage->expiries_after, coverage->expiries_until);
+    if (covers_none && hlc_before(bound, coverage->ceiling)) {
+        coverage->expiries_after = bound;
+        coverage->expiries_until = coverage->ceiling;
+    } else if (!hlc_before(coverage->expiries_until, bound)) {
+        coverage->expiries_after = hlc_smaller(coverage->expiries_after, bound);
+        coverage->expiries_until = coverage->ceiling;
+    }
+}
+
+// A trim would remove entries by the coverage at its start.
+static void cancel_trim(struct changes *self) {
+    changes__task_release(self->trim);
+    self->trim = NULL;
+    self->trimmed = 0;
+}
+
+bool changes__index_use(struct changes_shard *shard) {
+    struct changes *self = shard->changes;
+    struct apply *apply = self->config.apply;
+    struct apply_coverage coverage = apply_coverage(apply, shard->id);
+    if (coverage.watched.v == 0) {
+        const struct shard_range range = apply_range(apply, shard->id);
+        if (!env_has_version(self->config.env, CLUSTER_VERSION_CHANGE_INDEX) ||
+            apply_disk_is_full(apply) || !is_bounded(range)) {
+            return false;
         }
-        self->offset = self->encoded.size - codec_remaining(&r);
+        cancel_trim(self);
+        coverage = (struct apply_coverage){.writes_after = apply_latest(apply, shard->id),
+                                           .expiries_after = HLC_MAX,
+                                           .keyspace = shard_keyspace_of(range.start)};
     }
-    return at;
-}
-
-// --- The window ---
-
-static void assign(struct command_place **field, struct command_place place) {
-    struct command_place *copy = changes_place_copy(place);
-    mem_free(*field);
-    *field = copy;
-}
-
-void changes_index_init(struct changes_index *self, const struct changes_query *query,
-                        struct hlc_ts to, size_t *total_size) {
-    *self = (struct changes_index){.kind = query->kind,
-                                   .start = bytes_copy(query->start),
-                                   .end = bytes_copy(query->end),
-                                   .wanted = changes_place_copy(query->after)};
-    self->positions.total = total_size;
-    changes_index_widen(self, query->after, to);
-}
-
-void changes_index_deinit(struct changes_index *self) {
-    changes_set_clear(&self->positions);
-    changes_zones_clear(&self->zones);
-    bytes_unref(self->start);
-    bytes_unref(self->end);
-    bytes_unref(self->resume);
-    mem_free(self->from);
-    mem_free(self->to);
-    mem_free(self->wanted);
-}
-
-void changes_index_skip_scan(struct changes_index *self, struct hlc_ts last) {
-    ASSERT(self->state == CHANGES_QUEUED);
-    assign(&self->from, (struct command_place){.ts = last});
-    self->state = CHANGES_LOADED;
-}
-
-void changes_index_want(struct changes_index *self, struct command_place after) {
-    if (command_place_compare(after, *self->wanted) < 0) { assign(&self->wanted, after); }
-}
-
-void changes_index_widen(struct changes_index *self, struct command_place after, struct hlc_ts to) {
-    ASSERT(self->state == CHANGES_QUEUED);
-    changes_index_want(self, after);
-    if (self->zones.is_complete && command_place_compare(after, *self->to) < 0) {
-        assign(&self->from, *self->wanted);
-        return;
+    const struct hlc_ts now = hlc_larger(now_of(self), shard->closed);
+    const uint64_t lag_us = WATCHED_PERIODS * self->config.limits.upkeep_us;
+    if (coverage.watched.v == 0 || hlc_before(hlc_add_us(coverage.watched, lag_us), now)) {
+        coverage.watched = now;
     }
-    const uint64_t slack = hlc_smaller(self->wanted->ts, hlc_from_wall(SLACK_US)).v;
-    assign(&self->from, (struct command_place){.ts = {self->wanted->ts.v - slack}});
-    assign(&self->to, (struct command_place){.ts = to});
-    changes_zones_clear(&self->zones);
-    if (self->kind == CHANGES_WRITES) {
-        changes_zones_init(&self->zones, to, self->positions.total);
-    }
+    raise_ceiling(self, shard->id, now, &coverage);
+    return apply_set_coverage(apply, shard->id, coverage);
 }
 
-void changes_index_inherit(struct changes_index *self, struct changes_index *previous) {
-    ASSERT(self->state == CHANGES_QUEUED);
-    const struct command_place until = {.ts = hlc_smaller(previous->zones.until, self->to->ts)};
-    if (previous->state != CHANGES_LOADED || previous->kind != self->kind ||
-        self->zones.is_complete || until.ts.v == 0 ||
-        command_place_compare(until, *self->wanted) <= 0 ||
-        !slice_equal(bytes_slice(previous->start), bytes_slice(self->start)) ||
-        !slice_equal(bytes_slice(previous->end), bytes_slice(self->end))) {
-        return;
-    }
-    changes_zones_clear(&self->zones);
-    self->zones = previous->zones;
-    self->zones.is_complete = true;
-    self->zones.offset = 0;
-    previous->zones = (struct changes_zones){0};
-    assign(&self->from, *self->wanted);  // the slack alone could span many zones
-    assign(&self->to, until);
+bool changes__index_covers(const struct changes_shard *shard, struct command_place after,
+                           bool writes, bool expiries) {
+    const struct apply_coverage coverage = apply_coverage(shard->changes->config.apply, shard->id);
+    const struct hlc_ts floor = floor_of(shard->changes, shard->id);
+    if (changes__precedes(after, floor)) { after = (struct command_place){.ts = floor}; }
+    const bool has_writes =
+        coverage.watched.v != 0 && !changes__precedes(after, coverage.writes_after);
+    const bool has_expiries = !changes__precedes(after, coverage.expiries_after) &&
+                              changes__precedes(after, coverage.expiries_until);
+    return (has_writes || !writes) && (has_expiries || !expiries);
 }
 
-bool changes_index_covers(const struct changes_index *self, const struct changes_query *query) {
-    return self->kind == query->kind && command_place_compare(*self->from, query->after) <= 0 &&
-           command_place_compare(query->after, *self->to) < 0 &&
-           slice_compare(bytes_slice(self->start), query->start) <= 0 &&
-           slice_compare(query->end, bytes_slice(self->end)) <= 0;
-}
+// --- Backfills ---
 
-bool changes_index_add(struct changes_index *self, struct command_place place) {
-    const bool inside = command_place_compare(*self->from, place) < 0 &&
-                        command_place_compare(place, *self->to) <= 0 &&
-                        slice_compare(bytes_slice(self->start), place.key) <= 0 &&
-                        slice_compare(place.key, bytes_slice(self->end)) < 0;
-    if (inside) { changes_set_add(&self->positions, place); }
-    return inside;
-}
-
-static void evict_first(struct changes_index *self) {
-    assign(&self->from, changes_set_first(&self->positions));
-    changes_set_drop_first(&self->positions);
-}
-
-void changes_index_shrink(struct changes_index *self, size_t size_max) {
-    struct changes_set *positions = &self->positions;
-    if (self->zones.encoded.size > size_max / ZONE_SHARE) { changes_zones_clear(&self->zones); }
-    while (positions->size > size_max && positions->count > 1) {
-        if (command_place_compare(changes_set_first(positions), *self->wanted) <= 0) {
-            evict_first(self);
-        } else {
-            changes_set_drop_last(positions);
-            assign(&self->to, changes_set_last(positions));
-        }
-    }
-}
-
-void changes_index_trim(struct changes_index *self, struct hlc_ts up_to) {
-    while (self->positions.count > 0 &&
-           !hlc_before(up_to, changes_set_first(&self->positions).ts)) {
-        evict_first(self);
-    }
-}
-
-void changes_index_split(struct changes_index *self, struct slice key,
-                         struct changes_index *right) {
-    ASSERT(self->state == CHANGES_LOADED);
-    *right = (struct changes_index){.kind = self->kind,
-                                    .state = CHANGES_LOADED,
-                                    .start = bytes_copy(key),
-                                    .end = self->end,
-                                    .from = changes_place_copy(*self->from),
-                                    .to = changes_place_copy(*self->to),
-                                    .wanted = changes_place_copy(*self->wanted),
-                                    .positions = {.total = self->positions.total}};
-    self->end = bytes_ref(right->start);
-    changes_zones_clear(&self->zones);
-    changes_set_split(&self->positions, key, &right->positions);
-}
-
-// --- The scan ---
-
-struct scan {
-    struct engine_cursor *cursor;
-    uint32_t steps;       // within the current key
-    struct hlc_ts newer;  // a newer version of that key; HLC_MAX = none was seen
-    struct changes_zone zone;
+struct backfill {
+    struct changes_scan scan;  // first
+    struct changes_shard *shard;
+    struct apply_coverage before;
+    uint32_t steps;
+    struct buf keys;
 };
 
-static enum status add_expiry(struct changes_index *self, const struct scan *scan,
-                              struct command_place place) {
-    struct mvcc_version version;
-    const enum status st =
-        mvcc_version_decode(engine_cursor_value(scan->cursor), place.ts, &version);
-    if (st == STATUS_OK && version.expires.v != 0 && hlc_before(version.expires, scan->newer)) {
-        (void)changes_index_add(self, (struct command_place){version.expires, place.key});
+// Returns false when the batch is full.
+static bool add_key(struct buf *keys, struct slice key) {
+    struct codec_writer w;
+    codec_writer_init(&w, keys);
+    codec_put_slice(&w, key);
+    if (w.status != STATUS_OK) { FATAL("out of memory for the change index"); }
+    return keys->size < KEYS_SIZE_MAX;
+}
+
+static bool backfill_add(struct changes_scan *scan, struct command_place place, bool expires) {
+    struct backfill *self = (struct backfill *)scan;
+    if (hlc_before(expires ? self->before.ceiling : self->before.writes_after, place.ts)) {
+        return true;
     }
-    return st;
+    uint8_t key[APPLY_INDEX_KEY_SIZE_MAX];
+    const struct apply_index_entry entry = {(uint32_t)self->before.keyspace, place, expires};
+    return add_key(&self->keys, apply_index_key(&entry, key));
 }
 
-static void widen_zone(struct changes_zone *zone, struct hlc_ts earliest, struct hlc_ts latest) {
-    zone->earliest = hlc_smaller(zone->earliest, earliest);
-    zone->latest = hlc_larger(zone->latest, latest);
+static void backfill_run(struct job *job) {
+    struct backfill *self = (struct backfill *)job;
+    self->scan.task.status = changes__scan_versions(&self->scan, self->steps);
 }
 
-// Moves on from the version at `encoded`, which is a copy. `target` is the newest version of its
-// key that could still matter; zero = none. A few steps cost less than a seek.
-static void advance(struct scan *scan, struct slice encoded, struct command_place target) {
-    const struct hlc_ts ts = mvcc_key_ts(encoded);
-    if (scan->steps >= STEPS_BEFORE_SEEK && hlc_before(target.ts, ts)) {
-        uint8_t sought[MVCC_KEY_SIZE_MAX];
-        const size_t size = mvcc_key_encode(target.key, target.ts, sought);
-        engine_cursor_seek(scan->cursor, slice_make(sought, size));
-        widen_zone(&scan->zone, target.ts, ts);
-    } else {
-        engine_cursor_next(scan->cursor);
+static bool backfill_commit(const struct backfill *self) {
+    struct apply *apply = self->shard->changes->config.apply;
+    struct apply_coverage coverage = apply_coverage(apply, self->shard->id);
+    ASSERT(coverage.watched.v != 0);  // whatever ends the coverage also resets the shard
+    const struct hlc_ts after = {self->scan.first.v - 1};
+    coverage.writes_after = hlc_smaller(coverage.writes_after, after);
+    if (hlc_before(coverage.expiries_until, after) ||
+        hlc_before(self->before.ceiling, coverage.expiries_after)) {  // the two do not meet
+        coverage.expiries_after = after;
+        coverage.expiries_until = self->before.ceiling;
     }
-    encoded.size -= ENGINE_VERSION_SUFFIX_SIZE;
-    const bool same_key = engine_cursor_valid(scan->cursor) &&
-                          slice_has_prefix(engine_cursor_key(scan->cursor), encoded);
-    scan->steps = same_key ? scan->steps + 1 : 0;
-    scan->newer = same_key ? ts : HLC_MAX;
+    coverage.expiries_after = hlc_smaller(coverage.expiries_after, after);
+    coverage.expiries_until = hlc_larger(coverage.expiries_until, self->before.ceiling);
+    return apply_set_coverage(apply, self->shard->id, coverage);
 }
 
-static enum status visit(struct changes_index *self, struct scan *scan, struct slice encoded) {
-    if (encoded.size <= ENGINE_VERSION_SUFFIX_SIZE) { return STATUS_CORRUPT; }
-    MARK("changes.visit");
+static void backfill_finish(struct changes_task *task) {
+    struct backfill *self = (struct backfill *)task;
+    const struct changes_config *config = &task->changes->config;
+    struct changes_shard *shard = self->shard;
+    const bool written =
+        apply_index_write(config->apply, buf_slice(&self->keys), false) == STATUS_OK;
+    if (written && task->status == STATUS_NOT_CACHED) {
+        buf_deinit(&self->keys);  // many backfills may wait for their turn
+        changes__task_start(task, CHANGES_WRITING);
+        return;
+    }
+    if (!written || task->status != STATUS_OK || !backfill_commit(self)) {
+        shard->backfill_ns = env_now(config->env) + BACKFILL_RETRY_NS;
+    }
+    timer_by(config->timers, &shard->timer, TIMER_AT_ONCE);
+    shard->backfill = NULL;
+    changes__task_release(task);
+}
+
+static void backfill_destroy(struct changes_task *task) {
+    struct backfill *self = (struct backfill *)task;
+    changes__scan_deinit(&self->scan);
+    buf_deinit(&self->keys);
+    mem_free(self);
+}
+
+// It goes back twice as far as asked, so that watchers with ever older checkpoints cause few scans.
+bool changes__index_backfill(struct changes_shard *shard, struct hlc_ts after) {
+    struct changes *self = shard->changes;
+    struct apply *apply = self->config.apply;
+    if (apply_disk_is_full(apply) || env_now(self->config.env) < shard->backfill_ns) {
+        return false;
+    }
+    if (shard->backfill != NULL) { return true; }
+    if (!changes__index_use(shard)) { return false; }
+    MARK("changes.backfill");
+    cancel_trim(self);
+    const uint64_t age = hlc_larger(shard->closed, after).v - after.v;
+    const uint64_t slack = min_u64(max_u64(age, hlc_from_wall(SLACK_US).v), after.v);
+    const struct shard_range range = apply_range(apply, shard->id);
+    struct backfill *backfill = mem_alloc(sizeof(*backfill));
+    *backfill = (struct backfill){
+        .scan = {.task = {.job.run = backfill_run,
+                          .finish = backfill_finish,
+                          .destroy = backfill_destroy},
+                 .first = {max_u64(after.v - slack, floor_of(self, shard->id).v) + 1},
+                 .writes = true,
+                 .expiries = true,
+                 .add = backfill_add},
+        .shard = shard,
+        .before = apply_coverage(apply, shard->id),
+        .steps = SLICES_PER_JOB * self->config.limits.slice};
+    ASSERT(is_bounded(range));
+    changes__scan_init(&backfill->scan, self, range.start, range.end);
+    buf_init(&backfill->keys, COMMAND_PAYLOAD_SIZE_MAX);
+    shard->backfill = &backfill->scan.task;
+    changes__task_start(shard->backfill, CHANGES_WRITING);
+    return true;
+}
+
+// --- Trims ---
+
+// The entries of an indexed shard stay if they lie above its floor.
+struct kept {
+    struct bytes *start;
+    struct bytes *end;
+    struct hlc_ts floor;
+};
+
+struct trim {
+    struct changes_task task;  // first
+    struct engine *store;
+    struct kept *shards;  // in key order
+    uint32_t count;
+    uint32_t capacity;
+    uint64_t hash;
+    uint32_t steps;
+    struct bytes *resume;
+    struct buf keys;
+};
+
+static bool is_kept(const struct trim *self, struct command_place place) {
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->count,
+                      slice_compare(bytes_slice(self->shards[at].end), place.key) <= 0);
+    return at < self->count && slice_compare(bytes_slice(self->shards[at].start), place.key) <= 0 &&
+           hlc_before(self->shards[at].floor, place.ts);
+}
+
+// Returns the last bucket of a keyspace that is worth reading. Later entries of shards that have
+// lost their index wait until the others' floors pass them.
+static uint32_t last_bucket(const struct trim *self, uint32_t keyspace) {
+    struct hlc_ts highest = HLC_ZERO;
+    bool indexed = false;
+    for (uint32_t i = 0; i < self->count; i++) {
+        if (shard_keyspace_of(bytes_slice(self->shards[i].start)) != keyspace) { continue; }
+        highest = hlc_larger(highest, self->shards[i].floor);
+        indexed = true;
+    }
+    return apply_index_bucket(indexed ? highest : HLC_MAX);
+}
+
+static void trim_run(struct job *job) {
+    struct trim *self = (struct trim *)job;
+    uint8_t low[APPLY_INDEX_KEY_SIZE_MAX];
+    uint8_t high[APPLY_INDEX_KEY_SIZE_MAX];
     uint8_t key[SHARD_KEY_SIZE_MAX];
-    struct command_place place = {mvcc_key_ts(encoded), {key, 0}};
-    if (!hlc_before(self->zones.until, place.ts)) { widen_zone(&scan->zone, place.ts, place.ts); }
-    // Most writes lie outside the window, and stepping over them needs no decoded key.
-    if (self->kind == CHANGES_WRITES && scan->steps < STEPS_BEFORE_SEEK &&
-        (hlc_before(place.ts, self->from->ts) || hlc_before(self->to->ts, place.ts))) {
-        advance(scan, encoded, place);
-        return STATUS_OK;
-    }
-    enum status st = mvcc_key_decode(encoded, key, &place.key.size, &place.ts);
-    if (st != STATUS_OK) { return st; }
-    if (self->kind == CHANGES_WRITES) {
-        (void)changes_index_add(self, place);
-    } else {
-        st = add_expiry(self, scan, place);
-    }
-    // Of the versions before the window, only a key's newest can expire inside it.
-    const bool early = command_place_compare(place, *self->from) <= 0;
-    advance(scan, encoded, (struct command_place){early ? HLC_ZERO : self->to->ts, place.key});
-    return st;
-}
-
-static struct slice encode_bound(const struct bytes *key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
-    return slice_make(out, mvcc_key_encode(bytes_slice(key), HLC_MAX, out));
-}
-
-static void resume_at(struct changes_index *self, struct slice encoded) {
-    struct bytes *copy = bytes_copy(encoded);
-    bytes_unref(self->resume);
-    self->resume = copy;
-}
-
-uint32_t changes_index_scan(struct changes_index *self, struct engine *engine, uint32_t count) {
-    ASSERT(self->state < CHANGES_LOADED);
-    uint8_t bound[MVCC_KEY_SIZE_MAX];
-    const struct changes_zone window = {self->from->ts, self->to->ts};
-    if (self->resume == NULL) { resume_at(self, encode_bound(self->start, bound)); }
-    resume_at(self, changes_zones_skip(&self->zones, window, bytes_slice(self->resume)));
-    const struct slice end = encode_bound(self->end, bound);
-    struct scan scan = {engine_cursor_create_below(engine, ENGINE_VERSION, end), .newer = HLC_MAX,
-                        .zone.earliest = HLC_MAX};
-    // Pages will soon read the values of writes, but few values that expire.
-    if (self->kind == CHANGES_EXPIRIES) { engine_cursor_reach(scan.cursor, ENGINE_REACH_BULK); }
-    engine_cursor_seek(scan.cursor, bytes_slice(self->resume));
-    uint8_t last[MVCC_KEY_SIZE_MAX];
-    size_t last_size = 0;
+    const struct slice end = apply_index_bound(UINT32_MAX, 0, SLICE_EMPTY, high);
+    struct engine_cursor *cursor = engine_cursor_create_below(self->store, ENGINE_LOCAL, end);
+    engine_cursor_reach(cursor, ENGINE_REACH_BULK);
+    engine_cursor_seek(cursor, self->resume != NULL ? bytes_slice(self->resume)
+                                                    : apply_index_bound(0, 0, SLICE_EMPTY, low));
+    buf_reset(&self->keys);
     enum status st = STATUS_OK;
-    uint32_t visited = 0;
-    size_t size = 0;
-    while (st == STATUS_OK && engine_cursor_valid(scan.cursor) &&
-           slice_compare(engine_cursor_key(scan.cursor), end) < 0) {
-        const struct slice key = engine_cursor_key(scan.cursor);
-        last_size = key.size < sizeof(last) ? key.size : sizeof(last);
-        memcpy(last, key.data, last_size);
-        if (visited == count || size > STEP_SIZE_MAX) {
+    uint32_t keyspace = UINT32_MAX;
+    uint32_t last = 0;
+    for (uint32_t taken = 0;
+         engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
+         taken++) {
+        if (taken == self->steps || self->keys.size >= KEYS_SIZE_MAX) {
+            bytes_unref(self->resume);
+            self->resume = bytes_copy(engine_cursor_key(cursor));
             st = STATUS_NOT_CACHED;
             break;
         }
-        visited++;
-        size += engine_cursor_value(scan.cursor).size;
-        st = visit(self, &scan, slice_make(last, last_size));
+        struct apply_index_entry entry;
+        st = apply_index_decode(engine_cursor_key(cursor), key, &entry);
+        if (st != STATUS_OK) { break; }
+        if (entry.keyspace != keyspace) { last = last_bucket(self, entry.keyspace); }
+        keyspace = entry.keyspace;
+        if (apply_index_bucket(entry.place.ts) > last) {
+            engine_cursor_seek(cursor, apply_index_bound(keyspace + 1, 0, SLICE_EMPTY, low));
+            continue;
+        }
+        if (!is_kept(self, entry.place)) { (void)add_key(&self->keys, engine_cursor_key(cursor)); }
+        engine_cursor_next(cursor);
     }
-    if (st == STATUS_OK) { st = engine_cursor_status(scan.cursor); }
-    engine_cursor_destroy(scan.cursor);
-    // After a run of tombstones the last version is visited again, which adds nothing new.
-    const struct slice next = st == STATUS_OK ? end : slice_make(last, last_size);
-    if (slice_compare(bytes_slice(self->resume), next) < 0) {
-        changes_zones_add(&self->zones, scan.zone, next);
-        resume_at(self, next);
+    self->task.status = st == STATUS_OK ? engine_cursor_status(cursor) : st;
+    engine_cursor_destroy(cursor);
+}
+
+// After an error, the next period starts over.
+static void trim_finish(struct changes_task *task) {
+    const struct trim *trim = (const struct trim *)task;
+    struct changes *self = task->changes;
+    if (trim->keys.size > 0) { MARK("changes.trimmed"); }
+    const bool written =
+        apply_index_write(self->config.apply, buf_slice(&trim->keys), true) == STATUS_OK;
+    if (written && task->status == STATUS_NOT_CACHED) {
+        changes__task_start(task, CHANGES_WRITING);
+        return;
     }
-    self->state = st == STATUS_OK ? CHANGES_LOADED : CHANGES_FAILED;
-    if (st == STATUS_NOT_CACHED) { self->state = CHANGES_SCANNING; }
-    return visited;
+    const uint64_t hash = written && task->status == STATUS_OK ? trim->hash : 0;
+    cancel_trim(self);
+    self->trimmed = hash;
+}
+
+static void trim_destroy(struct changes_task *task) {
+    struct trim *self = (struct trim *)task;
+    for (uint32_t i = 0; i < self->count; i++) {
+        bytes_unref(self->shards[i].start);
+        bytes_unref(self->shards[i].end);
+    }
+    mem_free(self->shards);
+    bytes_unref(self->resume);
+    buf_deinit(&self->keys);
+    mem_free(self);
+}
+
+static int by_start(const void *a, const void *b) {
+    return slice_compare(bytes_slice(((const struct kept *)a)->start),
+                         bytes_slice(((const struct kept *)b)->start));
+}
+
+// Ends the index of a shard whose last watcher can no longer resume, or has been away for days.
+// Otherwise lists what the trim must keep. Returns false if the new coverage could not be stored.
+static bool tend_shard(struct changes *self, struct shard_id id, struct trim *trim) {
+    const struct changes_config *config = &self->config;
+    const struct shard_range range = apply_range(config->apply, id);
+    const struct hlc_ts now = now_of(self);
+    struct apply_coverage coverage = apply_coverage(config->apply, id);
+    struct changes_shard *shard;
+    HASH_FIND(hh, self->shards, &id, sizeof(id), shard);
+    const struct hlc_ts floor =
+        shard != NULL && shard->backfill != NULL ? HLC_ZERO : floor_of(self, id);
+    const struct hlc_ts left =
+        hlc_add_us(coverage.watched, 2 * WATCHED_PERIODS * config->limits.upkeep_us);
+    if (shard == NULL &&
+        (!is_bounded(range) || hlc_before(left, floor) ||
+         hlc_before(hlc_add_us(left, IDLE_HORIZONS * config->limits.horizon_us), now))) {
+        MARK("changes.index_ended");
+        return apply_set_coverage(config->apply, id, (struct apply_coverage){0});
+    }
+    raise_ceiling(self, id, now, &coverage);
+    coverage.writes_after = hlc_larger(coverage.writes_after, floor);
+    const struct hlc_ts bound = apply_expiry_bound(config->apply, id);
+    coverage.expiries_after = hlc_larger(coverage.expiries_after, hlc_smaller(floor, bound));
+    ARRAY_RESERVE(trim->shards, trim->count, trim->capacity, 4);
+    trim->shards[trim->count++] =
+        (struct kept){bytes_copy(range.start), bytes_copy(range.end), floor};
+    trim->hash += hash64(range.end, hash64(range.start, floor.v));
+    return apply_set_coverage(config->apply, id, coverage);
+}
+
+void changes__index_tend(void *changes) {
+    struct changes *self = changes;
+    const struct changes_config *config = &self->config;
+    timer_by(config->timers, &self->upkeep_timer,
+             env_now(config->env) + config->limits.upkeep_us * 1000);
+    if (self->trim != NULL || !env_has_version(config->env, CLUSTER_VERSION_CHANGE_INDEX)) {
+        return;
+    }
+    struct trim *trim = mem_alloc(sizeof(*trim));
+    *trim = (struct trim){.task = {.job.run = trim_run,
+                                   .changes = self,
+                                   .finish = trim_finish,
+                                   .destroy = trim_destroy},
+                          .store = apply_store(config->apply),
+                          .hash = 1,
+                          .steps = SLICES_PER_JOB * config->limits.slice};
+    buf_init(&trim->keys, COMMAND_PAYLOAD_SIZE_MAX);
+    bool stored = true;
+    for (struct shard_id id = {0}; (id = apply_next_indexed(config->apply, id)).v != 0;) {
+        stored = tend_shard(self, id, trim) && stored;
+    }
+    if (!stored || trim->hash == self->trimmed) {
+        trim_destroy(&trim->task);
+        return;
+    }
+    if (trim->count > 0) { qsort(trim->shards, trim->count, sizeof(*trim->shards), by_start); }
+    self->trim = &trim->task;
+    changes__task_start(self->trim, CHANGES_WRITING);
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A sorted array of small sorted chunks. Most writes arrive in order, and cost one comparison.
+#include "txn/changes/changes_set.h"
+
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "txn/changes/changes_index.h"
 
 #include <string.h>
 
@@ -13,11 +14,22 @@ struct changes_chunk {
     struct command_place *items[CHUNK_CAPACITY];
 };
 
-struct command_place *changes_place_copy(struct command_place place) {
+static struct command_place *copy_place(struct command_place place) {
     struct command_place *copy = mem_alloc(sizeof(*copy) + place.key.size);
     *copy = (struct command_place){place.ts, slice_make(copy + 1, place.key.size)};
     if (place.key.size > 0) { memcpy(copy + 1, place.key.data, place.key.size); }
     return copy;
+}
+
+void changes_place_assign(struct command_place **field, struct command_place place) {
+    struct command_place *copy = copy_place(place);
+    mem_free(*field);
+    *field = copy;
+}
+
+static void resize(struct changes_set *self, size_t size) {
+    if (self->total != NULL) { *self->total += size - self->size; }
+    self->size = size;
 }
 
 // --- Lookups ---
@@ -29,12 +41,6 @@ static struct command_place last_of(const struct changes_chunk *chunk) {
 struct command_place changes_set_first(const struct changes_set *self) {
     ASSERT(self->count > 0);
     return *self->chunks[0]->items[0];
-}
-
-struct command_place changes_set_middle(const struct changes_set *self) {
-    ASSERT(self->count > 0);
-    const struct changes_chunk *chunk = self->chunks[self->chunk_count / 2];
-    return *chunk->items[chunk->count / 2];
 }
 
 struct command_place changes_set_last(const struct changes_set *self) {
@@ -112,21 +118,19 @@ static void insert(struct changes_set *self, struct changes_iterator it,
     memmove(slot + 1, slot, (chunk->count++ - it.index) * sizeof(void *));
     *slot = item;
     self->count++;
-    self->size += ITEM_OVERHEAD + item->key.size;
-    *self->total += ITEM_OVERHEAD + item->key.size;
+    resize(self, self->size + ITEM_OVERHEAD + item->key.size);
 }
 
 void changes_set_add(struct changes_set *self, struct command_place place) {
     const struct changes_iterator it = seek(self, place);
-    if (!is_at(&it, place)) { insert(self, it, changes_place_copy(place)); }
+    if (!is_at(&it, place)) { insert(self, it, copy_place(place)); }
 }
 
 static void drop(struct changes_set *self, uint32_t at, uint32_t index) {
     struct changes_chunk *chunk = self->chunks[at];
     struct command_place **slot = chunk->items + index;
     self->count--;
-    self->size -= ITEM_OVERHEAD + (*slot)->key.size;
-    *self->total -= ITEM_OVERHEAD + (*slot)->key.size;
+    resize(self, self->size - ITEM_OVERHEAD - (*slot)->key.size);
     mem_free(*slot);
     memmove(slot, slot + 1, (--chunk->count - index) * sizeof(void *));
     if (chunk->count > 0) { return; }
@@ -146,7 +150,7 @@ void changes_set_drop_last(struct changes_set *self) {
 
 void changes_set_split(struct changes_set *self, struct slice key, struct changes_set *right) {
     const struct changes_set all = *self;
-    *self->total -= self->size;
+    resize(self, 0);
     *self = (struct changes_set){.total = self->total};
     for (uint32_t at = 0; at < all.chunk_count; at++) {
         for (uint32_t i = 0; i < all.chunks[at]->count; i++) {

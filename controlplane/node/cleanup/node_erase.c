@@ -9,6 +9,7 @@
 #include "controlplane/node/cleanup/node_cleanup_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/obs/log.h"
+#include "txn/apply/apply_index.h"
 
 enum { PAUSE_NS = 5000000, REMOVAL_COST = 32, STEP_BUDGET = 8 * REMOVAL_COST };
 
@@ -85,6 +86,7 @@ static void erase_range(struct step *self, uint32_t low, uint32_t high) {
     shard_keyspace_prefix(low, start);
     shard_keyspace_prefix(high, end);
     apply_erase(host->apply, slice_make(start, sizeof(start)), slice_make(end, sizeof(end)));
+    apply_index_drop(host->apply, low, high);
     // The strict ids after the last keyspace form at most two ranges, which are usually empty.
     if (shard_is_strict(low) && host->cleanup->erase.gap == catalog_keyspace_count(host->catalog)) {
         return;

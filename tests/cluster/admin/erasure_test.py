@@ -179,6 +179,20 @@ class ErasureTest(unittest.TestCase):
         self.expect(purge, "purged all nodes")
         self.assertEqual(files_with(self.root, cart, setting, session), [])
 
+    def test_a_watched_key_that_had_yet_to_expire(self) -> None:
+        self.cli("keyspace create visits")
+        self.cli("keyspace alter visits --retention 10s")
+        key = secret("visitor")
+        watch = self.start("watch visits --after 0")
+        self.cli("kv put visits first x")
+        self.expect(watch, "first")
+        self.cli(f"kv put visits {key} x --ttl 1h")
+        self.cli(f"kv delete visits {key}")
+        self.expect(self.start("cluster purge visits --wait-seconds 120"), "purged all nodes")
+        self.assertEqual([path for path in files_with(self.root, key) if not path.name.startswith("MANIFEST-")], [])
+        self.cli("kv put visits last x")
+        self.expect(watch, "last")
+
     def test_a_home_that_is_removed_before_it_has_the_delete(self) -> None:
         self.cli("keyspace create baskets --everywhere")
         self.cli("keyspace alter baskets --retention 10s")

@@ -9,14 +9,3 @@ lightcone_cc_test(
         "//txn/changes",
     ],
 )
-
-lightcone_cc_test(
-    name = "changes_index_test",
-    srcs = ["changes_index_test.c"],
-    deps = [
-        "//dataplane/base",
-        "//storage/mvcc",
-        "//tests/sim/disk",
-        "//txn/changes",
-    ],
-)

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares a set of many chunks with a bitmap.
+#include "txn/changes/changes_set.h"
+
 #include "dataplane/base/prng.h"
-#include "txn/changes/changes_index.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -17,6 +17,7 @@ enum { PENDING_MAX = 64, DEADLINE_MS = 3000, WORLD_WAITS_MAX = 8 };
 struct dispatch_limits world_dispatch_limits = {4096, 1 << 20, 4096, 256, 1000000000};
 uint32_t world_read_offload_min;
 uint64_t world_memory_mb;
+bool world_within_keyspace;
 
 // --- The outside world of a node ---
 
@@ -160,6 +161,10 @@ static void open_replicas(struct world_node *node, bool first_leaders) {
                 apply_set_range(node->apply, shards[i], bytes_slice(descriptor.start),
                                 bytes_slice(descriptor.end));
             }
+            if (i > 0 && world_within_keyspace) {
+                const struct slice bounds[] = {KEY(""), KEY("m"), SLICE_LITERAL("\0\0\0\2")};
+                apply_set_range(node->apply, shards[i], bounds[i - 1], bounds[i]);
+            }
             const bool first = first_leaders && node->id.v == leaders[i];
             const enum status st = replica_table_open(node->table, &descriptor, first);
             ASSERT(st == STATUS_OK);
@@ -249,8 +254,12 @@ static void create_router(struct world_node *node) {
     node->subscriptions =
         (struct subscriptions){&node->env, &node->timers,  node->router, node->map,
                                node->id,   topic_settings, node->world,  .gateway = NULL};
-    node->changes = changes_create(&(struct changes_config){
-        &node->env, &node->timers, node->table, node->apply, {8000, 4, 1000}, &node->hlc});
+    node->changes = changes_create(&(struct changes_config){&node->env,
+                                                            &node->timers,
+                                                            node->table,
+                                                            node->apply,
+                                                            {8000, 4, 1000, 30000000, 600000000},
+                                                            &node->hlc});
     node->watches = (struct watches){node->id,
                                      &node->env,
                                      &node->timers,

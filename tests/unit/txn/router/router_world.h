@@ -89,6 +89,7 @@ struct world {
 extern struct dispatch_limits world_dispatch_limits;
 extern uint32_t world_read_offload_min;
 extern uint64_t world_memory_mb;
+extern bool world_within_keyspace;  // the stored ranges end with keyspace 1, as in a node
 
 // first_leaders: leaderships as above at once; otherwise nobody campaigns before its time.
 struct world *world_create(uint32_t calls_max, uint32_t served_max, bool first_leaders);

@@ -3,8 +3,25 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_test")
 
 lightcone_cc_test(
     name = "watch_test",
-    srcs = ["watch_test.c"],
+    srcs = [
+        "watch_fixture.h",
+        "watch_test.c",
+    ],
     deps = [
+        "//tests/unit/txn/router:router_world",
+        "//txn/apply",
+        "//txn/watch",
+    ],
+)
+
+lightcone_cc_test(
+    name = "watch_catch_up_test",
+    srcs = [
+        "watch_catch_up_test.c",
+        "watch_fixture.h",
+    ],
+    deps = [
+        "//tests/lib:fake_jobs",
         "//tests/unit/txn/router:router_world",
         "//txn/apply",
         "//txn/watch",

@@ -1,80 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Replicas of two shards and a gateway with a watch. Each change shows as its value, a delete as
-// "-" and the old value, and an expiry as "~" and the old value.
-#include "dataplane/base/mark.h"
-#include "tests/unit/txn/router/router_world.h"
+// What a watch delivers, and when.
+#include "tests/unit/txn/watch/watch_fixture.h"
 #include "txn/apply/apply_sweep.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
-
-#include <cmocka.h>
-
-static const char LETTERS[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-static struct world *world;
-static struct watch *watch;
-static struct hlc_ts resolved;
-static uint64_t commits;
-
-static int setup(void **state) {
-    (void)state;
-    world = world_create_led();
-    return 0;
-}
-
-static int teardown(void **state) {
-    (void)state;
-    world_destroy(world);
-    return 0;
-}
-
-static void wake(void *ctx) {
-    (void)ctx;
-}
-
-static void open_at(uint32_t node, uint64_t after) {
-    watch = watch_open(
-        &world_node(world, node)->watches,
-        &(struct watch_config){KEY("b"), KEY("y"), {after}, true, UINT64_MAX / 2, .wake = wake});
-    for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
-        assert_true(ms < 100);
-        world_run(world, 1);
-    }
-}
-
-// Returns the changes of the next milliseconds.
-static const char *within(uint32_t ms) {
-    static char text[256];
-    char *at = text;
-    for (; ms > 0; ms--) {
-        world_run(world, 1);
-        for (struct command_change change; watch_next(watch, &change);) {
-            assert_true(hlc_before(resolved, change.now.version) && at + 2 < text + sizeof(text));
-            if (!change.now.found) { *at++ = change.expired ? '~' : '-'; }
-            *at++ = (char)(change.now.found ? change.now : change.old).value.data[0];
-        }
-        resolved = watch_resolved(watch);
-    }
-    *at = '\0';
-    return text;
-}
-
-static uint64_t mutate(struct command_mutation mutation) {
-    struct world_call call;
-    world_commit(world_node(world, 1), &call, ++commits, 3000,
-                 &(struct command_commit){.mutation_count = 1, .mutations = &mutation});
-    world_run(world, 1);
-    assert_int_equal(call.status, STATUS_OK);
-    world_call_deinit(&call);
-    return call.certificate.timestamp.v;
-}
-
-static uint64_t put(struct slice key, const char *letter) {
-    return mutate((struct command_mutation){COMMAND_PUT, key, .value = slice_make(letter, 1)});
-}
 
 static enum peer_message_type lost_type;
 static uint8_t lost[256];  // the latest such message
@@ -255,7 +182,7 @@ static void test_notes_end_with_the_state_that_they_are_of(void **state) {
     open_at(3, 0);
     const uint64_t at = put(KEY("c"), "1");
     assert_string_equal(within(100), "1");
-    apply_set_range(world_node(world, 3)->apply, WORLD_LEFT, KEY(""), KEY("m"));
+    apply_set_range(world_node(world, 3)->apply, WORLD_LEFT, KEY("a"), KEY("m"));
     open_at(3, at - 1);
     assert_string_equal(within(100), "1");
     assert_int_equal(mark_count("changes.walk"), 1);
@@ -336,36 +263,6 @@ static void test_the_oldest_start_needs_version_12(void **state) {
 
 // --- Expirations ---
 
-static void open_range(uint32_t node, uint64_t after, struct slice start, struct slice end) {
-    watch = watch_open(&world_node(world, node)->watches,
-                       &(struct watch_config){
-                           start, end, {after}, true, UINT64_MAX / 2, wake, .expirations = true});
-    for (int ms = 0; (resolved = watch_origin(watch)).v == 0; ms++) {
-        assert_true(ms < 100);
-        world_run(world, 1);
-    }
-}
-
-static void open_expiring(uint32_t node, uint64_t after) {
-    open_range(node, after, KEY("b"), KEY("y"));
-}
-
-static uint64_t put_for(struct slice key, const char *letter, uint64_t ttl_ms) {
-    return mutate((struct command_mutation){COMMAND_PUT, key, slice_make(letter, 1),
-                                            .expiry = {COMMAND_EXPIRES_AFTER, .ttl_ms = ttl_ms}});
-}
-
-enum { FILLER_KEYS = 600 };
-
-// Writes keys between "f" and "g", which take a scan 150 ms. Returns the last timestamp.
-static uint64_t write_filler(void) {
-    uint64_t last = 0;
-    for (uint32_t i = 0; i < FILLER_KEYS; i++) {
-        last = put(slice_make((uint8_t[]){0, 0, 0, 1, 'f', (uint8_t)(i >> 8), (uint8_t)i}, 7), ".");
-    }
-    return last;
-}
-
 static void test_expirations_arrive_in_order_on_idle_shards(void **state) {
     (void)state;
     const uint64_t first = put_for(KEY("c"), "1", 3000);
@@ -433,10 +330,17 @@ static void test_more_expirations_than_fit_in_memory(void **state) {
     }
     open_expiring(1, 0);
     assert_string_equal(within(2000), expected);
-    assert_true(mark_count("changes.prefetch") > 0);
+    assert_true(mark_count("changes.index_entry") > 0);
     for (uint32_t i = 0; i < strlen(LETTERS); i += 13) {
         open_expiring(1 + i % WORLD_REPLICAS, times[i]);
         assert_string_equal(within(300), expected + 2 * (i + 1));
+    }
+}
+
+// A store that is behind pauses its backfills.
+static void set_debt(uint32_t debt) {
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        sim_engine_set_debt(world->nodes[i].engine, debt);
     }
 }
 
@@ -445,9 +349,12 @@ static void test_a_watch_opens_during_its_expiry_scan_and_misses_no_write(void *
     (void)write_filler();
     (void)put_for(KEY("h"), "1", 600);
     world_run(world, 50);  // so that no replica buffers it
+    set_debt(1000);
     open_expiring(1, 0);
     assert_string_equal(within(20), "");
-    assert_in_range(mark_count("changes.visit"), 1, FILLER_KEYS);
+    set_debt(0);
+    assert_string_equal(within(12), "");
+    assert_in_range(mark_count("changes.visit"), 100, FILLER_KEYS);
     (void)put_for(KEY("c"), "2", 300);
     assert_string_equal(within(800), "2~2~1");
 }
@@ -471,138 +378,6 @@ static void test_a_restart_forgets_the_expiry_bound_until_a_sweep(void **state) 
     apply_sweep_end(restarted, sweep);
     assert_int_equal(apply_expiry_bound(restarted, WORLD_LEFT).v, hlc_add_us(at, 60000000).v);
     apply_destroy(restarted);
-}
-
-// --- The cost of catching up ---
-
-// Regression: each watcher got its own scan of the range.
-static void test_watchers_share_a_scan(void **state) {
-    (void)state;
-    enum { WATCHERS = 20 };
-    struct watch *watches[WATCHERS];
-    uint64_t times[WATCHERS];
-    (void)write_filler();
-    for (size_t i = 0; i < WATCHERS; i++) {
-        times[i] = put(KEY("c"), LETTERS + i);
-    }
-    world_run(world, 50);  // so that no replica buffers them
-    // Each arrives later than the previous one, with an older checkpoint.
-    for (size_t i = WATCHERS; i-- > 0;) {
-        open_expiring(1, times[i] - 1);
-        watches[i] = watch;
-        world_run(world, 3);
-    }
-    world_run(world, 120);
-    for (size_t i = 0; i < WATCHERS; i++) {
-        watch = watches[i];
-        resolved = watch_origin(watch);
-        assert_string_equal(within(20), &"abcdefghijklmnopqrst"[i]);
-    }
-    assert_int_equal(mark_count("changes.walk"), 1);
-    assert_int_equal(mark_count("changes.visit"), FILLER_KEYS + WATCHERS);
-}
-
-// Regression: a full index was freed in one turn.
-static void test_a_large_index_is_freed_gradually(void **state) {
-    (void)state;
-    (void)write_filler();
-    world_run(world, 50);  // so that no replica buffers them
-    open_at(1, 1);
-    size_t size = 0;
-    size_t peak = 0;
-    for (int ms = 0, count = 0; count < FILLER_KEYS; ms++) {
-        assert_true(ms < 10000);
-        world_run(world, 1);
-        for (struct command_change change; watch_next(watch, &change);) {
-            count++;
-        }
-        const size_t before = size;
-        size = changes_memory_size(world_node(world, 1)->changes);
-        peak = size > peak ? size : peak;
-        assert_true(before <= size + 2500);  // a zone map of up to 2000 goes at once
-    }
-    assert_in_range(peak, 3500, 8000);
-}
-
-// Regression: scans ran in order of arrival.
-static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
-    (void)state;
-    const uint64_t after = write_filler();
-    (void)put_for(KEY("h"), "1", 10);
-    world_run(world, 50);  // so that no replica buffers it
-    open_expiring(1, after);
-    assert_string_equal(within(30), "");
-    open_range(1, after, KEY("h"), KEY("h\0"));
-    assert_string_equal(within(10), "1~1");
-    assert_true(mark_count("changes.visit") < FILLER_KEYS);
-}
-
-static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
-    (void)state;
-    const uint64_t after = write_filler();
-    (void)put(KEY("c"), "1");
-    world_run(world, 50);  // so that no replica buffers it
-    open_expiring(1, after);
-    struct watch *recent = watch;
-    struct command_change change;
-    // Every scan is joined by a watcher that is further behind than all before it.
-    for (uint64_t i = 0; !watch_next(recent, &change); i++) {
-        assert_true(mark_count("changes.visit") < 5 * FILLER_KEYS);
-        if (i % 50 == 0) { open_expiring(1, after - hlc_from_wall((i + 1) * 1000000).v); }
-        world_run(world, 1);
-    }
-}
-
-// Watches a large range at node 1 and disconnects. Returns the checkpoint, after which "34~4~1~2"
-// happens within two seconds.
-static uint64_t watch_and_leave(void) {
-    (void)write_filler();
-    (void)put_for(KEY("c"), "1", 2000);
-    (void)put_for(KEY("h"), "2", 2000);
-    open_expiring(1, 0);
-    assert_string_equal(within(500), "");
-    watch_close(watch);
-    (void)put(KEY("d"), "3");
-    (void)put_for(KEY("i"), "4", 1000);
-    mark_reset_all();
-    return resolved.v;
-}
-
-// Regression: only the serving replica buffered changes.
-static void test_a_failover_needs_no_scan(void **state) {
-    (void)state;
-    const uint64_t checkpoint = watch_and_leave();
-    world->cut = 1;
-    world_run(world, 60000);
-    open_expiring(3, checkpoint);
-    assert_string_equal(within(1000), "34~4~1~2");
-    assert_int_equal(mark_count("changes.visit"), 0);
-    assert_int_equal(mark_count("changes.read"), 2 * 5);
-}
-
-// Regression: a split discarded the buffer.
-static void test_a_split_needs_no_scan(void **state) {
-    (void)state;
-    struct world_call call;
-    const uint64_t checkpoint = watch_and_leave();
-    world_split(world_node(world, 1), &call, KEY("f\1"));
-    world_run(world, 500);
-    assert_int_equal(call.status, STATUS_OK);
-    world_call_deinit(&call);
-    open_expiring(2, checkpoint);
-    assert_string_equal(within(2000), "34~4~1~2");
-    assert_int_equal(mark_count("changes.visit"), 0);
-}
-
-static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
-    (void)state;
-    const uint64_t checkpoint = watch_and_leave();
-    world_run(world, 100);
-    apply_set_range(world_node(world, 3)->apply, WORLD_LEFT, KEY(""), KEY("m"));
-    open_expiring(3, checkpoint);
-    assert_string_equal(within(50), "34");
-    assert_true(mark_count("changes.visit") < FILLER_KEYS);
-    assert_string_equal(within(2000), "~4~1~2");
 }
 
 // --- Replies by hand ---
@@ -684,7 +459,6 @@ int main(void) {
             test_a_change_passes_an_idle_shard_and_an_idle_watch_costs_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(test_what_is_prepared_holds_later_changes_back, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_a_large_index_is_freed_gradually, setup, teardown),
         cmocka_unit_test_setup_teardown(test_walks_find_what_the_notes_have_lost, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_expiry_comes_with_its_put_and_is_no_change, setup,
                                         teardown),
@@ -718,15 +492,6 @@ int main(void) {
             test_a_watch_opens_during_its_expiry_scan_and_misses_no_write, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_restart_forgets_the_expiry_bound_until_a_sweep,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(test_watchers_share_a_scan, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_one_key_watch_overtakes_a_large_scan, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_watchers_far_behind_do_not_starve_a_recent_one, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_a_failover_needs_no_scan, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_split_needs_no_scan, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_feed_leaves_a_replica_that_has_to_scan, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(test_a_standby_without_the_shard_does_not_move_the_feed,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_lagging_replica_does_not_end_a_restore, setup,

@@ -1,0 +1,490 @@
+// SPDX-License-Identifier: Apache-2.0
+// What it costs a watch to catch up, and the life of the change index.
+#include "tests/lib/fake_jobs.h"
+#include "tests/unit/txn/watch/watch_fixture.h"
+#include "txn/apply/apply_index.h"
+#include "txn/apply/apply_sweep.h"
+
+enum { UPKEEP_MS = 100, HORIZON_MS = 4000 };
+
+static const uint32_t BEFORE_UPGRADE = CLUSTER_VERSION_CHANGE_INDEX - 1;
+
+// Loses all that the replicas hold in memory for watches.
+static void restart_with(struct changes_limits limits) {
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        struct world_node *node = &world->nodes[i];
+        changes_destroy(node->changes);
+        node->changes = changes_create(&(struct changes_config){
+            &node->env, &node->timers, node->table, node->apply, limits, &node->hlc});
+    }
+    mark_reset_all();
+}
+
+static void restart(void) {
+    world_run(world, 50);
+    restart_with((struct changes_limits){8000, 4, 1000, 30000000, 600000000});
+}
+
+static void restart_with_short_periods(void) {
+    restart_with((struct changes_limits){8000, 4, 1000, UPKEEP_MS * 1000, HORIZON_MS * 1000});
+}
+
+static uint64_t entry_count(uint32_t node) {
+    return sim_engine_count_range(world_node(world, node)->engine, ENGINE_LOCAL,
+                                  SLICE_LITERAL("\x29"), SLICE_LITERAL("\x2A"));
+}
+
+static bool is_indexed(uint32_t node, struct shard_id shard) {
+    return apply_coverage(world_node(world, node)->apply, shard).watched.v != 0;
+}
+
+// Returns how many changes the watch delivers until it has resolved a timestamp.
+static uint32_t count_up_to(uint64_t goal) {
+    uint32_t count = 0;
+    for (int ms = 0; watch_resolved(watch).v < goal; ms++) {
+        assert_true(ms < 10000);
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {
+            count++;
+        }
+    }
+    return count;
+}
+
+// Watches a large range at node 1 and disconnects. Returns the checkpoint, after which "34~4~1~2"
+// happens within two seconds.
+static uint64_t watch_and_leave(void) {
+    (void)write_filler();
+    (void)put_for(KEY("c"), "1", 2000);
+    (void)put_for(KEY("h"), "2", 2000);
+    open_expiring(1, 0);
+    assert_string_equal(within(500), "");
+    watch_close(watch);
+    (void)put(KEY("d"), "3");
+    (void)put_for(KEY("i"), "4", 1000);
+    mark_reset_all();
+    return resolved.v;
+}
+
+// A new reader visits a few versions to find out whether its range is small.
+static void expect_no_scan(void) {
+    assert_in_range(mark_count("changes.visit"), 0, FILLER_KEYS / 10);
+    assert_int_equal(mark_count("changes.backfill"), 0);
+}
+
+// --- Resuming ---
+
+// Regression: ten missed changes cost a scan of the whole range.
+static void test_a_resume_after_a_restart_reads_what_was_missed(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    restart();
+    for (uint32_t node = 1; node <= WORLD_REPLICAS; node++) {
+        open_expiring(node, checkpoint);
+        assert_string_equal(within(2000), "34~4~1~2");
+        watch_close(watch);
+    }
+    expect_no_scan();
+}
+
+// Regression: only the serving replica buffered changes.
+static void test_a_failover_needs_no_scan(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    world->cut = 1;
+    world_run(world, 60000);
+    open_expiring(3, checkpoint);
+    assert_string_equal(within(1000), "34~4~1~2");
+    expect_no_scan();
+    assert_int_equal(mark_count("changes.read"), 2 * 5);
+}
+
+// Regression: a split discarded the buffer.
+static void test_both_halves_of_a_split_keep_the_index(void **state) {
+    (void)state;
+    struct world_call call;
+    const uint64_t checkpoint = watch_and_leave();
+    world_split(world_node(world, 1), &call, KEY("f\1"));
+    world_run(world, 500);
+    assert_int_equal(call.status, STATUS_OK);
+    world_call_deinit(&call);
+    for (int round = 0; round < 2; round++, restart()) {
+        open_expiring(2, checkpoint);
+        assert_string_equal(within(2000), "34~4~1~2");
+        expect_no_scan();
+        watch_close(watch);
+    }
+    struct apply *reloaded = apply_create(world_node(world, 2)->engine);
+    const struct apply_coverage stored = apply_coverage(reloaded, WORLD_HALF);
+    const struct apply_coverage live = apply_coverage(world_node(world, 2)->apply, WORLD_HALF);
+    assert_int_not_equal(stored.watched.v, 0);
+    assert_memory_equal(&stored, &live, sizeof(live));
+    apply_destroy(reloaded);
+}
+
+static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    world_run(world, 100);
+    apply_index_drop(world_node(world, 3)->apply, 1, 2);
+    assert_int_equal(entry_count(3), 0);
+    open_expiring(3, checkpoint);
+    assert_string_equal(within(20), "34");
+    assert_true(mark_count("changes.visit") < FILLER_KEYS);
+    assert_string_equal(within(2000), "~4~1~2");
+}
+
+// --- First watches ---
+
+static void test_a_first_watch_at_a_recent_commit_needs_no_scan(void **state) {
+    (void)state;
+    (void)write_filler();
+    restart();
+    const uint64_t after = put(KEY("c"), "0");
+    (void)put(KEY("d"), "1");
+    (void)put(KEY("c"), "2");
+    assert_int_equal(entry_count(1), 0);
+    open_at(1, after);
+    assert_string_equal(within(100), "12");
+    assert_int_equal(mark_count("changes.visit"), 0);
+}
+
+// Regression: each full window took another scan.
+static void test_a_first_watch_into_the_past_scans_once(void **state) {
+    (void)state;
+    const uint64_t last = write_filler();
+    restart();
+    open_at(1, 1);
+    assert_int_equal(count_up_to(last), FILLER_KEYS);
+    assert_in_range(mark_count("changes.visit"), FILLER_KEYS, FILLER_KEYS + FILLER_KEYS / 10);
+}
+
+// Regression: each watcher got its own scan of the range.
+static void test_watchers_share_a_scan(void **state) {
+    (void)state;
+    enum { WATCHERS = 20 };
+    struct watch *watches[WATCHERS];
+    uint64_t times[WATCHERS];
+    (void)write_filler();
+    for (size_t i = 0; i < WATCHERS; i++) {
+        times[i] = put(KEY("c"), LETTERS + i);
+    }
+    restart();
+    // Each arrives later than the previous one, with an older checkpoint.
+    for (size_t i = WATCHERS; i-- > 0;) {
+        open_expiring(1, times[i] - 1);
+        watches[i] = watch;
+        world_run(world, 3);
+    }
+    world_run(world, 120);
+    for (size_t i = 0; i < WATCHERS; i++) {
+        watch = watches[i];
+        resolved = watch_origin(watch);
+        assert_string_equal(within(20), &"abcdefghijklmnopqrst"[i]);
+    }
+    assert_int_equal(mark_count("changes.backfill"), 1);
+    assert_in_range(mark_count("changes.visit"), FILLER_KEYS, 2 * FILLER_KEYS);
+}
+
+// Regression: scans ran in order of arrival.
+static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    (void)put_for(KEY("h"), "1", 10);
+    restart();
+    open_expiring(1, after);
+    assert_string_equal(within(3), "");
+    open_range(1, after, KEY("h"), KEY("h\0"));
+    assert_string_equal(within(7), "1~1");
+    assert_true(mark_count("changes.visit") < FILLER_KEYS);
+}
+
+static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    (void)put(KEY("c"), "1");
+    restart();
+    open_expiring(1, after);
+    struct watch *recent = watch;
+    struct command_change change;
+    // Each of them is further behind than all before it.
+    for (uint64_t i = 0; !watch_next(recent, &change); i++) {
+        assert_true(mark_count("changes.visit") < 2 * FILLER_KEYS);
+        if (i % 10 == 0) { open_expiring(1, after - hlc_from_wall((i + 1) * 1000000).v); }
+        world_run(world, 1);
+    }
+}
+
+// --- Without an index ---
+
+static void expect_a_catch_up_without_an_index(void) {
+    (void)put_for(KEY("c"), "1", 100);
+    const uint64_t last = write_filler();
+    restart();
+    open_expiring(1, 1);
+    assert_int_equal(count_up_to(last), FILLER_KEYS + 2);
+    for (uint32_t node = 1; node <= WORLD_REPLICAS; node++) {
+        assert_int_equal(entry_count(node), 0);
+        assert_false(is_indexed(node, WORLD_LEFT));
+    }
+}
+
+static void test_nothing_is_stored_before_the_upgrade(void **state) {
+    (void)state;
+    for (uint32_t i = 0; i < WORLD_NODES; i++) {
+        world->nodes[i].env.cluster_version = &BEFORE_UPGRADE;
+    }
+    expect_a_catch_up_without_an_index();
+}
+
+static void test_a_full_disk_starts_no_index(void **state) {
+    (void)state;
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        apply_sweep_set_full(world->nodes[i].apply, true);
+    }
+    expect_a_catch_up_without_an_index();
+}
+
+static void test_a_watch_of_one_key_starts_no_index(void **state) {
+    (void)state;
+    open_range(1, 0, KEY("h"), KEY("h\0"));
+    (void)put_for(KEY("h"), "1", 10);
+    assert_string_equal(within(300), "1~1");
+    assert_int_equal(entry_count(1), 0);
+}
+
+static void test_a_failed_backfill_leaves_the_feed_to_another_replica(void **state) {
+    (void)state;
+    const uint64_t last = write_filler();
+    const struct hlc_ts at = {put(KEY("z"), "other shard")};
+    const struct hlc_ts damaged = {put(KEY("h"), "1")};
+    restart();
+    uint8_t key[MVCC_KEY_SIZE_MAX];
+    assert_int_equal(sim_engine_corrupt(world_node(world, 1)->engine, ENGINE_VERSION,
+                                        slice_make(key, mvcc_key_encode(KEY("h"), damaged, key))),
+                     STATUS_OK);
+    open_range(1, last, KEY("b"), KEY("m"));
+    assert_string_equal(within(1000), "1");
+    assert_true(
+        hlc_before(at, apply_coverage(world_node(world, 1)->apply, WORLD_LEFT).writes_after));
+}
+
+// --- The bounds of the index ---
+
+static void test_the_index_follows_the_gc_threshold(void **state) {
+    (void)state;
+    restart_with_short_periods();
+    open_at(1, 0);
+    assert_string_equal(within(10), "");
+    const uint64_t first = write_filler();
+    (void)put(KEY("c"), "1");
+    (void)put(KEY("x"), "2");
+    world_run(world, 2 * UPKEEP_MS);
+    assert_int_equal(entry_count(2), FILLER_KEYS + 2);
+    watch_close(watch);
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){first});
+    world_run(world, 3 * UPKEEP_MS);
+    assert_int_equal(entry_count(2), 2);
+    assert_true(mark_count("changes.trimmed") > 0);
+    restart();
+    open_at(2, first);
+    assert_string_equal(within(200), "12");
+    expect_no_scan();
+}
+
+static void test_the_index_ends_when_no_watcher_can_resume(void **state) {
+    (void)state;
+    open_at(1, 0);
+    assert_string_equal(within(10), "");
+    watch_close(watch);
+    world_run(world, 50);
+    restart_with_short_periods();
+    world_run(world, 10 * UPKEEP_MS);
+    const uint64_t at = put(KEY("c"), "1");
+    (void)put(KEY("d"), "2");
+    (void)put(KEY("x"), "3");
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){at});
+    world_run(world, 2 * UPKEEP_MS);
+    assert_false(is_indexed(1, WORLD_LEFT));
+    assert_true(is_indexed(1, WORLD_RIGHT));
+    world_run(world, 7 * HORIZON_MS);  // the right shard keeps all its history
+    assert_false(is_indexed(1, WORLD_RIGHT));
+    assert_int_equal(mark_count("changes.index_ended"), 2 * WORLD_REPLICAS);
+    (void)put(KEY("c"), "4");
+    assert_int_equal(entry_count(1), 0);
+}
+
+static void test_an_expiry_beyond_the_horizon_is_indexed_in_time(void **state) {
+    (void)state;
+    (void)write_filler();
+    restart_with_short_periods();
+    open_expiring(1, 0);
+    assert_string_equal(within(10), "");
+    const uint64_t checkpoint = put_for(KEY("c"), "1", 2 * HORIZON_MS);
+    assert_string_equal(within(100), "1");
+    assert_int_equal(entry_count(1), 1);
+    open_expiring(1, checkpoint);
+    assert_string_equal(within(2 * HORIZON_MS - 200), "");
+    assert_true(entry_count(1) > 1);
+    assert_string_equal(within(200), "~1");
+}
+
+// --- Expiry times in a reader's own pages ---
+
+static void test_an_expiry_inside_the_page_of_its_write_is_not_skipped(void **state) {
+    (void)state;
+    const struct world_part part = {1000, 1, world_node(world, 1)->hlc.last, KEY("e"),
+                                    .value = SLICE_LITERAL("1")};
+    struct world_call calls[2];
+    open_expiring(1, 0);
+    world_prepare(world_node(world, 1), &calls[0], &part, 1000);
+    (void)put_for(KEY("c"), "2", 10);
+    world_run(world, 20);
+    (void)put(KEY("d"), "3");
+    world_resolve(world_node(world, 1), &calls[1], &part, COMMAND_DECIDE_COMMIT,
+                  world_answer(&calls[0]).timestamp);
+    assert_string_equal(within(200), "12~23");
+    assert_true(mark_count("changes.page_rebuilt") > 0);
+    world_call_deinit(&calls[0]);
+    world_call_deinit(&calls[1]);
+}
+
+// --- Jobs ---
+
+static struct fake_jobs jobs;
+
+static void use_jobs(void) {
+    fake_jobs_init(&jobs);
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        apply_set_jobs(world->nodes[i].apply, &jobs.port);
+        sim_engine_set_misses(world->nodes[i].engine, 1);
+    }
+}
+
+static void expect_only_with_jobs(const char *expected) {
+    assert_string_equal(within(5000), "");
+    assert_false(watch_is_stalled(watch));
+    for (int ms = 0; *expected != '\0'; ms++) {
+        assert_true(ms < 2000);
+        fake_jobs_finish(&jobs);
+        const char *got = within(1);
+        assert_memory_equal(got, expected, strlen(got));
+        expected += strlen(got);
+    }
+}
+
+static void end_jobs(void) {
+    restart();
+    fake_jobs_finish(&jobs);
+}
+
+// Regression: the loop read the values, and stalled other keyspaces for seconds.
+static void test_values_that_miss_the_cache_are_read_by_jobs(void **state) {
+    (void)state;
+    open_at(1, 0);
+    const uint64_t first = put(KEY("c"), "1");
+    (void)put(KEY("c"), "2");
+    watch_close(watch);
+    use_jobs();
+    open_at(1, first - 1);
+    expect_only_with_jobs("12");
+    assert_true(mark_count("changes.page_job") > 0);
+    watch_close(watch);
+    end_jobs();
+}
+
+static void test_scans_and_the_index_are_read_by_jobs(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    (void)put(KEY("c"), "1");
+    restart();
+    use_jobs();
+    jobs.refuses = true;
+    open_at(1, after);
+    assert_string_equal(within(1000), "");
+    jobs.refuses = false;
+    assert_int_equal(mark_count("changes.visit") + mark_count("changes.index_entry"), 0);
+    expect_only_with_jobs("1");
+    assert_true(mark_count("changes.index_entry") > 0);
+    watch_close(watch);
+    end_jobs();
+}
+
+// The job saw the version, but a compaction could have dropped it first.
+static void test_a_page_from_below_a_new_gc_threshold_is_dropped(void **state) {
+    (void)state;
+    const uint64_t first = put(KEY("c"), "1");
+    const uint64_t second = put(KEY("c"), "2");
+    (void)put(KEY("c"), "3");
+    use_jobs();
+    open_at(1, first - 1);
+    assert_string_equal(within(100), "");
+    fake_jobs_run(&jobs);
+    world_frontier(world, WORLD_LEFT, (struct hlc_ts){second});
+    fake_jobs_done(&jobs);
+    assert_string_equal(within(100), "");
+    assert_true(watch_is_too_old(watch));
+    end_jobs();
+}
+
+// Regression: a full window was freed in one turn.
+static void test_a_large_window_is_bounded_and_freed_by_a_job(void **state) {
+    (void)state;
+    (void)write_filler();
+    restart();
+    use_jobs();
+    open_at(1, 1);
+    for (int ms = 0; ms < 400; ms++) {
+        fake_jobs_finish(&jobs);
+        world_run(world, 1);
+    }
+    assert_in_range(changes_memory_size(world_node(world, 1)->changes), 3500, 4500);
+    watch_close(watch);
+    world_run(world, 10);
+    fake_jobs_finish(&jobs);
+    world_run(world, 4000);
+    assert_int_equal(changes_memory_size(world_node(world, 1)->changes), 0);
+    assert_int_equal(jobs.count, 1);
+    end_jobs();
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_resume_after_a_restart_reads_what_was_missed, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_failover_needs_no_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_both_halves_of_a_split_keep_the_index, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_feed_leaves_a_replica_that_has_to_scan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_first_watch_at_a_recent_commit_needs_no_scan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_first_watch_into_the_past_scans_once, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_watchers_share_a_scan, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_one_key_watch_overtakes_a_large_scan, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_watchers_far_behind_do_not_starve_a_recent_one, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_nothing_is_stored_before_the_upgrade, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_full_disk_starts_no_index, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_watch_of_one_key_starts_no_index, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_failed_backfill_leaves_the_feed_to_another_replica,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_index_follows_the_gc_threshold, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_index_ends_when_no_watcher_can_resume, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_expiry_beyond_the_horizon_is_indexed_in_time, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_expiry_inside_the_page_of_its_write_is_not_skipped,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_values_that_miss_the_cache_are_read_by_jobs, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_scans_and_the_index_are_read_by_jobs, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_page_from_below_a_new_gc_threshold_is_dropped, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_large_window_is_bounded_and_freed_by_a_job, setup,
+                                        teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

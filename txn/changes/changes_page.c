@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads what happened at each position of a page. The loop tries the cache, and after a miss a job
+// starts over. A page ends early when it is full, or has waited for the disk often enough.
+#include "dataplane/base/cluster_version.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_home.h"
+#include "storage/mvcc/mvcc_gc.h"
+#include "txn/changes/changes_internal.h"
+#include "txn/command/command_merge.h"
+
+enum {
+    CROWDED_SIZE = 16 << 10,
+    PLACES_SIZE_MAX = 128 << 10,
+    SHORT_COUNT_MAX = 16,
+    MISSES_MAX = 256,
+};
+
+// --- Rows ---
+
+static enum status read_row(const struct changes_page *page, struct mvcc_reader *store,
+                            struct command_place place, struct command_row *out,
+                            bool *out_expired) {
+    struct mvcc_version version = {0};
+    const enum status st = mvcc_read_stored(store, place.key, place.ts, &version);
+    mvcc_expire(&version, place.ts);
+    *out_expired = st == STATUS_OK && version.kind == MVCC_DELETE;
+    mvcc_forget_delete(&version, page->gc);
+    MARK("changes.read");
+    *out = (struct command_row){.found = st == STATUS_OK && !*out_expired,
+                                .value = version.value,
+                                .version = version.ts,
+                                .expires = version.expires,
+                                .meta = version.meta,
+                                .writers = version.writers};
+    if (out->found && version.kind >= MVCC_TYPED && page->types) {
+        out->type = (uint8_t)(version.kind - MVCC_TYPED + COMMAND_MERGE_COUNTER);
+    }
+    return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+// Below a floor, only the rows that exist at the floor are changes. Compactions drop the rest.
+static enum status add_change(struct changes_page *page, struct mvcc_reader *store,
+                              struct command_place place) {
+    struct command_row row;
+    bool expired;
+    struct command_place at = {hlc_larger(place.ts, page->floor), place.key};
+    enum status st = read_row(page, store, at, &row, &expired);
+    // A later write has canceled the expiry, or a merge that found no room left no version.
+    if (st != STATUS_OK || !hlc_equal(row.version, place.ts)) { return st; }
+    if (expired && !page->expirations) { return STATUS_OK; }
+    const size_t size = page->rows.size;
+    struct codec_writer w;
+    codec_writer_init(&w, &page->rows);
+    command_change_begin(&w, place.key, expired);
+    command_read_row_encode(&w, &row);
+    row = (struct command_row){0};
+    if (page->old_values && hlc_before(page->floor, place.ts)) {
+        at.ts.v--;
+        st = read_row(page, store, at, &row, &expired);
+        row.writers = SLICE_EMPTY;
+    }
+    command_read_row_encode(&w, &row);
+    if (st == STATUS_OK) { return w.status; }
+    buf_reset(&page->rows);  // back to the end of the previous change
+    buf_filled(&page->rows, size);
+    return st;
+}
+
+// Without `disk`, a cache miss ends it with STATUS_NOT_CACHED.
+static enum status read_rows(struct changes_page *page, struct mvcc_reader *cache,
+                             struct mvcc_reader *disk) {
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&page->places));
+    for (uint32_t misses = 0; codec_remaining(&r) > 0;) {
+        const struct hlc_ts ts = {codec_get_u64(&r)};
+        const struct command_place place = {ts, codec_get_slice(&r, SHARD_KEY_SIZE_MAX)};
+        enum status st = add_change(page, cache, place);
+        if (st == STATUS_NOT_CACHED && disk != NULL) {
+            misses++;
+            st = add_change(page, disk, place);
+        }
+        if (st != STATUS_OK) { return st; }
+        if (codec_remaining(&r) > 0 && (page->rows.size > page->size_max || misses == MISSES_MAX)) {
+            changes_place_assign(&page->next, place);
+            break;
+        }
+    }
+    return STATUS_OK;
+}
+
+// --- The task ---
+
+static void run(struct job *job) {
+    struct changes_page *page = (struct changes_page *)job;
+    struct engine_view view;
+    engine_view_init(&view, page->store, ENGINE_REACH_CACHE);
+    struct mvcc_reader *cache = mvcc_reader_create(&view.base);
+    struct mvcc_reader *disk = mvcc_reader_create(page->store);
+    page->task.status = read_rows(page, cache, disk);
+    job->result_size = page->rows.size;
+    mvcc_reader_destroy(disk);
+    mvcc_reader_destroy(cache);
+}
+
+// A page waits for the feed's next request only while there is memory for it.
+static void finish(struct changes_task *task) {
+    struct changes_page *page = (struct changes_page *)task;
+    struct changes_reader *reader = page->reader;
+    const struct changes *self = task->changes;
+    changes__task_charge(task, page->places.size + page->rows.size);
+    if (!reader->waits && self->tasks_size > self->config.limits.size_max + page->size_max) {
+        changes__page_release(reader);
+    }
+    timer_by(self->config.timers, &reader->shard->timer, TIMER_AT_ONCE);
+}
+
+static void destroy(struct changes_task *task) {
+    struct changes_page *page = (struct changes_page *)task;
+    mem_free(page->after);
+    mem_free(page->next);
+    buf_deinit(&page->places);
+    buf_deinit(&page->rows);
+    mem_free(page);
+}
+
+// A home or the pin of `backup follow` proves the upgrade, even if this node has not stored the new
+// version yet. Both depend on types: a home would take an untyped copy of its write for a removal.
+static bool sends_types(const struct changes_shard *shard, struct slice key) {
+    const struct changes_config *config = &shard->changes->config;
+    return env_has_version(config->env, CLUSTER_VERSION_CHANGE_TYPES) ||
+           shard_key_is_in_home(key) || apply_followed_from(config->apply, shard->id).v != 0;
+}
+
+static struct changes_page *create(struct changes_reader *reader, struct slice key) {
+    struct changes *self = reader->shard->changes;
+    const struct command_watch *request = &reader->request;
+    // A gateway behind a slow link asks again before its page has come.
+    const bool crowded = request->page_size > CROWDED_SIZE &&
+                         env_crowded(self->config.env, (struct node_id){(uint32_t)reader->name[0]});
+    struct changes_page *page = mem_alloc(sizeof(*page));
+    *page = (struct changes_page){
+        .task = {.job.run = run, .changes = self, .finish = finish, .destroy = destroy},
+        .reader = reader,
+        .store = apply_store(self->config.apply),
+        .size_max = crowded ? CROWDED_SIZE : request->page_size,
+        .floor = reader->floor,
+        .gc = apply_gc(self->config.apply, reader->shard->id),
+        .expirations = request->expirations,
+        .old_values = request->old_values,
+        .types = sends_types(reader->shard, key)};
+    changes_place_assign(&page->after, request->after);
+    buf_init(&page->places, COMMAND_PAYLOAD_SIZE_MAX);
+    buf_init(&page->rows, COMMAND_PAYLOAD_SIZE_MAX);
+    return page;
+}
+
+bool changes__page_add(struct changes_reader *reader, struct command_place place) {
+    if (reader->page == NULL) { reader->page = create(reader, place.key); }
+    struct changes_page *page = reader->page;
+    const struct changes *self = page->task.changes;
+    const size_t share = changes__share(self, self->tasks_size, self->charged_count + 1);
+    if (page->count == self->config.limits.slice ||
+        page->places.size > min_u64(share, PLACES_SIZE_MAX)) {
+        return false;
+    }
+    struct codec_writer w;
+    codec_writer_init(&w, &page->places);
+    codec_put_u64(&w, place.ts.v);
+    codec_put_slice(&w, place.key);
+    if (w.status != STATUS_OK) { page->task.status = w.status; }
+    page->count++;
+    return true;
+}
+
+void changes__page_read(struct changes_reader *reader, struct command_place next, bool at_once) {
+    struct changes_page *page = reader->page;
+    struct changes *self = page->task.changes;
+    changes_place_assign(&page->next, next);
+    if (page->task.status != STATUS_OK) { return; }
+    if (at_once || page->count <= SHORT_COUNT_MAX) {
+        if (self->cache_reader == NULL) {
+            self->cache_reader = mvcc_reader_create(&self->cache.base);
+        }
+        page->task.status = read_rows(page, self->cache_reader, NULL);
+        if (page->task.status != STATUS_NOT_CACHED) { return; }
+    }
+    MARK("changes.page_job");
+    buf_deinit(&page->rows);  // the job starts over, so that no rows wait in a queue
+    changes__task_charge(&page->task, page->places.size);
+    changes__task_start(&page->task, page->count <= SHORT_COUNT_MAX ? CHANGES_SHORT : CHANGES_LONG);
+}
+
+void changes__page_release(struct changes_reader *reader) {
+    if (reader->page != NULL) { changes__task_release(&reader->page->task); }
+    reader->page = NULL;
+}
