@@ -15,6 +15,7 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -24,7 +25,7 @@
 #include <stddef.h>
 #include <string.h>
 
-enum { BUCKETS = 1024, REPORT_DOUBLINGS_MAX = 3 };
+enum { BUCKETS = 1024, REPORT_DOUBLINGS_MAX = 3, GRACE_US_MAX = 8000000 };
 
 #define PATIENCE_NS UINT64_C(50000000)   // somebody has waited for so long
 #define REPORT_NS   UINT64_C(500000000)  // between reports, at first
@@ -45,9 +46,16 @@ struct waitroom_holder {
     struct waitroom_holder *next;  // of its bucket
 };
 
+// A transaction that was reported. A collision in the table costs it another attempt.
+struct waitroom_reported {
+    struct txn_id txn;
+    uint64_t attempt;  // the number of the first one that was
+};
+
 struct waitroom {
     struct waitroom_config config;
     struct waitroom_holder *buckets[BUCKETS];
+    struct waitroom_reported reported[BUCKETS];
     uint32_t holder_count;
     struct fair_pool waiters;
     struct heap looks;    // of holders
@@ -331,6 +339,23 @@ static uint64_t left_after_us(const struct waitroom *self, struct shard_id shard
     return config->recovery_after_us + 3 * far_us;
 }
 
+static size_t reported_index(struct txn_id txn) {
+    return hash64(slice_make(txn.v, sizeof(txn.v)), 0) % BUCKETS;
+}
+
+// Recovery aborts a transaction whose other prepare is still on a slow link, and would do so to
+// every retry. A retry proves that the coordinator was alive, so it gets twice as long as the
+// attempts before it took.
+static uint64_t grace_us(const struct waitroom *self, const struct lock_holder *lock) {
+    const struct waitroom_reported *first = &self->reported[reported_index(lock->txn)];
+    if (!txn_id_equal(first->txn, lock->txn) || lock->attempt.number <= first->attempt) {
+        return 0;
+    }
+    const uint64_t spent_us = hlc_wall_us((struct hlc_ts){lock->attempt.number}) -
+                              hlc_wall_us((struct hlc_ts){first->attempt});
+    return min_u64(2 * spent_us, GRACE_US_MAX);
+}
+
 // When the holder is to be reported, in ns from now; 0 = now.
 static uint64_t report_in_ns(const struct waitroom *self, const struct waitroom_holder *holder,
                              const struct lock_holder *lock, uint64_t now_ns, struct hlc_ts wall) {
@@ -344,6 +369,8 @@ static uint64_t report_in_ns(const struct waitroom *self, const struct waitroom_
     const uint64_t seen = holder->seen_ns != 0 ? (now_ns - holder->seen_ns) / 1000 : 0;
     const uint64_t by_wall = age_us(lock, wall);
     const uint64_t age = by_wall > seen ? by_wall : seen;
+    const uint64_t grace = grace_us(self, lock);
+    if (age < grace) { return (grace - age) * 1000; }
     const uint64_t old = left_after_us(self, holder->shard);
     const uint64_t until_old = age < old ? (old - age) * 1000 : 0;
     if (holder->first == NULL) { return until_old; }
@@ -371,6 +398,10 @@ static void look(struct waitroom *self, struct waitroom_holder *holder, uint64_t
     if (holder->seen_ns == 0) { holder->seen_ns = now_ns; }
     uint64_t in_ns = report_in_ns(self, holder, lock, now_ns, wall);
     if (in_ns == 0) {
+        struct waitroom_reported *first = &self->reported[reported_index(lock->txn)];
+        if (!txn_id_equal(first->txn, lock->txn)) {
+            *first = (struct waitroom_reported){lock->txn, lock->attempt.number};
+        }
         holder->hurry = false;
         holder->reports++;
         holder->reported_ns = now_ns;

@@ -145,7 +145,7 @@ static void hold(uint32_t at, uint8_t n, const char *key, uint64_t age_us) {
     codec_writer_init(&w, &part);
     command_commit_encode(&w, &commit);
     const struct command_prepare whole = {.txn = id_of(n),
-                                          .attempt = {n, 0},
+                                          .attempt = {wall_now().v, 0},
                                           .begin = {n},
                                           .participant_count = 1,
                                           .participants = &name,
@@ -153,7 +153,7 @@ static void hold(uint32_t at, uint8_t n, const char *key, uint64_t age_us) {
     codec_writer_init(&w, &prepare);
     command_prepare_encode(&w, &whole);
     const struct lock_holder holder = {.txn = id_of(n),
-                                       .attempt = {n, 0},
+                                       .attempt = {wall_now().v, 0},
                                        .begin = {n},
                                        .prepared = hlc_from_wall(WALL_US + now_ns / 1000 - age_us),
                                        .prepare = buf_slice(&prepare)};
@@ -418,6 +418,32 @@ static void test_waitroom_reports_what_was_prepared_ahead_of_the_wall(void **sta
     waitroom_leave(&waiter.base);
 }
 
+// Regression: recovery aborted every attempt of a transaction with a prepare on a slow link.
+static void test_waitroom_gives_a_retry_more_time(void **state) {
+    (void)state;
+    struct waiter waiter;
+    hold(0, 1, "a", 0);
+    waitroom_note(room, shard(0));
+    run(600);
+    assert_int_equal(reports, 1);
+    resolve(0, 1);
+    run(1400);
+    hold(0, 1, "a", 0);
+    assert_int_equal(wait_for(&waiter, 0, 1, 5, 60000), STATUS_OK);
+    run(3900);
+    assert_int_equal(reports, 1);
+    run(200);
+    assert_int_equal(reports, 2);
+    resolve(0, 1);
+    run(60000);
+    hold(0, 1, "a", 0);
+    waitroom_note(room, shard(0));
+    run(7900);
+    assert_int_equal(reports, 2);
+    run(200);
+    assert_int_equal(reports, 3);
+}
+
 static void test_waitroom_reports_at_once_when_hurried(void **state) {
     (void)state;
     hold(0, 1, "a", 0);
@@ -613,6 +639,7 @@ int main(void) {
         TEST(test_waitroom_gives_the_young_a_moment),
         TEST(test_waitroom_reports_the_silent),
         TEST(test_waitroom_reports_what_was_prepared_ahead_of_the_wall),
+        TEST(test_waitroom_gives_a_retry_more_time),
         TEST(test_waitroom_reports_at_once_when_hurried),
         TEST(test_waitroom_without_prepared_transactions_never_stirs),
         TEST(test_waitroom_lists_who_waits_for_whom),
