@@ -594,7 +594,6 @@ void node_destroy(struct node *self) {
     buf_deinit(&self->peers.job.bytes);
     bytes_unref(self->revoked.unsaved);
     bytes_unref(self->revoked.saving);
-    node_events_deinit(&self->events);
     node_mark_close(&self->mark);
     if (self->identity != NULL) { identity_close(self->identity); }
     mem_free(self);

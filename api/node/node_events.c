@@ -271,7 +271,3 @@ void node_events_turn(struct node_events *self, struct node *node, uint64_t now_
     log_next_name(&self->names, node_core_catalog(node_core_get(node)), now_ns);
     if (now_ns >= self->alive_ns) { log_alive(self, node, 0); }
 }
-
-void node_events_deinit(struct node_events *self) {
-    node_convergence_deinit(&self->convergence);
-}

@@ -152,4 +152,3 @@ struct node_events {
 
 // Call at the end of each turn of the core.
 void node_events_turn(struct node_events *self, struct node *node, uint64_t now_ns);
-void node_events_deinit(struct node_events *self);

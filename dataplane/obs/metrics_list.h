@@ -42,6 +42,7 @@ X(COUNTER, range_merges_total, "Finished shard merge attempts.", "result")      
 X(HISTOGRAM, range_pause_seconds, "Time for which splits and merges delayed requests.", NULL)      \
 X(COUNTER, snapshots_total, "Finished snapshot transfers.", "direction", "result")                 \
 X(COUNTER, snapshot_bytes_total, "Snapshot bytes transferred.", "direction")                       \
+X(GAUGE, shards_behind, "Shards with a replica that lags by over a second.", NULL)                 \
 X(GAUGE, replication_lag_entries, "Largest log lag of a live follower.", NULL)                     \
 X(GAUGE, apply_lag_entries, "Largest backlog of committed but unapplied entries.", NULL)           \
 X(GAUGE, closed_timestamp_age_seconds, "Largest closed timestamp lag of an active shard.", NULL)   \

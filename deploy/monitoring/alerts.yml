@@ -49,11 +49,11 @@ groups:
           summary: "More than 1% of commits take over a second"
           runbook: docs/OPERATIONS.md#slowcommits
       - alert: ReplicaBehind
-        expr: lightcone_replication_lag_entries > 10000 or lightcone_apply_lag_entries > 10000
+        expr: lightcone_shards_behind > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports a replica {{ $value }} entries behind"
+          summary: "{{ $labels.instance }} reports {{ $value }} shards with a lagging replica"
           runbook: docs/OPERATIONS.md#replicabehind
       - alert: StuckLock
         expr: lightcone_lock_oldest_seconds > 10

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Under load, no follower ever has the latest entry. So a replica counts as caught up if it has
-// everything that was committed at the previous pass, at least a round trip ago.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health_internal.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
 #define PASS_NS UINT64_C(400000000)
@@ -14,37 +11,17 @@
 #define HOME_LAG_US UINT64_C(3000000)
 enum { STEP_SHARDS = 1000 };
 
-struct node_convergence_target {
-    struct shard_id shard;
-    uint64_t commit;
-};
-
-void node_convergence_deinit(struct node_convergence *self) {
-    mem_free(self->targets);
-}
-
-static bool has_member_behind(const struct replica *leader, const struct node_hearing *hearing,
-                              uint64_t commit) {
-    const struct raft_membership *members = replica_members(leader);
-    for (uint32_t i = 0; i < members->count; i++) {
+static bool is_behind(const struct replica *replica, const struct node_hearing *hearing) {
+    if (replica_health(replica) != RAFT_WHOLE || !replica_keeps_up(replica, hearing->self)) {
+        return true;
+    }
+    const struct raft_membership *members = replica_members(replica);
+    for (uint32_t i = 0; replica_is_leader(replica) && i < members->count; i++) {
         const struct node_id node = members->members[i].node;
         if (node_id_equal(node, hearing->self)) { continue; }
-        if (!node_hearing_has(hearing, node) || replica_match(leader, node) < commit) {
-            return true;
-        }
+        if (!node_hearing_has(hearing, node) || !replica_keeps_up(replica, node)) { return true; }
     }
     return false;
-}
-
-static bool is_behind(const struct replica *replica, const struct node_hearing *hearing,
-                      struct node_convergence_target *target) {
-    struct replica_frontiers at;
-    replica_frontiers(replica, &at);
-    const struct shard_id shard = replica_shard(replica);
-    const uint64_t commit = shard_id_equal(target->shard, shard) ? target->commit : at.commit;
-    *target = (struct node_convergence_target){shard, at.commit};
-    return at.health != RAFT_WHOLE || at.applied < commit ||
-           (at.role == RAFT_LEADER && has_member_behind(replica, hearing, commit));
 }
 
 static bool is_in_use(const struct catalog *catalog, const struct shard_descriptor *shard) {
@@ -63,14 +40,6 @@ static uint64_t round_trip_ns(const struct node_core *core) {
     return longest;
 }
 
-static void reserve_targets(struct node_convergence *self, uint32_t count) {
-    if (count <= self->target_count) { return; }
-    self->targets = mem_realloc(self->targets, count * sizeof(*self->targets));
-    while (self->target_count < count) {
-        self->targets[self->target_count++] = (struct node_convergence_target){0};
-    }
-}
-
 bool node_convergence_step(struct node_convergence *self, struct node_core *core, bool urgent) {
     const struct node_host *host = node_host(core);
     const uint32_t count = catalog_shard_count(host->catalog);
@@ -81,7 +50,6 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
         if (count == 0 || now_ns < self->finished_ns + rest_ns) { return false; }
         self->leaderless = self->behind = self->homes = 0;
     }
-    reserve_targets(self, count);
     struct node_hearing hearing;
     node_health_hearing(core, &hearing);
     for (const uint64_t end = min_u64(count, self->position + STEP_SHARDS); self->position < end;
@@ -90,8 +58,7 @@ bool node_convergence_step(struct node_convergence *self, struct node_core *core
         const struct replica *replica = node_health_replica(core, shard);
         if (!is_in_use(host->catalog, shard)) { continue; }
         self->leaderless += !node_health_is_led(core, &hearing, shard);
-        self->behind +=
-            replica != NULL && is_behind(replica, &hearing, &self->targets[self->position]);
+        self->behind += replica != NULL && is_behind(replica, &hearing);
     }
     if (self->position < count) { return false; }
     const uint64_t lag_us_max = HOME_LAG_US + round_trip_ns(core) / 1000;

@@ -140,16 +140,13 @@ const char *node_survey_catalog_region(const struct catalog *catalog);
 struct node_convergence {
     // Read-only results of the latest pass.
     uint32_t leaderless;  // shards
-    uint32_t behind;      // shards with a replica that is unreachable or lacks committed entries
+    uint32_t behind;      // shards with a replica that is unreachable, incomplete or lagging
     uint32_t homes;       // homes that lag another home
 
     uint64_t finished_ns;
     uint32_t position;
-    uint32_t target_count;
-    struct node_convergence_target *targets;  // by position in the catalog
 };
 
-void node_convergence_deinit(struct node_convergence *self);
 // Continues a pass over all shards, or starts one if it is due. Returns true when a pass ends.
 // With many shards, passes are rare unless `urgent` is set.
 bool node_convergence_step(struct node_convergence *self, struct node_core *core, bool urgent);

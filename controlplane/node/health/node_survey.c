@@ -172,6 +172,7 @@ static void publish(const struct node_survey *self) {
     metrics_set(METRIC_replicas, "follower", self->followers);
     metrics_set(METRIC_shards_without_leader, NULL, self->leaderless.count + self->electing.count);
     metrics_set(METRIC_shards_short_of_voters, NULL, self->short_of_voters);
+    metrics_set(METRIC_shards_behind, NULL, self->behind.count);
     metrics_set(METRIC_replication_lag_entries, NULL, (int64_t)self->worst.replication_lag);
     metrics_set(METRIC_apply_lag_entries, NULL, (int64_t)self->worst.apply_lag);
     metrics_set(METRIC_closed_timestamp_age_seconds, NULL,

@@ -69,12 +69,11 @@ tests:
   - name: ReplicaBehind
     interval: 30s
     input_series:
-      - {series: 'lightcone_replication_lag_entries{instance="a"}', values: '10001x40'}
-      - {series: 'lightcone_replication_lag_entries{instance="b"}', values: '10000x40'}
-      - {series: 'lightcone_apply_lag_entries{instance="c"}', values: '10001x40'}
+      - {series: 'lightcone_shards_behind{instance="a"}', values: '1x40'}
+      - {series: 'lightcone_shards_behind{instance="b"}', values: '0x40'}
     promql_expr_test:
       - {expr: &ReplicaBehind 'count by (instance) (ALERTS{alertname="ReplicaBehind",alertstate="firing"})', eval_time: 9m, exp_samples: []}
-      - {expr: *ReplicaBehind, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}
+      - {expr: *ReplicaBehind, eval_time: 10m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
   - name: StuckLock
     interval: 30s
     input_series:
