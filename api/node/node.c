@@ -110,6 +110,7 @@ static void log_start(void *ctx, struct raftlog_group *group) {
     self->log_job.group = group;
     self->log_job.retry_ns = UINT64_MAX;
     self->log_job.syncs_seen = seglog_posix_syncs(self->segments.dir);
+    self->log_job.written_before = seglog_posix_written_size(self->segments.dir);
     self->log_job.job = (struct worker_job){.run = log_job_run, .done = log_job_done};
     enum status st = worker_submit(self->log_writer, &self->log_job.job, self->loop);
     ASSERT(st == STATUS_OK);  // one group at a time
@@ -129,6 +130,8 @@ static void watch_disk(struct node *self) {
     const uint64_t syncs = seglog_posix_syncs(self->segments.dir);
     if (syncs != self->log_job.syncs_seen) { node_core_on_sync_progress(self->core); }
     self->log_job.syncs_seen = syncs;
+    node_core_on_sync_size(self->core, seglog_posix_written_size(self->segments.dir) -
+                                           self->log_job.written_before);
     struct node_disk_status disk;
     node_core_disk(self->core, &disk);
     if (disk.state == self->disk) { return; }

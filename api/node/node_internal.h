@@ -59,6 +59,7 @@ struct node_log_job {
     bool blocked;  // the last attempt found no space
     uint64_t retry_ns;
     uint64_t syncs_seen;
+    uint64_t written_before;  // seglog_posix_written_size when the job was submitted
 };
 
 struct node_disks {

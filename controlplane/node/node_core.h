@@ -109,7 +109,8 @@ void node_core_on_durable(struct node_core *self, const struct log_completion *i
 // the rest at its next turn.
 void node_core_on_sync_started(struct node_core *self);
 void node_core_on_sync_finished(struct node_core *self);
-void node_core_on_sync_progress(struct node_core *self);  // see node_watchdog_progressed
+void node_core_on_sync_progress(struct node_core *self);             // see node_watchdog_progressed
+void node_core_on_sync_size(struct node_core *self, uint64_t size);  // see node_watchdog_grew
 
 // What the node thinks of the disk under its raft log.
 struct node_disk_status {

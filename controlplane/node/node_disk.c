@@ -15,11 +15,16 @@
 #include "dataplane/replica/replica_room.h"
 
 void node_core_on_sync_started(struct node_core *self) {
-    node_watchdog_started(&self->watchdog, env_now(self->config.env));
+    node_watchdog_started(&self->watchdog, env_now(self->config.env),
+                          replica_table_usage(self->table).unsynced_size);
 }
 
 void node_core_on_sync_progress(struct node_core *self) {
     node_watchdog_progressed(&self->watchdog, env_now(self->config.env));
+}
+
+void node_core_on_sync_size(struct node_core *self, uint64_t size) {
+    node_watchdog_grew(&self->watchdog, size);
 }
 
 void node_core_on_sync_finished(struct node_core *self) {

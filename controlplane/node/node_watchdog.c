@@ -26,6 +26,9 @@
 #define WATCHDOG_RECOVER_NS UINT64_C(10000000000)
 
 enum {
+    BYTE_NS = 64,
+    SMALL_SIZE_MAX = 32 << 10,
+    LATENCY_RISE = 32,     // the latency falls at once, and rises by this part of the difference
     CHECKS_PER_SLOW = 5,   // of a pending sync, within slow_ns
     LAGS_CHECKS = 2,       // after so many of them it lags
     STEP_PER_SLOW_MAX = 2  // slow_ns / this is the most that one step counts for
@@ -48,7 +51,10 @@ void node_watchdog_init(struct node_watchdog *self, const struct node_watchdog_c
     ASSERT(self->config.sick_ns < self->config.fail_ns);
 }
 
-static enum node_disk_state degree_of(const struct node_watchdog *self, uint64_t age_ns) {
+// A burst fills a group commit with tens of MB. Every replica has to write those, so a new leader
+// would be no faster.
+static enum node_disk_state degree_of(const struct node_watchdog *self) {
+    const uint64_t age_ns = self->age_ns - min_u64(self->age_ns, self->size * BYTE_NS);
     if (age_ns >= self->config.fail_ns) { return NODE_DISK_FAILED; }
     if (age_ns >= self->config.sick_ns) { return NODE_DISK_SICK; }
     return age_ns >= self->config.slow_ns ? NODE_DISK_SLOW : NODE_DISK_OK;
@@ -65,10 +71,10 @@ static void look(struct node_watchdog *self, uint64_t now_ns) {
         MARK("watchdog.loop_slept");
         step_ns = step_ns_max;
     }
-    const bool was_slow = self->age_ns >= self->config.slow_ns;
+    const bool was_slow = degree_of(self) >= NODE_DISK_SLOW;
     self->age_ns += step_ns;
-    self->slow_syncs += !was_slow && self->age_ns >= self->config.slow_ns;
-    for (int state = (int)degree_of(self, self->age_ns); state > NODE_DISK_OK; state--) {
+    self->slow_syncs += !was_slow && degree_of(self) >= NODE_DISK_SLOW;
+    for (int state = (int)degree_of(self); state > NODE_DISK_OK; state--) {
         self->seen_ns[state] = now_ns;
     }
 }
@@ -78,12 +84,17 @@ static bool is_recent(const struct node_watchdog *self, enum node_disk_state sta
     return seen_ns != 0 && self->looked_ns - seen_ns < self->config.recover_ns;
 }
 
-void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns) {
+void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns, uint64_t size) {
     ASSERT(!self->pending);
     look(self, now_ns);
     self->pending = true;
+    self->size = size;
     self->age_ns = 0;
     self->earlier_ns = 0;
+}
+
+void node_watchdog_grew(struct node_watchdog *self, uint64_t size) {
+    self->size = max_u64(self->size, size);
 }
 
 void node_watchdog_progressed(struct node_watchdog *self, uint64_t now_ns) {
@@ -101,6 +112,11 @@ void node_watchdog_finished(struct node_watchdog *self, uint64_t now_ns) {
     const uint64_t took_ns = max_u64(self->earlier_ns + self->age_ns, 1);
     self->steady_ns = min_u64(min_u64(self->last_ns, took_ns), self->config.sick_ns);
     self->last_ns = took_ns;
+    if (self->size <= SMALL_SIZE_MAX) {
+        const bool rises = self->latency_ns != 0 && took_ns > self->latency_ns;
+        self->latency_ns =
+            rises ? self->latency_ns + (took_ns - self->latency_ns) / LATENCY_RISE : took_ns;
+    }
     if (self->last_ns > self->worst_ns) { self->worst_ns = self->last_ns; }
     self->age_ns = 0;
 }

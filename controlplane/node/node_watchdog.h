@@ -2,7 +2,8 @@
 // node_watchdog.h - judges the disk under the raft log by how long its syncs take.
 // Invariants: the state is worse the longer a sync takes, finished or not; it becomes better only
 //             after a whole recover_ns in which nothing was as bad; time in which the loop itself
-//             did not run (a paused process) is not blamed on the disk.
+//             did not run (a paused process) is not blamed on the disk, nor is the time that a
+//             large write needs at 16 MB/s.
 // Ownership:  the caller owns the struct; no memory beyond it.
 // Thread:     confined to the shard loop. That is the point: whoever waits for a disk cannot tell
 //             that it hangs.
@@ -35,7 +36,9 @@ struct node_watchdog {
     uint64_t looked_ns;   // private: when the age below was brought up to date
     uint64_t age_ns;      // private: of the pending sync
     uint64_t earlier_ns;  // private: of the finished syncs of the same write
+    uint64_t size;        // private: of the latest write
     bool pending;
+    uint64_t latency_ns;  // read-only: of a small sync without a queue; 0 = none yet
     uint64_t last_ns;     // read-only: how long the latest finished sync took; 0 = none yet
     uint64_t steady_ns;   // read-only: the shorter of the last two, and sick_ns at most
     uint64_t worst_ns;    // read-only: longest ever
@@ -45,8 +48,10 @@ struct node_watchdog {
 
 // Thresholds of zero are replaced by the defaults named above. They must ascend.
 void node_watchdog_init(struct node_watchdog *self, const struct node_watchdog_config *config);
-// A sync was handed to the disk; at most one at a time.
-void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns);
+// A sync of `size` bytes was handed to the disk; at most one at a time.
+void node_watchdog_started(struct node_watchdog *self, uint64_t now_ns, uint64_t size);
+// The log has written this much since then. A group may have to wait for a new segment's filler.
+void node_watchdog_grew(struct node_watchdog *self, uint64_t size);
 // A write that starts a segment needs several syncs, and one of them has ended. Once the disk is
 // slow, each is judged on its own.
 void node_watchdog_progressed(struct node_watchdog *self, uint64_t now_ns);

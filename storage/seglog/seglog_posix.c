@@ -23,6 +23,7 @@ struct posix_dir {
     char *path;
     struct ballast *ballast;  // may be NULL
     _Atomic uint64_t syncs;
+    _Atomic uint64_t written_size;
 };
 
 static const char *path_of(const struct seglog_dir *dir) {
@@ -92,6 +93,7 @@ static enum status dir_read(struct seglog_dir *dir, int file, uint64_t offset, s
 }
 
 static enum status dir_write(struct seglog_dir *dir, int file, uint64_t offset, struct slice data) {
+    ((struct posix_dir *)dir)->written_size += data.size;
     for (size_t done = 0, size_max = data.size; done < data.size;) {
         const size_t size = min_u64(data.size - done, size_max);
         const ssize_t n = pwrite(file, data.data + done, size, (off_t)(offset + done));
@@ -187,6 +189,10 @@ void seglog_posix_set_ballast(struct seglog_dir *dir, struct ballast *ballast) {
 
 uint64_t seglog_posix_syncs(const struct seglog_dir *dir) {
     return ((const struct posix_dir *)dir)->syncs;
+}
+
+uint64_t seglog_posix_written_size(const struct seglog_dir *dir) {
+    return ((const struct posix_dir *)dir)->written_size;
 }
 
 void seglog_posix_destroy(struct seglog_dir *dir) {

@@ -15,5 +15,7 @@ struct seglog_dir *seglog_posix_create(const char *path);
 void seglog_posix_set_ballast(struct seglog_dir *dir, struct ballast *ballast);
 // Returns how many syncs have finished.
 uint64_t seglog_posix_syncs(const struct seglog_dir *dir);
+// Returns the bytes of all writes that have begun.
+uint64_t seglog_posix_written_size(const struct seglog_dir *dir);
 // NULL is allowed.
 void seglog_posix_destroy(struct seglog_dir *dir);

@@ -158,9 +158,51 @@ static void test_the_backoff_does_not_delay_a_voter_that_returns(void **state) {
     }
 }
 
+static void on_done(struct replica_proposal *self, const struct replica_proposal_result *result) {
+    (void)self;
+    (void)result;
+}
+
+// Commits 16 values in one sync of 800 ms at the leader, and returns whether that still leads.
+static bool leads_after_one_sync_of(size_t value_size) {
+    static const uint8_t value[1000000];
+    struct replica_proposal proposals[16];
+    struct fleet *fleet = create();
+    const uint32_t leader = ready_leader(fleet);
+    struct replica *replica = fleet_replica(fleet, leader, SHARD);
+    const struct command_mutation put = {COMMAND_PUT, SLICE_LITERAL("\0\0\0\1a"),
+                                         .value = slice_make(value, value_size)};
+    for (uint32_t i = 0; i < 16; i++) {
+        struct command_commit commit = {.mutation_count = 1, .mutations = &put};
+        codec_store_u64(commit.txn.v, ++fleet->txn_count);
+        struct codec_writer w = fleet_writer(fleet);
+        command_commit_encode(&w, &commit);
+        proposals[i] = (struct replica_proposal){.payload = buf_slice(&fleet->payload),
+                                                 .shard_epoch = replica_descriptor(replica)->epoch,
+                                                 .done = on_done};
+        assert_int_equal(replica_propose(replica, &proposals[i]), STATUS_OK);
+    }
+    fleet->nodes[leader].sync_ms = 800;
+    fleet->nodes[leader].touched = true;
+    fleet_run(fleet, 100);
+    fleet->nodes[leader].sync_ms = 0;
+    fleet_run(fleet, 2000);
+    const bool leads = replica_is_leader(replica);
+    fleet_destroy(fleet);
+    return leads;
+}
+
+// Regression: a burst of large commits made a healthy disk look slow, which moved its leaders.
+static void test_a_large_sync_moves_no_leader(void **state) {
+    (void)state;
+    assert_true(leads_after_one_sync_of(1000000));
+    assert_false(leads_after_one_sync_of(100));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_slow_disks_elect_a_leader),
+        cmocka_unit_test(test_a_large_sync_moves_no_leader),
         cmocka_unit_test(test_a_slow_voter_elects_a_leader),
         cmocka_unit_test(test_slow_disks_complete_a_transfer),
         cmocka_unit_test(test_a_transfer_does_not_wait_for_a_dead_target),

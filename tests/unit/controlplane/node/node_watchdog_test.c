@@ -41,7 +41,7 @@ static enum node_disk_state pass(struct disk *disk, uint64_t ms) {
 }
 
 static enum node_disk_state sync_of(struct disk *disk, uint64_t ms) {
-    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 0);
     (void)pass(disk, ms);
     node_watchdog_finished(&disk->watchdog, disk->now_ns);
     return node_watchdog_check(&disk->watchdog, disk->now_ns);
@@ -61,7 +61,7 @@ static void test_node_watchdog_quick_syncs_are_no_matter(void **state) {
 // Goal: the loop learns of a disk that hangs while it hangs, at each threshold.
 static void test_node_watchdog_hanging_sync_is_noticed_at_each_threshold(void **state) {
     struct disk *disk = *state;
-    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 0);
     assert_int_equal(pass(disk, 199), NODE_DISK_OK);
     assert_false(node_watchdog_lags(&disk->watchdog));
     assert_int_equal(pass(disk, 1), NODE_DISK_OK);
@@ -113,7 +113,7 @@ static void test_node_watchdog_disk_slow_now_and_then_stays_slow(void **state) {
 // Goal: a process that was stopped for a minute with a sync under way blames nobody.
 static void test_node_watchdog_stopped_process_is_not_the_disks_fault(void **state) {
     struct disk *disk = *state;
-    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 0);
     assert_int_equal(pass(disk, 100), NODE_DISK_OK);
     uint64_t slept = mark_count("watchdog.loop_slept");
     disk->now_ns += 60000 * MS;
@@ -123,7 +123,7 @@ static void test_node_watchdog_stopped_process_is_not_the_disks_fault(void **sta
     assert_int_equal(node_watchdog_check(&disk->watchdog, disk->now_ns), NODE_DISK_OK);
     assert_true(disk->watchdog.last_ns < 500 * MS);
     // But a disk that hangs on after that is seen.
-    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 0);
     assert_int_equal(pass(disk, 500), NODE_DISK_SLOW);
 }
 
@@ -147,7 +147,7 @@ static void test_node_watchdog_sync_within_one_instant_counts_as_one(void **stat
 
 static void test_node_watchdog_judges_the_syncs_of_one_write_separately(void **state) {
     struct disk *disk = *state;
-    node_watchdog_started(&disk->watchdog, disk->now_ns);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 0);
     assert_int_equal(pass(disk, 300), NODE_DISK_OK);
     node_watchdog_progressed(&disk->watchdog, disk->now_ns);
     assert_int_equal(pass(disk, 300), NODE_DISK_SLOW);
@@ -177,8 +177,37 @@ static void test_node_watchdog_states_have_names(void **state) {
     assert_string_equal(node_disk_state_text(NODE_DISK_FAILED), "failed");
 }
 
+// Goal: a large write delays each threshold by its own time, so a disk that hangs is still noticed.
+static void test_node_watchdog_allows_for_the_size_of_a_write(void **state) {
+    struct disk *disk = *state;
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 25000000);
+    node_watchdog_grew(&disk->watchdog, 0);
+    assert_int_equal(pass(disk, 1600 + 499), NODE_DISK_OK);
+    node_watchdog_grew(&disk->watchdog, 50000000);
+    assert_int_equal(pass(disk, 1600), NODE_DISK_OK);
+    assert_int_equal(pass(disk, 1), NODE_DISK_SLOW);
+    assert_int_equal(pass(disk, 2499), NODE_DISK_SLOW);
+    assert_int_equal(pass(disk, 1), NODE_DISK_SICK);
+    assert_int_equal(pass(disk, 7000), NODE_DISK_FAILED);
+}
+
+static void test_node_watchdog_latency_ignores_large_writes_and_spikes(void **state) {
+    struct disk *disk = *state;
+    (void)sync_of(disk, 5);
+    node_watchdog_started(&disk->watchdog, disk->now_ns, 1000000);
+    (void)pass(disk, 100);
+    node_watchdog_finished(&disk->watchdog, disk->now_ns);
+    assert_int_equal(disk->watchdog.latency_ns, 5 * MS);
+    (void)sync_of(disk, 37);
+    assert_int_equal(disk->watchdog.latency_ns, 6 * MS);
+    (void)sync_of(disk, 4);
+    assert_int_equal(disk->watchdog.latency_ns, 4 * MS);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_node_watchdog_allows_for_the_size_of_a_write, setup),
+        cmocka_unit_test_setup(test_node_watchdog_latency_ignores_large_writes_and_spikes, setup),
         cmocka_unit_test_setup(test_node_watchdog_quick_syncs_are_no_matter, setup),
         cmocka_unit_test_setup(test_node_watchdog_hanging_sync_is_noticed_at_each_threshold, setup),
         cmocka_unit_test_setup(test_node_watchdog_long_sync_counts_when_it_is_over, setup),
