@@ -350,8 +350,8 @@ static const struct args_option options[] = {
     {.name = "outstanding",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
-     .help = "maximum number of rows in flight; unless you set it, the import also slows down to "
-             "keep latency low for other clients",
+     .help = "maximum number of rows in flight; unless you set it, commits are also small, which "
+             "keeps latency low for other clients",
      .fallback = "4096",
      .number_min = 1,
      .number_max = PIPELINE_OUTSTANDING_MAX},

@@ -26,10 +26,10 @@
 #include "dataplane/base/system_time.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_turns.h"
 #include "dataplane/transport/transport_address.h"
 #include "storage/engine/engine.h"
 #include "storage/engine/rocksdb_engine.h"
-#include "txn/gateway/gateway_share.h"
 
 #include <netdb.h>
 #include <pthread.h>
@@ -175,7 +175,7 @@ static void on_ready(void *ctx) {
     struct node_core *core = node_core_get(self->node);
     (void)engine_forbid_blocking(getenv("LIGHTCONE_TEST_FORBID_BLOCKING") != NULL);
     publish_cluster(self);
-    if (self->shares_fairly) { node_core_share_fairly(core, GATEWAY_SHARE_WINDOW_SIZE); }
+    if (self->shares_fairly) { node_core_share_fairly(core, REPLICA_QUANTUM); }
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
                   node_self(self->node)->id);
     diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);

@@ -26,7 +26,7 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/loop/thread.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <stddef.h>
 #include <string.h>

@@ -20,7 +20,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <stddef.h>
 #include <string.h>

@@ -8,7 +8,7 @@
 #include "api/data/data_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <protobuf-c/protobuf-c.h>
 

@@ -130,7 +130,7 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "to it."},
     {NUMBER("clock.max_lead_ms", clock_max_lead_ms, 1, 60000),
      .help = "Timestamps further ahead of the local clock than this are rejected. Must "
-             "exceed the clock skew plus the one-way delay between any two nodes."},
+             "exceed the clock skew between any two nodes."},
     {NUMBER("clock.doubt_ms", clock_doubt_ms, 1000, 86400000),
      .help = "A restarted node rejects commits if its clock may lag by more than this."},
     {NUMBER("disk.slow_ms", disk_slow_ms, 10, 600000),
@@ -155,8 +155,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Compaction backlog at which only small writes are admitted. Must exceed "
              "`admission.slow_percent`."},
     {SETTING(CONFIG__FLAG, "admission.fair_sharing", admission_fair_sharing, 0, 1),
-     .help = "Limits each keyspace's commits in flight while several keyspaces are active "
-             "and commits are slow."},
+     .help =
+         "Makes active keyspaces take turns at each leader, and bulk commits yield to smaller requests."},
     {SETTING(CONFIG__LEVEL, "log.level", log_level, 0, LOG_LEVEL_COUNT - 1), .reloadable = true,
      .help = "Minimum level of the events logged to stderr."},
     {NUMBER("log.slow_ms", log_slow_ms, 0, 3600000), .reloadable = true,

@@ -103,6 +103,7 @@ struct node_core {
     struct watches range_watches;
 
     struct node_watchdog watchdog;
+    uint64_t quantum;           // see node_core_share_fairly
     enum node_disk_state disk;  // what was acted upon
     uint64_t slow_syncs;        // likewise
     bool disk_kept_leaders;     // since their voters were burdened

@@ -9,6 +9,7 @@
 // process is for who runs it.
 
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_limits.h"
 #include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_debt.h"
 #include "dataplane/replica/replica_resign.h"
@@ -30,6 +31,7 @@ void node_core_on_sync_size(struct node_core *self, uint64_t size) {
 void node_core_on_sync_finished(struct node_core *self) {
     node_watchdog_finished(&self->watchdog, env_now(self->config.env));
     self->support.sync_ns = self->watchdog.steady_ns;
+    node_core__set_quantum(self);
     metrics_observe(METRIC_log_sync_duration_seconds, NULL, self->watchdog.last_ns);
 }
 

@@ -9,8 +9,9 @@
 #include "dataplane/base/tables.h"
 #include "dataplane/base/units.h"
 #include "dataplane/obs/metrics.h"
+#include "dataplane/replica/replica_turns.h"
 #include "txn/apply/apply_sweep.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway_rate.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -220,35 +221,17 @@ const char *node_core__quota_refusal(void *ctx, const struct replica *replica, s
 }
 
 // --- Fair sharing and rate limits
-// A quiet keyspace may never use the gateways of a greedy one, which learn of it from heartbeats.
 
-// The usual estimate of distance rises with load, and would widen the windows that cause the load.
-static uint64_t shortest_round_trip_ns(void *ctx, struct node_id node) {
-    const struct node_core *self = ctx;
-    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
-    if (peer == NULL || peer->sample_count == 0) { return 0; }
-    uint64_t shortest_us = UINT64_MAX;
-    for (uint32_t i = 0; i < peer->sample_count; i++) {
-        shortest_us = min_u64(shortest_us, peer->samples[i].round_trip_us);
-    }
-    return shortest_us * 1000;
+void node_core_share_fairly(struct node_core *self, uint64_t quantum) {
+    self->quantum = quantum;
+    node_core__set_quantum(self);
 }
 
-void node_core_share_fairly(struct node_core *self, uint64_t window_size) {
-    const struct gateway_share_config config = {window_size, shortest_round_trip_ns, self};
-    gateway_share_configure(self->gateway, &config);
-}
-
-void node_core__share_note(struct node_core *self, const struct operations *operations) {
-    for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
-        const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
-        if (shard_id_equal(shard->id, SHARD_CATALOG)) { continue; }
-        const struct operations_usage usage = operations_usage_of(operations, shard);
-        if (usage.known && usage.rate > 0) {
-            ASSERT(shard->start != NULL);
-            gateway_share_note(self->gateway, shard_keyspace_of(bytes_slice(shard->start)));
-        }
-    }
+// A quantum grows with the disk's latency, so that it allows the same rate on every disk.
+void node_core__set_quantum(struct node_core *self) {
+    enum { FAST_SYNC_NS = 2000000 };
+    const uint64_t sync_ns = max_u64(self->watchdog.latency_ns, FAST_SYNC_NS);
+    replica_table_set_quantum(self->table, self->quantum * sync_ns / FAST_SYNC_NS);
 }
 
 void node_core__set_rates(struct node_core *self) {

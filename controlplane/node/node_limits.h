@@ -32,14 +32,13 @@ void node_core__quotas_deinit(struct node_core *self);
 const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
 
 // --- Fair sharing and rate limits
-// Gives the gateway's fair sharing the distances and activity of other nodes, and the gateway its
-// rate limits.
-// Invariants: distances and activity are hints, which affect only how long commits wait.
-// See:        txn/gateway/gateway_share.h
+// Gives the replica table its quantum, and the gateway its rate limits.
+// Invariants: the quantum affects only how long commits wait.
+// See:        dataplane/replica/replica_turns.h
 
-// Turns fair sharing on. `window_size` is as in gateway_share_config.
-void node_core_share_fairly(struct node_core *self, uint64_t window_size);
-// Notes the keyspaces whose leaders report requests. Call it every second.
-void node_core__share_note(struct node_core *self, const struct operations *operations);
+// Turns fair sharing on, with this quantum on a fast disk.
+void node_core_share_fairly(struct node_core *self, uint64_t quantum);
+// Call it after each sync.
+void node_core__set_quantum(struct node_core *self);
 // Copies the rate limits from the catalog. Call it when that changes.
 void node_core__set_rates(struct node_core *self);

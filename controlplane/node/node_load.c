@@ -209,7 +209,6 @@ void node_core__load_measure(struct node_core *core, uint64_t now_ns) {
             &(struct operations_second){self->second * SECOND, totals.busy_ns, totals.requests});
     }
     update_hot_shards(self, now_ns);
-    node_core__share_note(core, self->operations);
     // While the catalog catches up after a restart, old splits would look new.
     if (node_core_is_current(core)) { operations_history_record(self->history); }
 }

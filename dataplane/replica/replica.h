@@ -98,9 +98,11 @@ struct replica_proposal {
     bool is_tracked;  // its proposer knows which keys it writes; see replica_read
     void (*done)(struct replica_proposal *self, const struct replica_proposal_result *result);
     enum replica_pace pace;
+    uint64_t cost;                  // see replica_turns.h; 0 = it needs no turn
     uint32_t retry_after_ms;        // out: set when it is refused for debt
     uint64_t index;                 // private
     size_t size;                    // private
+    uint64_t since_ns;              // private
     struct replica_proposal *next;  // private
 };
 

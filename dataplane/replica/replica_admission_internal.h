@@ -44,11 +44,13 @@ void replica__budget_forget_peer(struct replica_table *table, struct node_id nod
 bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal);
 // Returns false for an append that must be dropped. Its leader sends it again.
 bool replica__accepts(struct replica *self, const struct raft_message *message);
-// Passes as many gathered entries to Raft as the budget allows, and queues for the rest.
+// Passes as many gathered entries to Raft as their turn and the budget allow, and queues for the rest.
 void replica__flush_admitted(struct replica *self);
 void replica__serve_waiting(struct replica_table *table);
 void replica__evict(struct replica_table *table);
 void replica__budget_check(const struct replica_table *table);
+// Returns whether replica__serve_waiting has work that no sync will prompt.
+bool replica__waiting_is_due(const struct replica_table *table);
 
 // replica_log_budget.c
 // Marks the logs that must stop growing. Returns whether a flush would let others be truncated.
@@ -56,6 +58,36 @@ bool replica__review_logs(struct replica_table *table);
 // Call only after a successful flush.
 void replica__fit_logs(struct replica_table *table);
 bool replica__log_refuses(const struct replica *self, const struct raft_message *append);
+
+// --- Fair sharing ---
+// Which keyspaces compete, and what each has spent of the current round.
+// Invariants: as in replica_turns.h.
+// Ownership:  a part of the table.
+
+enum { REPLICA_TENANTS = 256 };
+
+// Keyspaces whose serial numbers collide share a turn.
+struct replica_tenant {
+    uint64_t round;
+    uint64_t spent[2];        // in that round, by smaller commits and by bulk commits
+    uint64_t small_until_ns;  // until then, it counts as having reads or smaller commits
+};
+
+struct replica_turns {
+    uint64_t quantum;
+    uint64_t round;
+    uint32_t latest;           // serial number of the keyspace that was active last
+    uint64_t latest_until_ns;  // it competes until then
+    uint64_t others_until_ns;  // and some other keyspace until then
+    struct replica_tenant tenants[REPLICA_TENANTS];
+};
+
+// replica_turns.c
+void replica__note_active(struct replica *self);
+// Admits a proposal that was just gathered, or leaves it for a later round.
+void replica__ask_turn(struct replica *self, struct replica_proposal *proposal);
+// Admits as many waiting proposals as the current round allows.
+void replica__take_turn(struct replica *self);
 
 // --- Compaction debt ---
 // The table's view of the compaction backlog, and the checks that depend on it.

@@ -112,6 +112,12 @@ struct replica_usage replica_table_usage(const struct replica_table *self) {
     return usage;
 }
 
+// Returns how many gathered entries have had their turn.
+static uint64_t admitted_count(const struct replica *self) {
+    return self->unadmitted == NULL ? self->gathered_count
+                                    : self->unadmitted->index - self->gathered[0].index;
+}
+
 void replica__budget_check(const struct replica_table *table) {
     struct replica_usage sum = {0};
     for (uint32_t i = 0; i < table->count; i++) {
@@ -119,6 +125,7 @@ void replica__budget_check(const struct replica_table *table) {
         struct raft_usage usage;
         raft_usage(replica->raft, &usage);
         ASSERT((usage.cache_size > 0) == (replica->charge.cached_prev != NULL));
+        ASSERT_IF(replica->unadmitted != NULL, admitted_count(replica) < replica->gathered_count);
         sum.cache_size += usage.cache_size;
         sum.unsynced_size += usage.unsynced_size;
         sum.proposals_size += replica->pending_size;
@@ -176,6 +183,7 @@ static void note_dropped(struct replica *self, const struct raft_message *append
 bool replica__accepts(struct replica *self, const struct raft_message *message) {
     for (uint32_t i = 0; i < message->entry_count; i++) {
         if (raft_flow_size(self->descriptor.id, &message->entries[i]) == 0) { continue; }
+        replica__note_active(self);
         if (replica__log_refuses(self, message)) { return false; }
         if (unsynced_credit(self->table, message->from) > 0) { return true; }
         note_dropped(self, message);
@@ -203,34 +211,51 @@ static void report_dropped(struct replica_table *table) {
 }
 
 static void flush_within(struct replica *self, uint64_t credit) {
-    uint32_t count = 0;
-    for (; count < self->gathered_count; count++) {
-        const uint64_t size = raft_flow_size(self->descriptor.id, &self->gathered[count]);
-        if (size > 0 && credit == 0) { break; }
-        credit = remaining(credit, size);
+    while (self->gathered_count > 0) {
+        const uint64_t count_max = min_u64(admitted_count(self), REPLICA_GATHER_MAX);
+        uint32_t count = 0;
+        for (; count < count_max; count++) {
+            const uint64_t size = raft_flow_size(self->descriptor.id, &self->gathered[count]);
+            if (size > 0 && credit == 0) { break; }
+            credit = remaining(credit, size);
+        }
+        if (count == 0) { break; }
+        if (!replica__flush_first(self, count)) { return; }
     }
-    if (replica__flush_first(self, count) && self->gathered_count > 0 &&
-        self->charge.waiting_prev == NULL) {
+    if (self->gathered_count > 0 && self->charge.waiting_prev == NULL) {
         DL_APPEND2(self->table->totals.waiting, self, charge.waiting_prev, charge.waiting_next);
     }
 }
 
+// What a sync has freed goes to the queue first.
 void replica__flush_admitted(struct replica *self) {
     struct replica_table *table = self->table;
     if (self->gathered_count == 0) { return; }
-    const bool others_wait = table->totals.waiting != NULL;
+    const bool others_wait = table->totals.waiting != NULL && table->totals.has_synced;
     flush_within(self, others_wait ? 0 : unsynced_credit(table, table->config.self));
 }
 
+bool replica__waiting_is_due(const struct replica_table *table) {
+    return table->totals.waiting != NULL && table->totals.own_unsynced_size == 0;
+}
+
+// Starts a round. A shard that gets nothing keeps its place, and the others go to the end.
 void replica__serve_waiting(struct replica_table *table) {
+    if (!table->totals.has_synced && !replica__waiting_is_due(table)) { return; }
     if (table->totals.has_dropped && table->totals.has_synced) { report_dropped(table); }
     table->totals.has_synced = false;
-    while (table->totals.waiting != NULL) {
+    table->turns.round++;
+    struct replica *next = table->totals.waiting;
+    const struct replica *last = next != NULL ? next->charge.waiting_prev : NULL;
+    while (next != NULL) {
         const uint64_t credit = unsynced_credit(table, table->config.self);
         if (credit == 0) { return; }
-        struct replica *first = table->totals.waiting;
-        leave_waiting(first);
-        flush_within(first, credit);
+        struct replica *it = next;
+        next = it != last ? it->charge.waiting_next : NULL;
+        replica__take_turn(it);
+        if (it->unadmitted != NULL && admitted_count(it) == 0) { continue; }
+        leave_waiting(it);
+        flush_within(it, credit);
     }
 }
 

@@ -37,7 +37,8 @@ struct replica_held {
 // Room for the entries of one turn; idle shards have none.
 struct replica_gather {
     struct replica_gather *next;
-    struct log_entry entries[REPLICA_GATHER_MAX];
+    uint32_t capacity;  // more than REPLICA_GATHER_MAX only after entries had to wait
+    struct log_entry entries[];
 };
 
 struct replica_incoming;
@@ -65,10 +66,11 @@ struct replica {
 
     // Proposals: sealed entries of this turn, then those in the log awaiting their apply, in index
     // order.
-    struct log_entry *gathered;  // REPLICA_GATHER_MAX, NULL while nothing is gathered
+    struct log_entry *gathered;  // of a replica_gather; NULL while nothing is gathered
     uint32_t gathered_count;
     struct replica_proposal *pending_head;
     struct replica_proposal *pending_tail;
+    struct replica_proposal *unadmitted;  // the first that waits for its turn, or NULL
     uint32_t pending_count;
     uint64_t pending_size;  // bytes sealed in this term and not applied yet
 
@@ -204,6 +206,7 @@ struct replica_table {
     uint32_t bucket_count;     // power of two
     struct heap deadlines;
     struct replica_totals totals;
+    struct replica_turns turns;
     struct replica *dirty_head;
     struct replica *dirty_tail;
     struct replica_held *held_free;

@@ -28,16 +28,23 @@ static enum status propose_admit(const struct replica *self,
     return full || !replica__may_propose(self, proposal) ? STATUS_OVERLOADED : STATUS_OK;
 }
 
+static struct replica_gather *room_of(const struct replica *self) {
+    return (struct replica_gather *)(void *)((char *)self->gathered -
+                                             offsetof(struct replica_gather, entries));
+}
+
 // Idle shards own no room for entries: 25 KB each would be a quarter of a gigabyte for 10 000.
 static void gather_room(struct replica *self) {
     struct replica_table *table = self->table;
-    if (self->gathered != NULL) { return; }
-    struct replica_gather *room = table->gather_free;
-    if (room != NULL) {
+    struct replica_gather *room = self->gathered != NULL ? room_of(self) : NULL;
+    if (room == NULL && table->gather_free != NULL) {
+        room = table->gather_free;
         table->gather_free = room->next;
         table->gather_free_count--;
-    } else {
-        room = mem_alloc(sizeof(*room));
+    } else if (room == NULL || self->gathered_count == room->capacity) {
+        const uint32_t capacity = room == NULL ? REPLICA_GATHER_MAX : 2 * room->capacity;
+        room = mem_realloc(room, sizeof(*room) + capacity * sizeof(*room->entries));
+        room->capacity = capacity;
     }
     self->gathered = room->entries;
 }
@@ -46,11 +53,9 @@ static void gather_give_back(struct replica *self) {
     enum { FREE_MAX = 256 };
     struct replica_table *table = self->table;
     if (self->gathered == NULL) { return; }
-    struct replica_gather *room =
-        (struct replica_gather *)(void *)((char *)self->gathered -
-                                          offsetof(struct replica_gather, entries));
+    struct replica_gather *room = room_of(self);
     self->gathered = NULL;
-    if (table->gather_free_count == FREE_MAX) {
+    if (table->gather_free_count == FREE_MAX || room->capacity > REPLICA_GATHER_MAX) {
         mem_free(room);
         return;
     }
@@ -61,7 +66,6 @@ static void gather_give_back(struct replica *self) {
 
 static void gather(struct replica *self, enum log_entry_kind kind, struct slice payload,
                    struct hlc_ts timestamp, bool is_tracked) {
-    ASSERT(self->gathered_count < REPLICA_GATHER_MAX);
     gather_room(self);
     struct log_entry *entry = &self->gathered[self->gathered_count];
     *entry = (struct log_entry){0};
@@ -83,12 +87,9 @@ static void gather(struct replica *self, enum log_entry_kind kind, struct slice 
 
 enum status replica_propose(struct replica *self, struct replica_proposal *proposal) {
     ASSERT(proposal->done != NULL);
-    if (self->gathered_count == REPLICA_GATHER_MAX) { replica__flush_admitted(self); }
+    if (self->gathered_count % REPLICA_GATHER_MAX == 0) { replica__flush_admitted(self); }
     enum status st = propose_admit(self, proposal);
     if (st != STATUS_OK) { return st; }
-    if (self->gathered_count == REPLICA_GATHER_MAX) {
-        return STATUS_OVERLOADED;
-    }  // raft's ring is full, or the entries wait for a sync
     if (!replica__admits(self, proposal)) { return STATUS_OVERLOADED; }
     struct hlc_ts unique = HLC_ZERO;
     if (proposal->slot != NULL) {
@@ -110,12 +111,16 @@ enum status replica_propose(struct replica *self, struct replica_proposal *propo
     self->pending_count++;
     self->pending_size += proposal->payload.size;
     self->table->totals.proposals_size += proposal->size;
+    replica__ask_turn(self, proposal);
     return STATUS_OK;
 }
 
 void replica__append(struct replica *self, enum log_entry_kind kind, struct slice payload) {
-    if (self->gathered_count == REPLICA_GATHER_MAX) { replica__flush_gathered(self); }
-    if (!raft_is_leader(self->raft) || self->gathered_count == REPLICA_GATHER_MAX) { return; }
+    if (self->gathered_count % REPLICA_GATHER_MAX == 0) { replica__flush_admitted(self); }
+    if (!raft_is_leader(self->raft) ||
+        self->gathered_count >= self->pending_count + REPLICA_GATHER_MAX) {
+        return;
+    }
     gather(self, kind, payload, HLC_ZERO, false);
 }
 
@@ -138,7 +143,8 @@ static void drop_gathered(struct replica *self, uint32_t count) {
 }
 
 bool replica__flush_first(struct replica *self, uint32_t count) {
-    if (count == 0) { return true; }
+    ASSERT(count > 0 && count <= REPLICA_GATHER_MAX);
+    ASSERT(self->unadmitted == NULL || self->gathered[count - 1].index < self->unadmitted->index);
     uint64_t first = self->gathered[0].index;
     struct raft_event event = {.type = RAFT_EVENT_PROPOSE};
     event.u.propose.entries = self->gathered;
@@ -155,7 +161,10 @@ bool replica__flush_first(struct replica *self, uint32_t count) {
 }
 
 void replica__flush_gathered(struct replica *self) {
-    (void)replica__flush_first(self, self->gathered_count);
+    self->unadmitted = NULL;
+    while (
+        self->gathered_count > 0 &&
+        replica__flush_first(self, (uint32_t)min_u64(self->gathered_count, REPLICA_GATHER_MAX))) {}
 }
 
 // Leadership is gone: what was only gathered never entered the history, what was proposed may still
@@ -173,6 +182,9 @@ void replica__fail_all(struct replica *self) {
 // runs: callbacks may propose again.
 void replica__fail_pending(struct replica *self, uint64_t first_index, enum status status) {
     if (self->split_proposed >= first_index) { self->split_proposed = 0; }
+    if (self->unadmitted != NULL && self->unadmitted->index >= first_index) {
+        self->unadmitted = NULL;
+    }
     struct replica_proposal **link = &self->pending_head;
     struct replica_proposal *kept = NULL;
     while (*link != NULL && (*link)->index < first_index) {

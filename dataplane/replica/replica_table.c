@@ -332,7 +332,9 @@ void replica_table_turn(struct replica_table *self) {
 }
 
 uint64_t replica_table_deadline_ns(const struct replica_table *self) {
-    if (replica__links_due(self)) { return env_now(self->config.env); }
+    if (replica__links_due(self) || replica__waiting_is_due(self)) {
+        return env_now(self->config.env);
+    }
     uint64_t at = support_deadline_ns(self->config.support);
     if (self->frontier_due_ns < at) { at = self->frontier_due_ns; }
     if (self->config.digest_interval_ns != 0 && self->digest_due_ns < at) {

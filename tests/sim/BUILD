@@ -800,7 +800,9 @@ lightcone_cc_test(
     deps = [
         ":fleet",
         "//controlplane/node:node_core",
+        "//dataplane/base",
         "//dataplane/obs",
+        "//dataplane/replica",
         "//txn/gateway",
     ],
 )

@@ -3,7 +3,7 @@
 // answer, which tells nothing about its effect.
 #include "dataplane/base/assert.h"
 #include "tests/sim/world.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway.h"
 
 #include <inttypes.h>
 
@@ -101,7 +101,7 @@ static void on_start(struct sim_world *world, struct sim_event *event) {
     if (is_strict(self)) {
         self->bound = real_time_begin(&world->scenarios.real_time, &self->call);
     }
-    gateway_share_start(node_core_gateway(node->core), &self->call);
+    gateway_start(node_core_gateway(node->core), &self->call);
     sim_node_touch(node);
 }
 

@@ -14,6 +14,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
+#include "dataplane/replica/replica_turns.h"
 #include "storage/spans/spans.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/data_loss.h"
@@ -22,7 +23,6 @@
 #include "tests/sim/sectors.h"
 #include "tests/sim/store_writer.h"
 #include "tests/sim/world.h"
-#include "txn/gateway/gateway_share.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -153,6 +153,8 @@ static void on_sync_done(struct sim_world *world, struct sim_event *event) {
         sim_log_disk_synced(self);
     }
     node_core_on_sync_finished(self->core);
+    // Not every run has a second keyspace.
+    replica_table_note_active(node_core_table(self->core), UINT32_MAX);
     raftlog_group_done(self->log, group);
     sim_node_touch(self);
 }
@@ -510,9 +512,7 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
                                                  .sick_ns = 4 * plan->disk_slow_ns,
                                                  .fail_ns = 16 * plan->disk_slow_ns,
                                                  .recover_ns = 8 * plan->disk_slow_ns};
-    // A detour takes two hops.
-    const uint64_t delay_us = 2 * plan->far_ns_max / 1000;
-    if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max + delay_us; }
+    if (plan->lead_us_max != 0) { config->clock_lead_us_max = plan->lead_us_max; }
     config->operates = plan->operates;
     config->homes.page_keys = plan->home_page_keys;
     config->homes.join_keys = plan->home_join_keys;
@@ -566,9 +566,8 @@ void sim_node_start(struct sim_node *self) {
     // The workloads have few rows. Each node caches differently, and all must still agree.
     const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
     spans_set_limits(apply_store(node_core_apply(self->core)), limits);
-    // With so few clients, only a tiny window fills. Not every run has a second keyspace.
-    node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : GATEWAY_SHARE_WINDOW_SIZE);
-    gateway_share_note(node_core_gateway(self->core), UINT32_MAX);
+    // With so few clients, only a tiny quantum runs out.
+    node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : REPLICA_QUANTUM);
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.
     self->lacks_space = hash64_u64(self->incarnation + self->boot) % 3 == 0;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Fair sharing on whole nodes: a gateway learns from heartbeats that another keyspace is active.
+// Fair sharing on whole nodes. Node 1 leads both shards of the greedy keyspace, and the quiet one.
 #include "controlplane/node/node_limits.h"
+#include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_turns.h"
 #include "tests/sim/fleet.h"
-#include "txn/gateway/gateway_share.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,68 +15,226 @@
 #include <cmocka.h>
 
 #define GREEDY_KEY SLICE_LITERAL("\0\0\0\1k")
+#define SECOND_KEY SLICE_LITERAL("\0\0\0\1\xff")
 #define QUIET_KEY  SLICE_LITERAL("\0\0\0\2k")
-#define TIMEOUT_NS UINT64_C(1000000000)
-enum { NODES = 3, BURST = 20 };
+#define TIMEOUT_NS UINT64_C(5000000000)
+// A quantum admits TURN small commits. A burst is more than a replica hands to Raft at once.
+enum {
+    NODES = 3,
+    TURN = 4,
+    QUANTUM = TURN * (REPLICA_COMMIT_COST + REPLICA_ROW_COST),
+    BURST = 600
+};
+enum { STEPS_MAX = 1000 };
+
+static struct fleet *fleet;
+static uint32_t running;
 
 struct client {
     struct router_call call;  // first
     struct buf payload;
-    bool has_committed;
 };
 
-static void on_done(struct router_call *call, const struct router_result *result) {
-    ((struct client *)call)->has_committed = result->status == STATUS_OK;
+static struct replica *replica_of(uint32_t node, struct slice key) {
+    const struct shard_map *map = catalog_shard_map(fleet_catalog(fleet, 1));
+    return fleet_replica(fleet, node, shard_map_find(map, key)->id.v);
 }
 
-// Commits a burst through node 1, and returns how many of its puts started at once.
-static uint64_t burst(struct fleet *fleet) {
-    struct gateway *gateway = node_core_gateway(fleet->nodes[1].core);
-    const uint64_t before = gateway_stats(gateway).one_phase;
-    const struct command_mutation put = {COMMAND_PUT, .key = GREEDY_KEY};
-    struct client clients[BURST] = {0};
-    for (struct client *at = clients; at < clients + BURST; at++) {
+static void lead(uint32_t node, struct slice key) {
+    for (uint32_t from = 1; from <= NODES; from++) {
+        if (from == node || !replica_is_leader(replica_of(from, key))) { continue; }
+        assert_int_equal(replica_transfer(replica_of(from, key), (struct node_id){node}),
+                         STATUS_OK);
+    }
+    fleet_run(fleet, 200);
+    assert_true(replica_is_leader(replica_of(node, key)));
+}
+
+static void configure(struct node_core_config *config) {
+    config->calls_max = config->served_max = 4 * BURST;
+    config->digest_interval_ns = 0;
+    config->operates = false;
+}
+
+static int setup(void **state) {
+    (void)state;
+    running = 0;
+    fleet = fleet_create(NODES);
+    fleet->configure = configure;
+    for (uint32_t node = 1; node <= NODES; node++) {
+        fleet_stop(fleet, node);
+        fleet_start(fleet, node);
+    }
+    fleet_run(fleet, 5000);
+    assert_int_equal(fleet_keyspace(fleet, "greedy", 2), STATUS_OK);
+    assert_int_equal(fleet_keyspace(fleet, "quiet", 1), STATUS_OK);
+    fleet_run(fleet, 2000);
+    lead(1, GREEDY_KEY);
+    lead(1, SECOND_KEY);
+    lead(1, QUIET_KEY);
+    node_core_share_fairly(fleet->nodes[1].core, QUANTUM);
+    return 0;
+}
+
+// Every commit must succeed in the end.
+static int teardown(void **state) {
+    (void)state;
+    fleet->nodes[1].holds_sync = false;
+    fleet_run(fleet, 4000);
+    assert_int_equal(running, 0);
+    replica_table_check(node_core_table(fleet->nodes[1].core));
+    fleet_destroy(fleet);
+    return 0;
+}
+
+static void on_done(struct router_call *call, const struct router_result *result) {
+    assert_int_equal(result->status, STATUS_OK);
+    running--;
+    buf_deinit(&((struct client *)call)->payload);
+    mem_free(call);
+}
+
+static void start_puts(struct slice key, uint32_t count, size_t size) {
+    static const uint8_t value[REPLICA_BULK_COST];
+    const struct command_mutation put = {COMMAND_PUT, key, .value = slice_make(value, size)};
+    for (uint32_t i = 0; i < count; i++) {
+        struct client *client = mem_alloc(sizeof(*client));
         struct command_commit commit = {.mutation_count = 1, .mutations = &put};
         codec_store_u64(commit.txn.v, ++fleet->txn_count);
-        buf_init(&at->payload, COMMAND_PAYLOAD_SIZE_MAX);
-        struct codec_writer w = codec_rewrite(&at->payload);
+        buf_init(&client->payload, COMMAND_PAYLOAD_SIZE_MAX);
+        struct codec_writer w = codec_rewrite(&client->payload);
         command_commit_encode(&w, &commit);
-        at->call = (struct router_call){COMMAND_COMMIT, put.key, .payload = buf_slice(&at->payload),
-                                        .deadline_ns = fleet->now_ns + TIMEOUT_NS, .done = on_done};
-        gateway_share_start(gateway, &at->call);
+        client->call =
+            (struct router_call){COMMAND_COMMIT, key, .payload = buf_slice(&client->payload),
+                                 .deadline_ns = fleet->now_ns + TIMEOUT_NS, .done = on_done};
+        running++;
+        gateway_start(node_core_gateway(fleet->nodes[1].core), &client->call);
     }
-    const uint64_t started = gateway_stats(gateway).one_phase - before;
     fleet->nodes[1].touched = true;
-    fleet_run(fleet, 1000);
-    for (struct client *at = clients; at < clients + BURST; at++) {
-        assert_true(at->has_committed);
-        buf_deinit(&at->payload);
-    }
-    return started;
 }
 
-static void test_sharing_follows_a_keyspace_on_another_gateway(void **state) {
-    (void)state;
-    struct fleet *fleet = fleet_create(NODES);
-    assert_int_equal(fleet_keyspace(fleet, "greedy", 1), STATUS_OK);
-    assert_int_equal(fleet_keyspace(fleet, "quiet", 1), STATUS_OK);
-    node_core_share_fairly(fleet->nodes[1].core, GATEWAY_SHARE_COST_MIN);
-    fleet_run(fleet, 5000);
-    assert_int_equal(burst(fleet), BURST);
-    for (uint32_t i = 1; i <= 40; i++) {
-        assert_int_equal(fleet_put(fleet, 2, QUIET_KEY, i), STATUS_OK);
-        fleet_run(fleet, 100);
+static struct replica_frontiers frontiers(struct slice key) {
+    struct replica_frontiers out;
+    replica_frontiers(replica_of(1, key), &out);
+    return out;
+}
+
+// Returns how many new puts enter the shard's log before node 1 finishes a sync.
+static uint64_t admitted(struct slice key, uint32_t count, size_t size) {
+    const uint64_t before = frontiers(key).last;
+    fleet->nodes[1].holds_sync = true;
+    start_puts(key, count, size);
+    fleet_run(fleet, 2 * FLEET_STEP_MS);
+    return frontiers(key).last - before;
+}
+
+static void drain(void) {
+    fleet->nodes[1].holds_sync = false;
+    for (uint32_t step = 0; running > 0; step++) {
+        assert_in_range(step, 0, STEPS_MAX);
+        fleet_run(fleet, FLEET_STEP_MS);
     }
-    assert_int_equal(burst(fleet), 2);  // a round trip of 10 ms doubles the window
-    fleet_run(fleet, 30000);
-    assert_int_equal(burst(fleet), BURST);
-    fleet_destroy(fleet);
+    fleet_run(fleet, 20);
+}
+
+static void read_from(struct slice key) {
+    assert_int_not_equal(fleet_get(fleet, 1, key), UINT64_MAX);
+    fleet_run(fleet, 20);
+}
+
+static void test_a_keyspace_waits_only_while_another_is_active(void **state) {
+    (void)state;
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), BURST);
+    drain();
+    read_from(QUIET_KEY);
+    const uint64_t waits = mark_count("replica.turns.waits");
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
+    assert_int_equal(mark_count("replica.turns.waits"), waits + 1);
+    drain();
+    fleet_run(fleet, 1000);
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), BURST);
+}
+
+static void test_a_turn_is_for_all_shards_of_one_keyspace(void **state) {
+    (void)state;
+    read_from(QUIET_KEY);
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
+    assert_int_equal(admitted(SECOND_KEY, 1, 0), 0);
+    assert_int_equal(admitted(QUIET_KEY, 1, 0), 1);
+}
+
+static void test_the_shards_of_a_keyspace_take_turns(void **state) {
+    (void)state;
+    read_from(QUIET_KEY);
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
+    assert_int_equal(admitted(SECOND_KEY, 1, 0), 0);
+    fleet->nodes[1].holds_sync = false;
+    fleet->nodes[1].sync_ms = FLEET_STEP_MS;
+    for (uint32_t step = 0; frontiers(SECOND_KEY).pending > 0; step++) {
+        assert_in_range(step, 0, STEPS_MAX);
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    assert_true(frontiers(GREEDY_KEY).pending > BURST / 2);
+}
+
+static void test_a_keyspace_that_is_led_elsewhere_competes(void **state) {
+    (void)state;
+    lead(2, QUIET_KEY);
+    assert_int_equal(fleet_put(fleet, 2, QUIET_KEY, 1), STATUS_OK);
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
+}
+
+// Regression: with slow syncs, one read in another keyspace cost two thirds of the throughput.
+static void test_the_quantum_grows_with_the_latency_of_the_disk(void **state) {
+    (void)state;
+    fleet->nodes[1].sync_ms = 20;
+    assert_int_equal(fleet_put(fleet, 1, QUIET_KEY, 1), STATUS_OK);
+    fleet_run(fleet, 100);
+    assert_in_range(admitted(GREEDY_KEY, BURST, 0), 10 * TURN, 20 * TURN);
+}
+
+static void test_a_shard_without_a_quorum_holds_up_no_other(void **state) {
+    (void)state;
+    read_from(QUIET_KEY);
+    const uint64_t shard = replica_shard(replica_of(1, GREEDY_KEY)).v;
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = shard;
+    start_puts(GREEDY_KEY, 100, 0);
+    start_puts(SECOND_KEY, 100, 0);
+    fleet_run(fleet, 400);
+    assert_int_equal(running, 100);
+    fleet->nodes[2].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+}
+
+static void test_waiting_commits_go_to_the_next_leader(void **state) {
+    (void)state;
+    read_from(QUIET_KEY);
+    assert_int_equal(admitted(GREEDY_KEY, BURST, 0), TURN);
+    assert_int_equal(replica_transfer(replica_of(1, GREEDY_KEY), (struct node_id){2}), STATUS_OK);
+    drain();
+    assert_true(replica_is_leader(replica_of(2, GREEDY_KEY)));
+}
+
+static void test_bulk_commits_yield_to_smaller_ones_on_their_shard(void **state) {
+    (void)state;
+    assert_int_equal(admitted(GREEDY_KEY, 10, REPLICA_BULK_COST), 10);
+    drain();
+    read_from(SECOND_KEY);
+    assert_int_equal(admitted(GREEDY_KEY, 10, REPLICA_BULK_COST), 1);
+    assert_int_equal(admitted(GREEDY_KEY, 100, 0), 100);
 }
 
 int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sharing_follows_a_keyspace_on_another_gateway),
+        TEST(test_a_keyspace_waits_only_while_another_is_active),
+        TEST(test_a_turn_is_for_all_shards_of_one_keyspace),
+        TEST(test_the_shards_of_a_keyspace_take_turns),
+        TEST(test_a_keyspace_that_is_led_elsewhere_competes),
+        TEST(test_the_quantum_grows_with_the_latency_of_the_disk),
+        TEST(test_a_shard_without_a_quorum_holds_up_no_other),
+        TEST(test_waiting_commits_go_to_the_next_leader),
+        TEST(test_bulk_commits_yield_to_smaller_ones_on_their_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

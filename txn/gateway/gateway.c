@@ -9,7 +9,6 @@
 //   gateway_split.c  which operation lies where
 //   gateway_admit.c  what waits for a verdict about the clock
 //   gateway_queue.c  commits that take turns on the same keys
-//   gateway_share.c  commits that wait for their keyspace's fair share
 //   gateway_rate.c   calls that wait for their keyspace's rate limit
 //   gateway_claim.c  keys that interactive transactions claim
 //   gateway_settle.c ids that are to be aborted if no shard knows them
@@ -45,8 +44,8 @@ struct gateway *gateway_create(const struct gateway_config *config) {
     heap_init(&self->read_timers);
     heap_init(&self->batch_timers);
     heap_init(&self->claim_timers);
-    heap_init(&self->share.timers);
-    self->share.rate.queue.capacity = GATEWAY_RATE_QUEUE_SIZE;
+    heap_init(&self->rate.timers);
+    self->rate.queue.capacity = GATEWAY_RATE_QUEUE_SIZE;
     gateway__queue_init(self);
     gateway__ticks_init(self);
     self->strict.pool.capacity = 2 * (uint64_t)config->txns_max;  // commits and reads
@@ -70,7 +69,6 @@ void gateway_destroy(struct gateway *self) {
     gateway__strict_close(self);
     gateway__sales_close(self);
     gateway__queue_close(self);
-    gateway__share_close(self);
     gateway__admit_close(self);
     gateway__settle_close(self);
     gateway__forget_close(self);
@@ -265,7 +263,7 @@ uint64_t gateway_deadline_ns(const struct gateway *self) {
     const uint64_t sends =
         min_u64(gateway__batch_deadline(self), timers_deadline_ns(&self->queue.timers));
     const uint64_t others =
-        min_u64(gateway__forget_deadline(self), timers_deadline_ns(&self->share.timers));
+        min_u64(gateway__forget_deadline(self), timers_deadline_ns(&self->rate.timers));
     const uint64_t ticks = timers_deadline_ns(&self->strict.timers);
     return min_u64(min_u64(min_u64(sends, waits), min_u64(timers, others)), ticks);
 }
@@ -299,7 +297,7 @@ void gateway_on_time(struct gateway *self) {
     (void)gateway__batch_flush(self, now);
     // After the batches, so that a holder's COMMIT reaches a shard before the next PREPARE.
     (void)timers_fire(&self->queue.timers, now);
-    (void)timers_fire(&self->share.timers, now);
+    (void)timers_fire(&self->rate.timers, now);
     (void)timers_fire(&self->strict.timers, now);
     gateway__claims_on_time(self, now);
     gateway__forget_on_time(self);

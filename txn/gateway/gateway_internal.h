@@ -12,7 +12,7 @@
 #include "dataplane/base/timers.h"
 #include "txn/coordinator/coordinator.h"
 #include "txn/gateway/gateway_keys.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway_rate.h"
 #include "txn/gateway/gateway_split.h"
 #include "txn/gateway/gateway_strict_internal.h"
 
@@ -366,7 +366,7 @@ struct gateway {
     bool closing;
     struct gateway_stats stats;
     struct gateway_queue queue;
-    struct gateway_share share;
+    struct gateway_rate rate;
     struct gateway_strict strict;
 };
 

@@ -83,14 +83,14 @@ static uint64_t refill(struct gateway_bucket *bucket) {
 
 static struct gateway_bucket *find(const struct gateway *self, uint32_t keyspace) {
     struct gateway_bucket *bucket = NULL;
-    HASH_FIND(hh, self->share.rate.buckets, &keyspace, sizeof(keyspace), bucket);
+    HASH_FIND(hh, self->rate.buckets, &keyspace, sizeof(keyspace), bucket);
     return bucket;
 }
 
 static void schedule(struct gateway_bucket *bucket) {
     if (bucket->waiters == NULL) { return; }
     const uint64_t wait_ns = refill(bucket);
-    timer_by(&bucket->gateway->share.timers, &bucket->timer, bucket->refilled_ns + wait_ns);
+    timer_by(&bucket->gateway->rate.timers, &bucket->timer, bucket->refilled_ns + wait_ns);
 }
 
 // --- Tolls ---
@@ -154,8 +154,8 @@ void gateway_rate_withdraw(struct gateway_toll *toll) {
     struct gateway *gateway = toll->bucket->gateway;
     DL_DELETE(toll->bucket->waiters, toll);
     toll->bucket = NULL;
-    timer_stop(&gateway->share.timers, &toll->timer);
-    fair_pool_release(&gateway->share.rate.queue, toll->keyspace, waiter_size(toll));
+    timer_stop(&gateway->rate.timers, &toll->timer);
+    fair_pool_release(&gateway->rate.queue, toll->keyspace, waiter_size(toll));
     metrics_observe(METRIC_gateway_limit_wait_duration_seconds, NULL,
                     gateway__now(gateway) - toll->since_ns);
 }
@@ -175,7 +175,7 @@ static uint64_t patience_ns(const struct gateway_toll *toll, uint64_t now_ns) {
 }
 
 void gateway_rate_enter(struct gateway *self, struct gateway_toll *toll) {
-    struct fair_pool *queue = &self->share.rate.queue;
+    struct fair_pool *queue = &self->rate.queue;
     struct gateway_bucket *bucket = find(self, toll->keyspace);
     ASSERT(bucket != NULL);
     const uint64_t owed_ns = refill(bucket);
@@ -198,7 +198,7 @@ void gateway_rate_enter(struct gateway *self, struct gateway_toll *toll) {
     toll->timer = (struct timer){.fire = on_toll_timer, .ctx = toll};
     DL_APPEND(bucket->waiters, toll);
     schedule(bucket);
-    timer_by(&self->share.timers, &toll->timer, toll->since_ns + wait_ns);
+    timer_by(&self->rate.timers, &toll->timer, toll->since_ns + wait_ns);
 }
 
 void gateway_rate_settle(struct gateway *self, const struct gateway_toll *toll,
@@ -221,9 +221,9 @@ void gateway_rate_settle(struct gateway *self, const struct gateway_toll *toll,
 
 static void destroy(struct gateway *self, struct gateway_bucket *bucket) {
     ASSERT(bucket->waiters == NULL);
-    timer_stop(&self->share.timers, &bucket->timer);
+    timer_stop(&self->rate.timers, &bucket->timer);
     metric_release(bucket->refusals);
-    HASH_DEL(self->share.rate.buckets, bucket);
+    HASH_DEL(self->rate.buckets, bucket);
     mem_free(bucket);
 }
 
@@ -242,7 +242,7 @@ static void on_bucket_timer(void *ctx) {
 static void set_rate(struct gateway_bucket *bucket, struct balance *balance, uint64_t rate) {
     if (balance->rate == rate) { return; }
     *balance = (struct balance){rate, .tokens = (double)rate};
-    timer_by(&bucket->gateway->share.timers, &bucket->timer, TIMER_AT_ONCE);
+    timer_by(&bucket->gateway->rate.timers, &bucket->timer, TIMER_AT_ONCE);
 }
 
 void gateway_rate_set(struct gateway *self, uint32_t keyspace, const char *name,
@@ -255,7 +255,7 @@ void gateway_rate_set(struct gateway *self, uint32_t keyspace, const char *name,
         *bucket = (struct gateway_bucket){keyspace, self, .refilled_ns = gateway__now(self),
                                           .row_size = ROW_SIZE_GUESS,
                                           .timer = {.fire = on_bucket_timer, .ctx = bucket}};
-        HASH_ADD(hh, self->share.rate.buckets, keyspace, sizeof(keyspace), bucket);
+        HASH_ADD(hh, self->rate.buckets, keyspace, sizeof(keyspace), bucket);
     }
     // The lookup walks all names that have a limit, so it must not run on each catalog change.
     if (bucket->refusals == NULL || bucket->name_hash != name_hash) {
@@ -269,7 +269,7 @@ void gateway_rate_set(struct gateway *self, uint32_t keyspace, const char *name,
 }
 
 void gateway_rate_sweep(struct gateway *self) {
-    for (struct gateway_bucket *it = self->share.rate.buckets; it != NULL; it = it->hh.next) {
+    for (struct gateway_bucket *it = self->rate.buckets; it != NULL; it = it->hh.next) {
         if (!it->is_set) {
             set_rate(it, &it->ops, 0);
             set_rate(it, &it->bytes, 0);
@@ -295,9 +295,10 @@ uint32_t gateway_rate_page_rows(const struct gateway *self, uint32_t keyspace) {
 void gateway__rate_close(struct gateway *self) {
     ASSERT(self->closing);
     gateway__rate_cancel_calls(self);
-    while (self->share.rate.buckets != NULL) {
-        destroy(self, self->share.rate.buckets);
+    while (self->rate.buckets != NULL) {
+        destroy(self, self->rate.buckets);
     }
-    ASSERT(self->share.rate.queue.used == 0);
-    fair_pool_deinit(&self->share.rate.queue);
+    ASSERT(self->rate.queue.used == 0);
+    fair_pool_deinit(&self->rate.queue);
+    heap_deinit(&self->rate.timers);
 }

@@ -75,9 +75,15 @@ void gateway_rate_settle(struct gateway *self, const struct gateway_toll *toll,
 // --- Gateway calls ---
 
 // Returns false if the call is free, and the caller is to start it. Otherwise this does as
-// gateway_share_start once the call is admitted. gateway_cancel works throughout.
+// gateway_start once the call is admitted. gateway_cancel works throughout.
 bool gateway_rate_takes(struct gateway *self, struct router_call *call,
                         enum gateway_rate_mode mode);
+
+// Starts the call of a client, subject to its keyspace's rate limits.
+static inline void gateway_admit(struct gateway *self, struct router_call *call,
+                                 enum gateway_rate_mode mode) {
+    if (!gateway_rate_takes(self, call, mode)) { gateway_start(self, call); }
+}
 
 static inline bool gateway_rate_is_refusal(const struct router_result *result) {
     return result->status == STATUS_OVERLOADED &&
@@ -90,6 +96,7 @@ struct gateway_rate {
     struct gateway_bucket *buckets;  // by keyspace
     struct gateway_payer *payers;    // by call
     struct fair_pool queue;
+    struct heap timers;
 };
 
 // Cancels the calls that wait or have yet to pay for their results.

@@ -31,13 +31,14 @@ struct gateway_payer {
 // A lock's holder, an outbox consumer and a restore must be able to finish. Shards check a
 // restore's run against their fence, but accept any ID without one.
 static bool is_upkeep(struct slice payload, struct command_commit_reader commit) {
+    enum { LOCK_COMMIT_SIZE_MAX = 8 << 10 };
     if (commit.restore.run != 0) { return true; }
     struct command_commit_reader mutations = command_commit_mutations(payload);
     struct command_mutation mutation;
     while (command_commit_each(&mutations, &mutation)) {
         if (mutation.kind == COMMAND_CONSUME) { continue; }
         const struct participant_lock_use use = participant_lock_use_of(commit);
-        return payload.size <= GATEWAY_SHARE_COST_MIN &&
+        return payload.size <= LOCK_COMMIT_SIZE_MAX &&
                (use.kind == PARTICIPANT_RENEWS || use.kind == PARTICIPANT_RELEASES);
     }
     return commit.mutation_count > 0;
@@ -91,11 +92,11 @@ static void release(struct gateway_payer *payer, const struct router_result *res
     struct gateway *gateway = payer->gateway;
     struct router_call *call = payer->call;
     *call = payer->original;
-    HASH_DEL(gateway->share.rate.payers, payer);
+    HASH_DEL(gateway->rate.payers, payer);
     if (result != NULL) {
         call->done(call, result);
     } else {
-        gateway_share_start(gateway, call);
+        gateway_start(gateway, call);
     }
     mem_free(payer);
 }
@@ -135,7 +136,7 @@ static void on_checked(struct gateway_payer *payer, const struct router_result *
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct gateway *self = call->recut_ctx;
     struct gateway_payer *payer = NULL;
-    HASH_FIND_PTR(self->share.rate.payers, &call, payer);
+    HASH_FIND_PTR(self->rate.payers, &call, payer);
     ASSERT(payer != NULL);
     if (payer->state == PAYER_CHECKING) {
         on_checked(payer, result);
@@ -157,7 +158,7 @@ static void on_decided(void *ctx, const struct router_result *refusal) {
     story_turn(call->story, gateway__now(payer->gateway), COMMAND_WAIT_NODE);
     if (refusal == NULL && payer->toll.has_result) {
         payer->state = PAYER_READING;
-        gateway_share_start(payer->gateway, call);
+        gateway_start(payer->gateway, call);
     } else if (refusal != NULL && call->kind == COMMAND_COMMIT && !MUTANT(RATE_REFUSES_APPLIED)) {
         check_id(payer, refusal);
     } else {
@@ -180,7 +181,7 @@ __attribute__((noinline)) static bool take(struct gateway *self, struct router_c
                                         .deadline_ns = call->deadline_ns,
                                         .decided = on_decided,
                                         .ctx = payer};
-    HASH_ADD_PTR(self->share.rate.payers, call, payer);
+    HASH_ADD_PTR(self->rate.payers, call, payer);
     call->done = on_done;
     call->id = GATEWAY_ID_QUEUE;
     call->recut_ctx = self;
@@ -192,11 +193,11 @@ __attribute__((noinline)) static bool take(struct gateway *self, struct router_c
 
 bool gateway_rate_takes(struct gateway *self, struct router_call *call,
                         enum gateway_rate_mode mode) {
-    return self->share.rate.buckets != NULL && mode != GATEWAY_RATE_FREE && take(self, call, mode);
+    return self->rate.buckets != NULL && mode != GATEWAY_RATE_FREE && take(self, call, mode);
 }
 
 void gateway__rate_cancel_calls(struct gateway *self) {
-    while (self->share.rate.payers != NULL) {
-        gateway_cancel(self, self->share.rate.payers->call);
+    while (self->rate.payers != NULL) {
+        gateway_cancel(self, self->rate.payers->call);
     }
 }

@@ -8,6 +8,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_range.h"
+#include "dataplane/replica/replica_turns.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/participant/participant_internal.h"
 
@@ -164,6 +165,7 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
                                   out);
         return true;
     }
+    if (self->kind == COMMAND_READ || self->kind == COMMAND_SCAN) { replica_note_read(replica); }
     return participant__exec_read(self, replica, out);
 }
 

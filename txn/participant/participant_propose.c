@@ -13,6 +13,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_debt.h"
+#include "dataplane/replica/replica_turns.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_preview.h"
 #include "txn/command/command_merge.h"
@@ -213,6 +214,7 @@ void participant__note_proposed(struct participant_exec *self) {
 struct stamping {
     bool is_tracked;
     const struct replica_slot *slot;
+    uint64_t cost;
 };
 
 static bool propose(struct participant_exec *self, struct replica *replica,
@@ -229,7 +231,8 @@ static bool propose(struct participant_exec *self, struct replica *replica,
                                                .is_tracked = stamping.is_tracked,
                                                .slot = stamping.slot,
                                                .done = on_proposed,
-                                               .pace = pace_of(self)};
+                                               .pace = pace_of(self),
+                                               .cost = stamping.cost};
     self->proposal.in_reserve = replica_space_refusal(replica) != NULL && may_use_reserve(self);
     const enum status st = replica_propose(replica, &self->proposal);
     self->proposal.slot = NULL;
@@ -262,6 +265,13 @@ static bool propose_of(struct participant_exec *self, struct replica *replica,
     return ended;
 }
 
+static uint64_t cost_of(struct slice commit) {
+    struct command_commit_reader reader;
+    return command_commit_open(&reader, commit) == STATUS_OK
+               ? replica_commit_cost(commit.size, reader.mutation_count)
+               : 0;
+}
+
 // Proposes the commit, or `prepare` unless that is NULL, and shows its writes to later checks. Only
 // these entries give a commit its timestamp. If the request has to wait for a unique one, it has
 // not ended and is not pending.
@@ -273,14 +283,15 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     ASSERT(self->proposed == NULL);
     const struct participant_config *config = &self->participant->config;
     const struct slice start = bytes_slice(replica_descriptor(replica)->start);
+    const struct slice commit = prepare != NULL ? prepare->part : self->payload;
     struct replica_slot slot = {0};
     const struct stamping stamping = {.is_tracked = merges != PARTICIPANT_MERGES_NO_EFFECT,
-                                      .slot = shard_key_has_record(start) ? &slot : NULL};
+                                      .slot = shard_key_has_record(start) ? &slot : NULL,
+                                      .cost = cost_of(commit)};
     if (stamping.slot != NULL && replica_is_ready(replica)) {
         const char *why = config->may_stamp(config->ctx, shard_keyspace_of(start), &slot);
         if (why != NULL) { return participant__wait_a_moment(self, why, out); }
     }
-    const struct slice commit = prepare != NULL ? prepare->part : self->payload;
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
     if (propose_of(self, replica, stamping, event, out)) { return true; }
@@ -451,8 +462,16 @@ static void name_request(struct participant_exec *self, const struct command_com
     if (w.status == STATUS_OK) { self->entry = buf_slice(entry); }
 }
 
+// A proposal has its place in the log, so a bulk commit lets smaller ones pass before it gets one.
+static bool yields(struct participant_exec *self, const struct replica *replica) {
+    enum { POLL_NS = 1000000, YIELD_NS_MAX = 200000000 };
+    return replica_should_yield(replica, cost_of(self->payload)) &&
+           participant__park_for(self, POLL_NS, self->arrived_ns + YIELD_NS_MAX);
+}
+
 bool participant__exec_commit(struct participant_exec *self, struct replica *replica,
                               struct command_response *out) {
+    if (yields(self, replica)) { return false; }
     if (!command_commit_fits(self->payload, replica_descriptor(replica))) {
         const bool decodes = command_commit_verify(self->payload) == STATUS_OK;
         participant__refuse(out, STATUS_INVALID_ARGUMENT,

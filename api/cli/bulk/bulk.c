@@ -41,7 +41,6 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
     }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
     options.look = look;
-    options.count = neighbors_count;
     options.cuts = cuts;
     options.client = session->client;
     options.keyspace = session->keyspace;

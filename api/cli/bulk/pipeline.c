@@ -9,7 +9,6 @@
 #include "api/cli/base/reason.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/batch.h"
-#include "api/cli/bulk/throttle.h"
 #include "api/cli/formats/keyset.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -23,7 +22,9 @@
 
 enum {
     COMMIT_ROWS_MAX = 1024,
-    COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
+    COMMIT_SIZE_MAX = 256 << 10,    // a commit ends with the row that reaches it
+    YIELDING_COST_MAX = 192 << 10,  // a leader's quantum, see replica_turns.h
+    ROW_COST = 512,
     COMMITS_A_WINDOW = 4,
     FLYING_SIZE_MAX = 4 << 20,
     HELD_SIZE_MAX = 32 << 20,
@@ -31,7 +32,6 @@ enum {
     LINGER_NS = 20000000,
     PAUSE_NS = 100000000,
     LOOK_MS = 3000,
-    WATCH_DELAY_MS = 30,  // a shorter job does not look for neighbors
 };
 
 struct lane {
@@ -39,7 +39,6 @@ struct lane {
     struct commit *open;
     struct lane *trunk;  // the lane that had its keys at the start
     uint64_t walk;       // of a trunk: the latest walk of the list that has met a commit of it
-    struct throttle_path path;
 };
 
 struct commit {
@@ -65,22 +64,17 @@ struct pipeline {
     struct pipeline_options options;
     uint32_t commit_rows_max;
     pthread_t sender;
-    pthread_t watcher;
     struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
     uint64_t look_ns;                               // the caller's
     pthread_mutex_t mu;                             // guards all below
     pthread_cond_t work;                            // wakes the sender
     pthread_cond_t room;                            // wakes the caller
-    pthread_cond_t finish;                          // wakes the watcher
     struct lane **lanes;                            // by their keys
     size_t lane_count;
     struct commit *commits;
     uint64_t walks;
     struct amount held;
     struct amount window;
-    struct throttle throttle;
-    uint64_t attempts_sent;
-    uint64_t attempts_ended;
     bool waits;  // the caller does, for room or for the end
     bool finishing;
     struct keyset skipped;    // keys whose first row was skipped
@@ -109,20 +103,9 @@ static void subtract(struct amount *amount, const struct batch *batch) {
     amount->size -= batch->bytes.size;
 }
 
-static struct throttle_commit load_of(const struct commit *commit) {
-    const uint64_t cost =
-        commit->batch.bytes.size + (uint64_t)commit->batch.count * THROTTLE_ROW_COST;
-    return (struct throttle_commit){&commit->lane->path, cost, commit->begin_ns};
-}
-
-static void leave_window(struct pipeline *self, const struct commit *commit) {
-    subtract(&self->window, &commit->batch);
-    throttle_end(&self->throttle, load_of(commit));
-}
-
 static void release(struct pipeline *self, struct commit *commit) {
     if (commit->lane->open == commit) { commit->lane->open = NULL; }
-    if (commit->begin_ns != 0) { leave_window(self, commit); }
+    if (commit->begin_ns != 0) { subtract(&self->window, &commit->batch); }
     subtract(&self->held, &commit->batch);
     DL_DELETE(self->commits, commit);
     batch_deinit(&commit->batch);
@@ -133,7 +116,7 @@ static void release(struct pipeline *self, struct commit *commit) {
 // Halves a commit that was refused, until it fits the node's limit or is the one wrong row.
 static void halve(struct pipeline *self, struct commit *commit) {
     struct commit *second = commit_create(self, commit->lane);
-    leave_window(self, commit);
+    subtract(&self->window, &commit->batch);
     commit->begin_ns = 0;
     commit->due_ns = 0;
     batch_split(&commit->batch, &second->batch);
@@ -212,7 +195,6 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
                          !reason_is_quota(result->status, result->message)) ||
                         result->status == STATUS_DEADLINE_EXCEEDED;
     commit->flying = false;
-    self->attempts_ended++;
     commit->maybe_applied |= result->outcome == LC_UNKNOWN;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
     const bool is_limited = reason_is_rate_limit(result->status, result->message);
@@ -220,9 +202,6 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
     const uint64_t until_ns =
         max_u64(commit->begin_ns, commit->limited_ns) + self->options.retry_ms * UINT64_C(1000000);
     if (result->outcome == LC_COMMITTED) {
-        if (self->stats.yields) {
-            throttle_observe(&self->throttle, load_of(commit), progress_now_ns());
-        }
         count_committed(self, &commit->batch, result->timestamp);
         release(self, commit);
     } else if (result->status == STATUS_CONDITION_FAILED &&
@@ -258,9 +237,7 @@ static bool fits_window(const struct pipeline *self, const struct batch *batch) 
 static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
     struct commit *commit = NULL;
     struct commit *next = NULL;
-    const uint64_t allowed_ns = self->stats.yields ? throttle_due_ns(&self->throttle) : 0;
-    bool full = allowed_ns > now;
-    if (full) { *wake_ns = min_u64(*wake_ns, allowed_ns); }
+    bool full = false;
     self->walks++;
     DL_FOREACH_SAFE(self->commits, commit, next) {
         const bool is_oldest = commit->lane->trunk->walk != self->walks;
@@ -286,11 +263,9 @@ static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
         commit->begin_ns = now;
         self->window.rows += commit->batch.count;
         self->window.size += commit->batch.bytes.size;
-        throttle_begin(&self->throttle, load_of(commit));
         lc_txn_id_make(commit->txn);
     }
     commit->flying = true;
-    self->attempts_sent++;
     (void)pthread_mutex_unlock(&self->mu);
     const struct lc_condition deadline = batch_deadline(&commit->batch);
     const struct lc_commit body = {
@@ -325,35 +300,6 @@ static void *run_sender(void *ctx) {
         }
         if (self->finishing && self->commits == NULL) { break; }
         wait_until(self, &self->work, wake_ns);
-    }
-    (void)pthread_mutex_unlock(&self->mu);
-    return NULL;
-}
-
-// --- The watcher
-
-static bool has_watcher(const struct pipeline *self) {
-    return self->options.yields && self->options.count != NULL;
-}
-
-static void *run_watcher(void *ctx) {
-    struct pipeline *self = ctx;
-    struct neighbors neighbors = {0};
-    uint64_t due_ns = progress_now_ns() + WATCH_DELAY_MS * UINT64_C(1000000);
-    (void)pthread_mutex_lock(&self->mu);
-    while (!self->finishing || self->commits != NULL) {
-        if (progress_now_ns() < due_ns) {
-            wait_until(self, &self->finish, due_ns);
-            continue;
-        }
-        struct neighbors_sample sample = {.own_ended = self->attempts_ended};
-        (void)pthread_mutex_unlock(&self->mu);
-        self->options.count(self->options.client, &sample);
-        (void)pthread_mutex_lock(&self->mu);
-        sample.own_sent = self->attempts_sent;
-        const struct neighbors_verdict verdict = neighbors_judge(&neighbors, sample);
-        self->stats.yields = !verdict.is_alone;
-        due_ns = progress_now_ns() + verdict.valid_ms * UINT64_C(1000000);
     }
     (void)pthread_mutex_unlock(&self->mu);
     return NULL;
@@ -411,7 +357,6 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     ASSERT(options->outstanding_max > 0 && options->outstanding_max <= PIPELINE_OUTSTANDING_MAX);
     struct pipeline *self = mem_alloc(sizeof(*self));
     self->options = *options;
-    self->stats.yields = options->yields;
     self->look_ns = next_look_ns();
     if (options->commit == NULL) { self->options.commit = lc_commit; }
     self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
@@ -425,9 +370,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
     (void)pthread_cond_init(&self->room, NULL);
-    (void)pthread_cond_init(&self->finish, NULL);
-    if (pthread_create(&self->sender, NULL, run_sender, self) != 0 ||
-        (has_watcher(self) && pthread_create(&self->watcher, NULL, run_watcher, self) != 0)) {
+    if (pthread_create(&self->sender, NULL, run_sender, self) != 0) {
         FATAL("cannot start a thread");
     }
     return self;
@@ -435,14 +378,13 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
 
 void pipeline_destroy(struct pipeline *self) {
     ASSERT(self->finishing && self->commits == NULL);
-    ASSERT(self->throttle.flying == 0);
+    ASSERT(self->window.rows == 0);
     for (size_t i = 0; i < self->lane_count; i++) {
         bytes_unref(self->lanes[i]->start);
         mem_free(self->lanes[i]);
     }
     (void)pthread_cond_destroy(&self->work);
     (void)pthread_cond_destroy(&self->room);
-    (void)pthread_cond_destroy(&self->finish);
     (void)pthread_mutex_destroy(&self->mu);
     keyset_deinit(&self->skipped);
     keyset_deinit(&self->rewritten);
@@ -453,9 +395,9 @@ void pipeline_destroy(struct pipeline *self) {
 // Commits that repeat keys take a round trip each, so they stay large.
 static bool is_complete(const struct pipeline *self, const struct commit *commit) {
     const struct batch *batch = &commit->batch;
-    const bool small = self->stats.yields && !batch->repeats;
+    const bool small = self->options.yields && !batch->repeats;
     return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
-           (small && load_of(commit).cost >= THROTTLE_COMMIT_COST);
+           (small && batch->bytes.size + (size_t)batch->count * ROW_COST >= YIELDING_COST_MAX);
 }
 
 static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
@@ -510,8 +452,6 @@ bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure
     (void)pthread_cond_signal(&self->work);
     (void)pthread_mutex_unlock(&self->mu);
     (void)pthread_join(self->sender, NULL);
-    (void)pthread_cond_signal(&self->finish);
-    if (has_watcher(self)) { (void)pthread_join(self->watcher, NULL); }
     *out_failure = self->failure;
     return !self->stats.failed;
 }

@@ -9,7 +9,6 @@
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/pipeline_test.c
 #pragma once
 
-#include "api/cli/bulk/throttle.h"
 #include "api/cli/session/lifetime.h"
 #include "api/client/lightcone.h"
 
@@ -31,9 +30,7 @@ struct pipeline_options {
     // Stands in for lc_commit in tests; NULL = lc_commit.
     enum status (*commit)(struct lc_client *client, const struct lc_commit *commit,
                           const struct lc_call *call);
-    bool yields;  // to other clients: commits are small, and throttle.h decides when they are sent
-    // Runs on its own thread, and suspends yielding while the job is alone. May be NULL.
-    void (*count)(struct lc_client *client, struct neighbors_sample *sample);
+    bool yields;      // to other clients: each commit fits into one turn at its leader
     bool is_metered;  // rate limits apply, unlike in a restore
 };
 
@@ -60,7 +57,6 @@ struct pipeline_stats {
     uint64_t skipped_keys;  // had only such rows
     uint64_t late_rows;     // had no deadline, and committed after they expired
     bool failed;
-    bool yields;  // at present
 };
 
 struct pipeline_failure {

@@ -4,7 +4,7 @@
 #include "api/etcd/core/etcd.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
-#include "txn/gateway/gateway_share.h"
+#include "txn/gateway/gateway.h"
 #include "txn/router/router_route.h"
 
 #define LEADER_WAIT_NS UINT64_C(3000000000)  // longer than an election
@@ -206,7 +206,7 @@ static void send_call(void *ctx) {
     self->call.is_only_copy = self->attempts++ == 0;
     self->is_calling = true;
     self->is_starting = true;
-    gateway_share_start(self->etcd->config.gateway, &self->call);
+    gateway_start(self->etcd->config.gateway, &self->call);
     self->is_starting = false;
 }
 

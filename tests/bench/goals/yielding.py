@@ -37,7 +37,7 @@ def rest(peer: Ours, seconds: float) -> None:
 
 
 def run_jobs(rows: Rows, seconds: float, paced: bool) -> dict[str, Result]:
-    """Starts a new cluster, so that the jobs meet the same data with and without the client. Alone, they do not yield."""
+    """Starts a new cluster, so that the jobs meet the same data with and without the client. Alone, they use large commits."""
     with Ours(empty=True, cache_mb=NODE_CACHE_MB) as peer:
         peer.create(PLAIN.name, KEYS)
         cli(peer, "keyspace", "create", "original")

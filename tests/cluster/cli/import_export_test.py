@@ -239,29 +239,16 @@ class ImportTest(CommandCase):
         self.assertEqual(json.loads(self.sh("lightcone --format json kv import $KS -", text))["retries"], 0)
         self.assertTrue(list(self.rows().values()) == [value] * 100)
 
-    def test_commits_are_small_only_beside_other_clients(self):
+    def test_commits_are_small_unless_outstanding_is_set(self):
         def commits():
             return sum(self.node.admin.NodeShow(pb.NodeShowRequest(), timeout=30).traffic.commit_buckets)
 
-        def commits_for_more_rows(other_scans):
-            for _ in range(other_scans):
-                list(self.node.data_service.Scan(pb.ScanRequest(keyspace=self.keyspace, limit=1), timeout=30))
+        def commits_of(options):
             before = commits()
-            keys = [b"a%09d/%04d" % (before, it) for it in range(4096)]
-            feed.stdin.write(b"".join(key + b",v\n" for key in keys))
-            for _ in keys:
-                next(changes)
+            self.sh(f"lightcone kv import $KS - {options}", b"key,value\n" + b"".join(b"a%05d,v\n" % it for it in range(16384)))
             return commits() - before
-        watch = self.node.data_service.Watch(pb.WatchRequest(keyspace=self.keyspace), timeout=200)
-        self.addCleanup(watch.cancel)
-        next(watch)
-        changes = (change for page in watch for change in page.changes)
-        with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env=self.environment, bufsize=0, stdin=subprocess.PIPE,
-                              stdout=subprocess.DEVNULL) as feed:
-            feed.stdin.write(b"key,value\n")
-            wait(lambda: commits_for_more_rows(0) < 10, 60, "large commits")
-            wait(lambda: commits_for_more_rows(20) > 10, 60, "small commits")
-        self.assertEqual(feed.returncode, 0)
+        self.assertGreaterEqual(commits_of(""), 40)
+        wait(lambda: commits_of("--outstanding 4096") < 40, 60, "large commits")
 
     def test_a_quiet_feed_arrives_and_fails_in_time(self):
         with subprocess.Popen([LIGHTCONE, "kv", "import", self.keyspace, "-"], env=self.environment, bufsize=0, stdin=subprocess.PIPE,

@@ -54,14 +54,12 @@ lightcone_cc_test(
     "commands_test",
     "findings_test",
     "json_fields_test",
-    "neighbors_test",
     "pipeline_test",
     "range_test",
     "s3_test",
     "session_test",
     "shard_order_test",
     "statement_test",
-    "throttle_test",
 ]]
 
 [lightcone_cc_test(

@@ -2,7 +2,6 @@
 // A pipeline over a fake store that loses requests and answers, and refuses commits.
 #include "api/cli/bulk/pipeline.h"
 
-#include "api/cli/bulk/throttle.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/base/system_time.h"
@@ -25,9 +24,8 @@ static struct {
     uint8_t applied[COMMITS_MAX][LC_TXN_ID_SIZE];
     size_t applied_count;
     size_t calls;
-    uint8_t first_keys[3];  // of the first calls
-    const char *script;     // a letter a call: the Request is lost, the Answer is, Unavailable,
-                            // Limited
+    const char *script;  // a letter a call: the Request is lost, the Answer is, Unavailable,
+                         // Limited
     uint32_t rows_max;
     uint8_t watched;  // the commits that reach across this key are counted
     size_t across_count;
@@ -60,9 +58,6 @@ static enum status fake_commit(struct lc_client *client, const struct lc_commit 
         commit->mutations[commit->mutation_count - 1].key.data[0] >= store.watched;
     if (refused) { return STATUS_INVALID_ARGUMENT; }
     const int fate = store.calls < strlen(store.script) ? store.script[store.calls] : '.';
-    if (store.calls < sizeof(store.first_keys)) {
-        store.first_keys[store.calls] = commit->mutations[0].key.data[0];
-    }
     store.calls++;
     if (fate == '.' || fate == 'A') { apply_once(commit); }
     struct lc_result result = {LC_UNKNOWN, .status = STATUS_UNKNOWN_OUTCOME};
@@ -219,11 +214,11 @@ static void test_pipeline_gives_up_when_time_is_up(void **state) {
     pipeline_destroy(pipeline);
 }
 
-// Goal: each row fills a commit, and the third waits until one of the first two has been retried.
-static void test_pipeline_yields_with_few_and_small_commits(void **state) {
+// Goal: each row fills a commit, although two would fit into one that does not yield.
+static void test_pipeline_yields_with_small_commits(void **state) {
     (void)state;
-    static const uint8_t value[THROTTLE_COMMIT_COST];
-    struct pipeline *pipeline = make("RR", 100, 60000);
+    static const uint8_t value[192 << 10];
+    struct pipeline *pipeline = make("", 100, 60000);
     struct pipeline_failure failure;
     for (uint8_t key = 0; key < 8; key++) {
         assert_true(pipeline_put(
@@ -232,45 +227,6 @@ static void test_pipeline_yields_with_few_and_small_commits(void **state) {
     }
     assert_true(pipeline_finish(pipeline, &failure));
     assert_int_equal(store.applied_count, 8);
-    assert_in_range(store.first_keys[2], 0, 1);
-    pipeline_destroy(pipeline);
-}
-
-static _Atomic uint32_t samples;
-static bool yielded[4];  // before each sample
-static struct pipeline *_Atomic watched;
-
-// Another client appears in the fourth sample.
-static void fake_count(struct lc_client *client, struct neighbors_sample *sample) {
-    (void)client;
-    while (watched == NULL) {
-        system_sleep_ns(1000000);
-    }
-    if (samples == 4) { return; }
-    yielded[samples] = pipeline_stats(watched).yields;
-    sample->served = sample->own_ended + (samples == 3 ? 1000 : 0);
-    sample->node_count = 1;
-    samples++;
-}
-
-static void test_pipeline_yields_only_beside_other_clients(void **state) {
-    (void)state;
-    memset(&store, 0, sizeof(store));
-    store.script = "";
-    store.rows_max = 1;
-    struct pipeline *pipeline = pipeline_create(&(struct pipeline_options){.keyspace = 5,
-                                                                           .outstanding_max = 1,
-                                                                           .commit = fake_commit,
-                                                                           .yields = true,
-                                                                           .count = fake_count});
-    watched = pipeline;
-    while (samples < 4) {
-        assert_true(put(pipeline, 1, 1, true));
-        system_sleep_ns(20000000);
-    }
-    assert_true(pipeline_finish(pipeline, &(struct pipeline_failure){0}));
-    assert_memory_equal(yielded, ((bool[]){true, true, false, false}), sizeof(yielded));
-    assert_true(pipeline_stats(pipeline).yields);
     pipeline_destroy(pipeline);
 }
 
@@ -284,8 +240,7 @@ int main(void) {
         cmocka_unit_test(test_pipeline_stops_at_the_wrong_row),
         cmocka_unit_test(test_pipeline_gives_up_with_what_is_known),
         cmocka_unit_test(test_pipeline_gives_up_when_time_is_up),
-        cmocka_unit_test(test_pipeline_yields_with_few_and_small_commits),
-        cmocka_unit_test(test_pipeline_yields_only_beside_other_clients),
+        cmocka_unit_test(test_pipeline_yields_with_small_commits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

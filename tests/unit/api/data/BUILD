@@ -7,7 +7,7 @@ lightcone_cc_library(
     testonly = True,
     srcs = [
         "fake_node.c",
-        "fake_share.c",
+        "fake_rate.c",
     ],
     hdrs = ["fake_node.h"],
     alwayslink = True,

@@ -41,7 +41,6 @@ lightcone_cc_library(
     "gateway_rate_test",
     "gateway_read_test",
     "gateway_settle_test",
-    "gateway_share_test",
     "gateway_split_test",
     "gateway_story_test",
     "gateway_test",

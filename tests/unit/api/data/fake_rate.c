@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The fake node has no fair sharing and no rate limits.
-#include "txn/gateway/gateway_share.h"
-
-void gateway_share_start(struct gateway *self, struct router_call *call) {
-    gateway_start(self, call);
-}
+// The fake node has no rate limits.
+#include "txn/gateway/gateway_rate.h"
 
 bool gateway_rate_takes(struct gateway *self, struct router_call *call,
                         enum gateway_rate_mode mode) {

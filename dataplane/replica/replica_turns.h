@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// replica_turns.h - fair sharing: while keyspaces compete, a node's leaders pass at most a quantum
+// of each one's commits to Raft per log sync. The rest waits in the queue for the unsynced budget.
+// Invariants: a turn with any quantum left admits one more commit of any cost. No entry overtakes
+//             those of its own shard. Turns affect only how long a commit waits.
+// Ownership:  a part of the table. Waiting commits count toward the budget for proposals.
+// Thread:     the shard loop.
+// See:        docs/internals/protocols/admission.md; tests/sim/share_test.c
+#pragma once
+
+#include "dataplane/replica/replica.h"
+
+// Work is measured in bytes.
+enum {
+    REPLICA_COMMIT_COST = 3 << 10,
+    REPLICA_ROW_COST = 512,
+    REPLICA_BULK_COST = 64 << 10,  // a commit of this cost has separate turns
+    REPLICA_QUANTUM = 192 << 10,   // on a fast disk
+};
+
+static inline uint64_t replica_commit_cost(size_t size, uint32_t mutation_count) {
+    return REPLICA_COMMIT_COST + size + (uint64_t)mutation_count * REPLICA_ROW_COST;
+}
+
+// 0 turns fair sharing off, as it is at first.
+void replica_table_set_quantum(struct replica_table *self, uint64_t quantum);
+// Makes a keyspace compete with the others for a second. Commits do so by themselves.
+void replica_table_note_active(struct replica_table *self, uint32_t keyspace);
+// Likewise for the replica's keyspace, whose bulk commits then yield too.
+void replica_note_read(struct replica *self);
+// Returns whether a bulk commit should not be proposed yet: it would have to wait, and delay the
+// smaller requests of its own keyspace.
+bool replica_should_yield(const struct replica *self, uint64_t cost);
