@@ -155,8 +155,8 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Compaction backlog at which only small writes are admitted. Must exceed "
              "`admission.slow_percent`."},
     {SETTING(CONFIG__FLAG, "admission.fair_sharing", admission_fair_sharing, 0, 1),
-     .help =
-         "Makes active keyspaces take turns at each leader, and bulk commits yield to smaller requests."},
+     .help = "Makes active keyspaces take turns at each leader, and bulk commits yield to "
+             "smaller requests."},
     {SETTING(CONFIG__LEVEL, "log.level", log_level, 0, LOG_LEVEL_COUNT - 1), .reloadable = true,
      .help = "Minimum level of the events logged to stderr."},
     {NUMBER("log.slow_ms", log_slow_ms, 0, 3600000), .reloadable = true,

@@ -44,7 +44,7 @@ void replica__budget_forget_peer(struct replica_table *table, struct node_id nod
 bool replica__may_propose(const struct replica *self, const struct replica_proposal *proposal);
 // Returns false for an append that must be dropped. Its leader sends it again.
 bool replica__accepts(struct replica *self, const struct raft_message *message);
-// Passes as many gathered entries to Raft as their turn and the budget allow, and queues for the rest.
+// Passes gathered entries to Raft as their turn and the budget allow, and queues for the rest.
 void replica__flush_admitted(struct replica *self);
 void replica__serve_waiting(struct replica_table *table);
 void replica__evict(struct replica_table *table);

@@ -149,7 +149,7 @@ void replica_table_flush_done(struct replica_table *self, bool flushed);
 bool replica_table_flush_wanted(const struct replica_table *self);
 // The trim certificate of one shard: a finished flush covered everything applied up to `flushed`
 // (captured before the flush began).
-// Drops what no replica needs any more. The last entry always stays, because it carries the ceiling.
+// Drops what no replica needs any more. The last entry stays, because it carries the ceiling.
 void replica_table_trim(struct replica_table *self, struct shard_id shard, uint64_t flushed);
 // Gives every leadership away (sick disk, shutdown) and, when sick, asks for no support and never
 // campaigns, until replica_table_set_sick says otherwise.

@@ -254,7 +254,8 @@ bool participant_execute(struct participant_exec *self, const struct command_req
         *out = (struct command_response){0};
         participant__refuse(
             out, STATUS_CLOCK_AHEAD,
-            "the leader's clock is more than clock.max_lead_ms ahead of the gateway's; see `node skew`");
+            "the leader's clock is more than clock.max_lead_ms ahead of the gateway's; "
+            "see `node skew`");
         return true;
     }
     const bool ended = participant__exec_again(self, out);
