@@ -48,6 +48,7 @@ static void index_lookup(struct miss_cache *self, struct miss_page *page) {
 }
 
 static void unindex_lookup(struct miss_cache *self, struct miss_page *page) {
+    ASSERT(page->range.start != NULL);
     struct miss_page *first = find_lookup(self, page->family, bytes_slice(page->range.start));
     if (first != page) {
         LL_DELETE2(first, page, sibling);
@@ -63,10 +64,12 @@ static struct miss_queue *queue_of(struct miss_cache *self, const struct miss_pa
 
 static void leave(struct miss_cache *self, struct miss_page *page) {
     *(page->state == MISS_READY ? &self->size : &self->queued_size) -= page->size;
-    if (page->state == MISS_READY) { DL_DELETE(self->ready, page); }
-    if (page->state != MISS_QUEUED) { return; }
-    DL_DELETE(queue_of(self, page)->pages, page);
-    queue_of(self, page)->count--;
+    if (page->state != MISS_READY && page->state != MISS_QUEUED) { return; }
+    struct miss_queue *queue = queue_of(self, page);
+    struct miss_page **list = page->state == MISS_READY ? &self->ready : &queue->pages;
+    ASSERT(page != *list || page->prev == page || page->next != NULL);
+    DL_DELETE(*list, page);
+    queue->count -= page->state == MISS_QUEUED;
 }
 
 // A queued page goes to the front or the back of its queue.
