@@ -188,7 +188,9 @@ static void on_change(struct engine_batch_observer *observer, const struct engin
         return;
     }
     for (; page != NULL; page = page->sibling) {
+        const uint32_t idle_ticks = page->idle_ticks;  // only a read is a use
         if (miss_page_put_version(page, change)) { move(self, page, page->state); }
+        page->idle_ticks = idle_ticks;
     }
 }
 
@@ -455,6 +457,11 @@ void miss_cache_begin_turn(struct miss_cache *self, const struct jobs *jobs, uin
 
 struct engine *miss_cache_engine(struct miss_cache *self) {
     return &self->base;
+}
+
+struct miss_cache *miss_cache_of(struct engine *engine) {
+    ASSERT(engine->ops == &miss_cache__ops);
+    return (struct miss_cache *)(void *)engine;
 }
 
 uint64_t miss_cache_generation(const struct miss_cache *self) {

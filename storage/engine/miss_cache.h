@@ -28,6 +28,7 @@ void miss_cache_begin_turn(struct miss_cache *self, const struct jobs *jobs, uin
 // and point cursors of versions, which only seek. While a cursor exists, the store must not change,
 // and the batch must hold nothing ahead of it.
 struct engine *miss_cache_engine(struct miss_cache *self);
+struct miss_cache *miss_cache_of(struct engine *engine);
 
 // Starts the job for a later get or point seek, unless many are waiting.
 void miss_cache_prefetch(struct miss_cache *self, enum engine_family family, struct slice key);

@@ -314,8 +314,8 @@ void apply__read_ahead(struct apply *self, const struct apply_shard *shard, stru
         if (mutation.kind == COMMAND_DELETE_RANGE) { (void)keys_of(self, &mutation, ts); }
         if (puts_record(&mutation)) {
             (void)meta_before(self, mutation.key, ts);
-        } else if (reads_its_key(&mutation)) {
-            (void)apply__read(self, mutation.key, ts);
+        } else if (reads_its_key(&mutation) && !shard_key_is_progress(mutation.key)) {
+            (void)apply__read(self, &mutation, ts);
         }
         if (rewrites_newer(&mutation)) { apply__load_above(self, mutation.key, ts); }
         if (mutation.kind == COMMAND_CONSUME) {

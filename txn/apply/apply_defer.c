@@ -16,6 +16,7 @@
 #include "storage/mvcc/mvcc_skip.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_reads.h"
+#include "txn/command/command_merge.h"
 #include "txn/outbox/outbox.h"
 
 #include <string.h>
@@ -28,7 +29,7 @@ struct cached_read {
     struct apply_walk walk;
     enum read_state state;
     UT_hash_handle hh;
-    uint8_t id[];  // kind | timestamp | size_max | size of start | start | end
+    uint8_t id[];  // extends and kind | timestamp | size_max | size of start | start | end
 };
 
 struct apply_walks {
@@ -170,6 +171,7 @@ struct engine *apply_loop_store(struct apply *self) {
 void apply__reads_begin(struct apply *self) {
     self->budget.may_defer = self->budget.reader != NULL;
     self->budget.exceeded = self->budget.needs_job = false;
+    self->budget.purpose = APPLY_FOR_ENTRY;
     self->receipts.shard = NULL;
 }
 
@@ -187,6 +189,7 @@ bool apply__reads_end(struct apply *self) {
 void apply_lookups_begin(struct apply *self) {
     ASSERT(!self->budget.may_defer);
     apply__reads_begin(self);
+    self->budget.purpose = APPLY_FOR_REQUEST;
 }
 
 bool apply_lookups_missed(const struct apply *self) {
@@ -203,7 +206,7 @@ static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_q
     const size_t size = ID_HEAD_SIZE + query.start.size + query.end.size;
     struct cached_read *read = mem_alloc(sizeof(*read) + size);
     uint8_t *keys = read->id + ID_HEAD_SIZE;
-    read->id[0] = (uint8_t)query.kind;
+    read->id[0] = (uint8_t)(query.extends << 4 | query.kind);
     codec_store_u64(read->id + 1, query.ts.v);
     codec_store_u64(read->id + 1 + sizeof(uint64_t),
                     (uint64_t)query.size_max << 32 | query.start.size);
@@ -228,7 +231,9 @@ static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_q
 // The entry cannot go on without its first miss, whereas later ones may not even be needed.
 static void note_miss(struct apply_budget *budget) {
     ASSERT(budget->may_defer);
-    if (!budget->exceeded) { miss_cache_hurry(budget->misses); }
+    if (!budget->exceeded && budget->purpose == APPLY_FOR_ENTRY) {
+        miss_cache_hurry(budget->misses);
+    }
     budget->exceeded = true;
 }
 
@@ -261,8 +266,13 @@ const struct apply_walk *apply__walk(struct apply *self, struct apply_query quer
     } else if (is_lookup(query.kind)) {
         st = look_up(self, &read->walk);
     } else if (!budget->exceeded) {
+        // META is a lookup that the turn's budget pays for, so only a spent budget needs the job.
+        const bool looks_up =
+            query.kind == APPLY_WALK_META && budget->view.steps > 0 && budget->view.bytes > 0;
         st = apply_walk_run(&read->walk, &budget->view.base, budget->reader);
-        budget->needs_job = st == STATUS_NOT_CACHED;
+        budget->needs_job = st == STATUS_NOT_CACHED && !looks_up;
+    } else if (query.kind == APPLY_WALK_META && !budget->needs_job) {
+        apply__prefetch_query(self, &query);
     }
     if (st == STATUS_NOT_CACHED) {
         note_miss(budget);
@@ -281,10 +291,19 @@ static struct mvcc_version read_version(struct apply *self, struct apply_query q
     return apply_walk_next_version(&r);
 }
 
-struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts) {
+struct mvcc_version apply__read(struct apply *self, const struct command_mutation *write,
+                                struct hlc_ts ts) {
     // Evaluation and mutation ask for the newest version by different timestamps.
     if (hlc_before(apply_latest(self, self->applying), ts)) { ts = HLC_MAX; }
-    return read_version(self, (struct apply_query){APPLY_WALK_VERSION, key, .ts = ts});
+    struct apply_query query = {APPLY_WALK_BASE, write->key, .ts = ts};
+    struct command_merge merge;
+    if (!command_merge_of(write, &merge)) { return read_version(self, query); }
+    if (merge.home_op == COMMAND_HOME_JOIN) {
+        query.end = merge.element;
+    } else if (merge.type != COMMAND_MERGE_REGISTER && !command_merge_replaces(&merge)) {
+        query.extends = apply_merge_kind(merge.type);
+    }
+    return read_version(self, query);
 }
 
 // Only an entry that has been deferred needs a copy.
@@ -321,10 +340,14 @@ enum status apply__read_id(struct apply *self, struct slice key, struct buf *out
         buf_reset(out);
         return buf_append(out, buf_slice(&walk->rows));
     }
-    struct engine *store = budget->may_defer ? apply_loop_store(self) : self->engine;
-    const enum status st = engine_get(store, ENGINE_LOCAL, key, out);
-    if (st != STATUS_NOT_CACHED) { return st; }
-    budget->exceeded = true;
+    if (budget->may_defer && budget->purpose == APPLY_FOR_PREFETCH) {
+        miss_cache_prefetch(budget->misses, ENGINE_LOCAL, key);
+    } else {
+        struct engine *store = budget->may_defer ? apply_loop_store(self) : self->engine;
+        const enum status st = engine_get(store, ENGINE_LOCAL, key, out);
+        if (st != STATUS_NOT_CACHED) { return st; }
+    }
+    note_miss(budget);
     return STATUS_NOT_FOUND;
 }
 

@@ -8,6 +8,8 @@
 #include "txn/command/command_context.h"
 #include "txn/crdt/crdt.h"
 
+enum { UNTRIMMED_SIZE_MAX = 256 };
+
 static struct crdt_write write_of(const struct command_mutation *mutation, struct hlc_ts ts) {
     struct crdt_write write = {.home = shard_home_number(shard_keyspace_of(mutation->key)),
                                .ts = ts,
@@ -31,6 +33,26 @@ static struct crdt state_of(const struct mvcc_version *version, uint32_t home) {
     return state;
 }
 
+static void encode_state(const struct crdt *state, uint32_t home, struct buf *scratch,
+                         struct mvcc_version *out) {
+    const struct command_row row = crdt_to_row(state, home, out->ts, scratch);
+    out->kind = row.type != CRDT_PLAIN ? apply_merge_kind(row.type) : MVCC_PUT;
+    if (!row.found) { out->kind = MVCC_DELETE; }
+    out->value = row.value;
+    out->meta = row.meta;
+    out->retained = !row.found && !crdt_is_empty(state);
+}
+
+void apply__home_trim(struct slice key, struct slice join, struct mvcc_version *version,
+                      struct buf *scratch) {
+    if (version->value.size + version->meta.size <= UNTRIMMED_SIZE_MAX + join.size) { return; }
+    const uint32_t home = shard_home_number(shard_keyspace_of(key));
+    struct crdt state = state_of(version, home);
+    crdt_trim(&state, join);
+    encode_state(&state, home, scratch, version);
+    crdt_deinit(&state);
+}
+
 bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *version) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
     size_t size = 0;
@@ -46,12 +68,13 @@ bool apply__has_shares(struct slice encoded_key, const struct mvcc_version *vers
 }
 
 // Returns the version that a write builds on, or an equivalent one.
-static struct mvcc_version version_before(struct apply *self, struct slice key,
+static struct mvcc_version version_before(struct apply *self,
+                                          const struct command_mutation *mutation,
                                           const struct crdt_write *write) {
     const struct apply_shard *shard = apply__shard(self, self->applying);
     struct mvcc_version version = {.kind = MVCC_DELETE};
     if (write->kind == COMMAND_MERGE || shard->has_shares || !shard->expiry_bound_known) {
-        (void)apply__value_at(self, key, write->ts, HLC_ZERO, &version);
+        (void)apply__value_at(self, mutation, write->ts, HLC_ZERO, &version);
     }
     return version;
 }
@@ -80,7 +103,7 @@ enum status apply__home_check(struct apply *self, const struct apply_shard *shar
     if (shard_key_is_progress(mutation->key)) { return STATUS_OK; }
     const struct crdt_write write = write_of(mutation, HLC_MAX);
     // A join needs the version only later, when it is too late to defer the entry.
-    const struct mvcc_version newest = version_before(self, mutation->key, &write);
+    const struct mvcc_version newest = version_before(self, mutation, &write);
     if (write.merge.home_op == COMMAND_HOME_JOIN) {
         return is_valid_join(&write) ? STATUS_OK : STATUS_FAILED_PRECONDITION;
     }
@@ -113,12 +136,7 @@ static void fold(struct apply *self, struct slice key, const struct crdt_write *
     if (state.share_count > 0) { apply__shard(self, self->applying)->has_shares = true; }
     struct buf scratch;
     buf_init(&scratch, (size_t)2 * SHARD_VALUE_SIZE_MAX);
-    const struct command_row row = crdt_to_row(&state, write->home, out.ts, &scratch);
-    out.kind = row.type != CRDT_PLAIN ? apply_merge_kind(row.type) : MVCC_PUT;
-    if (!row.found) { out.kind = MVCC_DELETE; }
-    out.value = row.value;
-    out.meta = row.meta;
-    out.retained = !row.found && !crdt_is_empty(&state);
+    encode_state(&state, write->home, &scratch, &out);
     apply_merged_put(&self->merged, key, &out, true);
     buf_deinit(&scratch);
     crdt_deinit(&state);
@@ -135,7 +153,7 @@ void apply__home_write(struct apply *self, const struct command_mutation *mutati
         return;
     }
     const struct crdt_write write = write_of(mutation, ts);
-    struct mvcc_version version = version_before(self, key, &write);
+    struct mvcc_version version = version_before(self, mutation, &write);
     uint8_t writers[COMMAND_WRITERS_SIZE_MAX];
     own.writers = self->writer;
     if (hlc_equal(version.ts, ts)) {

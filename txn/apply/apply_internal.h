@@ -283,8 +283,8 @@ NODISCARD enum status apply__space_read(struct apply *self, uint8_t kind, uint64
                                         struct txn_id txn, struct buf *out);
 // Finds out what the shard's open space holds.
 void apply__space_load(struct apply *self, struct apply_shard *shard);
-// Where a shard looks for a legacy outcome or record. Place 0 is its open space, i the closed one i -
-// 1.
+// Where a shard looks for a legacy outcome or record. Place 0 is its open space, and place i
+// is closed space i - 1.
 struct apply__lookup {
     uint8_t kind;
     struct txn_id txn;

@@ -30,12 +30,13 @@ enum mvcc_kind apply_merge_kind(enum command_merge_type type) {
     return (enum mvcc_kind)(MVCC_COUNTER + (int)type - (int)COMMAND_MERGE_COUNTER);
 }
 
-bool apply__value_at(struct apply *self, struct slice key, struct hlc_ts ts, struct hlc_ts now,
-                     struct mvcc_version *out) {
+bool apply__value_at(struct apply *self, const struct command_mutation *write, struct hlc_ts ts,
+                     struct hlc_ts now, struct mvcc_version *out) {
     struct mvcc_version gathered;
-    *out = apply__read(self, key, ts);
+    *out = apply__read(self, write, ts);
     // What is gathered is above what the store shows, or stands in its place.
-    if (apply_merged_at(&self->merged, key, ts, &gathered) && !hlc_before(gathered.ts, out->ts)) {
+    if (apply_merged_at(&self->merged, write->key, ts, &gathered) &&
+        !hlc_before(gathered.ts, out->ts)) {
         *out = gathered;
     }
     mvcc_expire(out, now);
@@ -104,9 +105,9 @@ enum apply__merge_verdict apply__merge_check(struct apply *self, const struct ap
     enum status st = command_merge_decode(mutation->value, &merge);
     ASSERT(st == STATUS_OK);  // the payload was verified
     // apply__merge reads the key in any case, when it is too late to defer the entry.
-    if (merge.assigns || merge.resets) { (void)apply__read(self, mutation->key, HLC_MAX); }
+    if (merge.assigns || merge.resets) { (void)apply__read(self, mutation, HLC_MAX); }
     if (merge.assigns) { return APPLY_MERGE_STANDS; }
-    const bool found = !merge.resets && apply__value_at(self, mutation->key, HLC_MAX, now, &newest);
+    const bool found = !merge.resets && apply__value_at(self, mutation, HLC_MAX, now, &newest);
     if (found && newest.kind != apply_merge_kind(merge.type)) {
         MARK("apply.merge_of_another_type");
         note_cause(self, COMMAND_REJECTED_WRONG_TYPE, commit);
@@ -218,7 +219,7 @@ void apply__merge(struct apply *self, const struct command_mutation *mutation, s
     const enum status st = command_merge_decode(mutation->value, &folding.merge);
     ASSERT(st == STATUS_OK);
     const enum mvcc_kind kind = apply_merge_kind(folding.merge.type);
-    const bool found = apply__value_at(self, folding.key, ts, ts, &version);
+    const bool found = apply__value_at(self, mutation, ts, ts, &version);
     struct mvcc_version own = {.ts = ts, .prepared = prepared, .writers = self->writer};
     uint8_t writers[COMMAND_WRITERS_SIZE_MAX];
     if (found && hlc_equal(version.ts, ts)) {

@@ -16,7 +16,7 @@ void apply__prefetch_query(struct apply *self, const struct apply_query *query) 
     uint8_t low[MVCC_KEY_SIZE_MAX];
     uint8_t high[MVCC_KEY_SIZE_MAX];
     const struct slice start = slice_make(low, mvcc_key_encode(query->start, query->ts, low));
-    if (query->end.size == 0) {
+    if (query->end.size == 0 || query->kind == APPLY_WALK_BASE) {
         miss_cache_prefetch(cache, ENGINE_VERSION, start);
     } else {
         miss_cache_warm(cache, ENGINE_VERSION, start,
@@ -30,11 +30,12 @@ static void prefetch(struct apply *self, struct slice start, struct slice end) {
                           &(struct apply_query){APPLY_WALK_VERSION, start, end, .ts = HLC_MAX});
 }
 
-// A lookup that misses starts its job, and most ids need none.
+// Runs the lookups to learn their keys. Most ids need none.
 static void prefetch_id(struct apply *self, struct shard_id id, struct txn_id txn, bool prepares) {
     const struct apply_budget before = self->budget;  // a leader may be checking a request
     struct command_outcome outcome;
     apply__reads_begin(self);
+    self->budget.purpose = APPLY_FOR_PREFETCH;
     (void)!apply_outcome(self, id, txn, &outcome);
     if (prepares) { (void)apply_txn_state(self, id, txn); }
     self->budget = before;

@@ -25,6 +25,7 @@
 enum apply_walk_kind {
     APPLY_WALK_LOCAL,    // rows: the value of the key `start` in ENGINE_LOCAL
     APPLY_WALK_EFFECT,   // the same in ENGINE_EFFECT
+    APPLY_WALK_BASE,     // as VERSION, but only what a write builds on; `end`: its join, if any
     APPLY_WALK_VERSION,  // ts, rows: the newest version of `start` at or below the timestamp
     APPLY_WALK_CHANGE,   // ts: of the first version in the range above the timestamp
     APPLY_WALK_KEYS,     // rows: the live keys of the range, up to COMMAND_OPS_MAX + 1
@@ -38,7 +39,8 @@ struct apply_query {
     struct slice start;
     struct slice end;
     struct hlc_ts ts;
-    uint32_t size_max;  // a longer value of the first three kinds is truncated; 0 = no limit
+    uint32_t size_max;       // LOCAL, EFFECT, VERSION: a longer value is truncated; 0 = no limit
+    enum mvcc_kind extends;  // BASE: the kind of value that the write changes; 0 = it replaces any
 };
 
 struct apply_walk {
@@ -75,10 +77,13 @@ struct apply_open_space {
     bool has_legacy;
 };
 
+enum apply_purpose { APPLY_FOR_ENTRY, APPLY_FOR_REQUEST, APPLY_FOR_PREFETCH };
+
 struct apply_budget {
     struct engine_view view;     // holds what is left for this turn
     struct mvcc_reader *reader;  // of the view; NULL = there is no budget
     struct miss_cache *misses;
+    enum apply_purpose purpose;          // of the reads in progress
     bool may_defer;                      // the entry has had no effect yet
     bool exceeded;                       // one of its reads has given up
     bool keeps_ids;                      // see apply__keep_ids
@@ -95,8 +100,10 @@ NODISCARD bool apply__reads_end(struct apply *self);
 // Returns the result for the shard that is applying, valid until the end of the entry. Outside the
 // bracket, a query that was not made inside blocks.
 const struct apply_walk *apply__walk(struct apply *self, struct apply_query query);
-// The same for mvcc_read_stored. A missing version is a delete at timestamp zero.
-struct mvcc_version apply__read(struct apply *self, struct slice key, struct hlc_ts ts);
+// The same for the version that a write builds on, without the data that it discards. A missing
+// version is a delete at timestamp zero.
+struct mvcc_version apply__read(struct apply *self, const struct command_mutation *write,
+                                struct hlc_ts ts);
 
 // The same for the newest version, which the entry will not read again. Its value may be cut to
 // `size_max` bytes, and is valid until the next read.

@@ -180,6 +180,8 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
         if (inherited && kinds[i] != 0) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
+        // A page may also hold garbage that the store has dropped.
+        miss_cache_forget(self->budget.misses, span->family, span->start, span->end);
     }
 }
 

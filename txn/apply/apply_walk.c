@@ -2,6 +2,7 @@
 // A result holds only what its entry needs, so its size does not depend on the garbage passed.
 #include "dataplane/base/assert.h"
 #include "txn/apply/apply_backup.h"
+#include "txn/apply/apply_home.h"
 #include "txn/apply/apply_reads.h"
 
 struct visitor {
@@ -72,7 +73,15 @@ static enum status find_version(struct visitor *self, struct mvcc_reader *reader
     self->walk->ts = version.ts;
     version.value = truncated(query, version.value);
     if (query->size_max != 0) { version.meta = version.writers = SLICE_EMPTY; }
+    struct buf scratch;
+    buf_init(&scratch, (size_t)2 * SHARD_VALUE_SIZE_MAX);
+    if (query->kind == APPLY_WALK_BASE && shard_key_is_in_home(query->start)) {
+        if (query->extends == 0) { apply__home_trim(query->start, query->end, &version, &scratch); }
+    } else if (query->kind == APPLY_WALK_BASE && version.kind != query->extends) {
+        version.value = version.meta = SLICE_EMPTY;
+    }
     (void)visit_newer(self, &version);
+    buf_deinit(&scratch);
     return STATUS_OK;
 }
 
@@ -125,6 +134,7 @@ static enum status visit(struct visitor *self, struct engine *store, struct mvcc
         return find_value(self->walk, store, ENGINE_LOCAL);
     case APPLY_WALK_EFFECT:
         return find_value(self->walk, store, ENGINE_EFFECT);
+    case APPLY_WALK_BASE:
     case APPLY_WALK_VERSION:
         return find_version(self, reader);
     case APPLY_WALK_META:

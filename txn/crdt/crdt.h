@@ -147,6 +147,9 @@ void crdt_join_encode(struct codec_writer *w, const struct crdt_join *self);
 // Applies an encoded join in home `own` at `ts`. STATUS_CORRUPT changes nothing.
 NODISCARD enum status crdt_apply_join(struct crdt *self, struct slice encoded, uint32_t own,
                                       struct hlc_ts ts);
+// Drops the items that an encoded join removes, without changing its result. If `join` is empty, it
+// does so for a put, delete, register write, assignment or reset.
+void crdt_trim(struct crdt *self, struct slice join);
 
 // --- Client views ---
 // What clients see of a key in a home, beyond its value.

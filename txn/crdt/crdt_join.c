@@ -2,6 +2,7 @@
 // Joins two states in one pass over their sorted entries.
 //   join: receiver's vector | sender's vector | news | entries
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 #include "txn/crdt/crdt_internal.h"
 
 #include <string.h>
@@ -103,4 +104,24 @@ enum status crdt_apply_join(struct crdt *self, struct slice encoded, uint32_t ow
     }
     crdt_deinit(&other);
     return st;
+}
+
+void crdt_trim(struct crdt *self, struct slice join) {
+    if (join.size == 0) {
+        struct crdt_item newest = crdt__newest(self);  // a register write checks its type
+        newest.data = SLICE_EMPTY;
+        self->item_count = 0;
+        if (newest.ts.v != 0 && !crdt__is_counter(newest.type)) {
+            crdt__insert_item(self, 0, &newest);
+        }
+        return;
+    }
+    // Joining the items twice is the same as joining them once. An invalid join is never applied.
+    struct crdt joined = {
+        .items = self->items, .item_count = self->item_count, .item_capacity = self->item_capacity};
+    if (crdt_apply_join(&joined, join, 0, HLC_MAX) != STATUS_OK) { joined.item_count = 0; }
+    mem_free(joined.shares);
+    self->items = joined.items;
+    self->item_count = joined.item_count;
+    self->item_capacity = joined.item_capacity;
 }

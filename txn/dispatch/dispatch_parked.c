@@ -13,7 +13,8 @@ enum {
 };
 
 struct dispatch_place {
-    uint64_t hash;
+    uint64_t hash : 63;
+    uint64_t has_record : 1;
     uint64_t failure;  // until_ns, with tries and refusals in its low bits; 0 = the place is free
     struct command_retry_counts counts;
 };
@@ -27,7 +28,7 @@ static struct dispatch_place *place_at(const struct dispatch_parked *self, uint6
 static struct dispatch_place *find(const struct dispatch_parked *self, uint64_t hash) {
     for (uint32_t i = 0; i < 2 * WAYS && self->count > 0; i++) {
         struct dispatch_place *place = place_at(self, hash, i);
-        if (place->hash == hash && place->failure != 0) { return place; }
+        if (place->hash == (hash & INT64_MAX) && place->failure != 0) { return place; }
     }
     return NULL;
 }
@@ -58,16 +59,12 @@ void dispatch_parked_clear(struct dispatch_parked *self) {
     *self = (struct dispatch_parked){.capacity_max = self->capacity_max};
 }
 
-bool dispatch_parked_has(const struct dispatch_parked *self, uint64_t hash) {
-    return find(self, hash) != NULL;
-}
-
 struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, uint64_t hash) {
     const struct dispatch_place *place = find(self, hash);
     if (place == NULL) { return (struct dispatch_failure){0}; }
     const uint64_t failure = place->failure;
     return (struct dispatch_failure){failure & ~(uint64_t)COUNTS, failure >> COUNT_BITS & COUNT_MAX,
-                                     failure & COUNT_MAX, place->counts};
+                                     failure & COUNT_MAX, place->counts, place->has_record};
 }
 
 static uint64_t capped(uint32_t count) {
@@ -79,8 +76,8 @@ void dispatch_parked_put(struct dispatch_parked *self, uint64_t hash,
     dispatch_parked_remove(self, hash);
     if (2 * self->count >= self->capacity && self->capacity < self->capacity_max) { grow(self); }
     const uint64_t counts = capped(failure.tries) << COUNT_BITS | capped(failure.refusals);
-    insert(self,
-           (struct dispatch_place){hash, (failure.until_ns | COUNTS) + 1 + counts, failure.counts});
+    insert(self, (struct dispatch_place){hash & INT64_MAX, failure.has_record,
+                                         (failure.until_ns | COUNTS) + 1 + counts, failure.counts});
 }
 
 void dispatch_parked_remove(struct dispatch_parked *self, uint64_t hash) {

@@ -13,6 +13,7 @@ struct dispatch_failure {
     uint32_t tries;     // kept up to 1023, as are refusals
     uint32_t refusals;
     struct command_retry_counts counts;
+    bool has_record;  // includes the state that the effect's record stores
 };
 
 // Zeroed at first, but for capacity_max.
@@ -24,7 +25,6 @@ struct dispatch_parked {
 };
 
 void dispatch_parked_clear(struct dispatch_parked *self);
-bool dispatch_parked_has(const struct dispatch_parked *self, uint64_t hash);
 // Returns zeros for an effect that is not there.
 struct dispatch_failure dispatch_parked_get(const struct dispatch_parked *self, uint64_t hash);
 void dispatch_parked_put(struct dispatch_parked *self, uint64_t hash,

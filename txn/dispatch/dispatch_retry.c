@@ -27,7 +27,13 @@ struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
                                           const struct command_retry *stored) {
     const struct dispatch *self = lead->dispatch;
     struct dispatch_failure failure = dispatch_parked_get(&self->parked, hash_of(lead, effect));
-    if (stored == NULL || stored->due_us == 0) { return failure; }
+    if (stored == NULL) { return failure; }
+    const bool lacks_record = failure.until_ns != 0 && !failure.has_record;
+    failure.has_record = true;
+    if (stored->due_us == 0) {
+        if (lacks_record) { remember(lead, effect, failure); }
+        return failure;
+    }
     const bool is_behind = failure.counts.last < stored->counts.last;
     if (is_behind) {
         failure.counts = stored->counts;
@@ -40,7 +46,7 @@ struct dispatch_failure dispatch__failure(const struct dispatch_lead *lead,
         const uint64_t delay_us = UINT64_C(1000) * stored->delay_ms;
         failure.until_ns = dispatch__now(self) + 1000 * (left_us < delay_us ? left_us : delay_us);
         remember(lead, effect, failure);
-    } else if (is_behind) {
+    } else if (is_behind || lacks_record) {
         remember(lead, effect, failure);
     }
     return failure;
@@ -156,7 +162,7 @@ static enum status load(const struct dispatch_lead *lead, const struct command_e
     const enum status st = apply_effect_record(self->config.apply, effect, &self->record);
     // Memory includes a record's state once that has been read. The failures of one request thus
     // need not be cached all at once.
-    if (st == STATUS_NOT_CACHED && dispatch_parked_has(&self->parked, hash_of(lead, effect))) {
+    if (st == STATUS_NOT_CACHED && dispatch__failure(lead, effect, NULL).has_record) {
         *out = (struct command_outbox_row){0};
         buf_reset(&self->record);
         return STATUS_OK;

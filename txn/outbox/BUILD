@@ -9,6 +9,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//storage/engine",
+        "//storage/engine:miss_cache",
         "//storage/mvcc",
         "//txn/command",
     ],

@@ -5,6 +5,7 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
+#include "storage/engine/miss_cache.h"
 
 #include <string.h>
 
@@ -157,12 +158,13 @@ enum status outbox_reader_find(struct outbox_reader *self, struct slice key) {
     return st == STATUS_OK ? STATUS_NOT_FOUND : st;
 }
 
-// Each miss starts its job, so a walk does not wait for them one by one.
-static void read_ahead(struct outbox_reader *self) {
+// Keeps a walk from waiting for its misses one by one.
+static void read_ahead(const struct outbox_reader *self) {
     const struct outbox_index *index = self->index;
     const uint32_t first = place_of(index, self->key) + 1;
     for (uint32_t at = first; at < index->count && at < first + READ_AHEAD; at++) {
-        (void)!engine_get(index->engine, ENGINE_EFFECT, bytes_slice(index->keys[at]), &self->value);
+        miss_cache_prefetch(miss_cache_of(index->engine), ENGINE_EFFECT,
+                            bytes_slice(index->keys[at]));
     }
 }
 

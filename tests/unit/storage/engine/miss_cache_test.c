@@ -251,6 +251,18 @@ static void test_idle_results_are_dropped(void **state) {
     assert_null(batch->observer);
 }
 
+static void test_writes_do_not_keep_an_abandoned_result(void **state) {
+    (void)state;
+    assert_false(compare_seek(key_of(1, 0)));
+    fake_jobs_finish(&jobs);
+    for (uint64_t version = 200; version > 0; version--) {
+        engine_put(batch, ENGINE_VERSION, key_of(1, version), SLICE_EMPTY);
+        write_batch();
+        miss_cache_tick(cache);
+    }
+    assert_int_equal(miss_cache_size(cache), 0);
+}
+
 static void test_a_read_error_is_reported_once(void **state) {
     (void)state;
     put_rows(ENGINE_EFFECT, 1, 1);
@@ -306,6 +318,7 @@ int main(void) {
         CASE(test_a_scan_reads_ahead_in_growing_pages),
         CASE(test_a_hot_key_keeps_its_newest_version),
         CASE(test_idle_results_are_dropped),
+        CASE(test_writes_do_not_keep_an_abandoned_result),
         CASE(test_a_read_error_is_reported_once),
         cmocka_unit_test(test_rocksdb_gets_read_no_block_and_hide_no_miss),
     };

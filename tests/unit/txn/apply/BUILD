@@ -69,6 +69,7 @@ lightcone_cc_test(
     deps = [
         ":apply_fixture",
         "//tests/lib:fake_jobs",
+        "//txn/crdt",
     ],
 )
 

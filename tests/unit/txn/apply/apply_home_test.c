@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes in a home, where they meet prepared transactions, retries and garbage collection.
+#include "dataplane/base/checksum.h"
+#include "dataplane/base/prng.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_sweep.h"
 #include "txn/command/command_txn.h"
@@ -209,6 +211,60 @@ static void test_a_deleted_counter_outlives_garbage_collection(void **state) {
     assert_value(HLC_MAX, "1");
 }
 
+// Joins a large item of another home, which has seen some of the earlier writes.
+static struct command_merge random_join(struct prng *prng, struct slice data) {
+    static const uint8_t types[] = {CRDT_PLAIN, COMMAND_MERGE_REGISTER, COMMAND_MERGE_SET};
+    const uint8_t home = (uint8_t)prng_between(prng, 1, 2);
+    struct crdt_item item = {types[prng_below(prng, 3)], home, f.clock, data};
+    struct crdt_join join = {.receiver.of = {HLC_MAX}};
+    for (int i = 0; i < 3; i++) {
+        join.sender.of[i].v = f.clock.v - prng_below(prng, 6);
+    }
+    join.receiver.of[home].v = f.clock.v - prng_below(prng, 4);
+    join.news.of[home] = f.clock;
+    struct crdt_share share = {COMMAND_MERGE_COUNTER, home, f.clock, .amounts = {0}};
+    share.amounts[home] = 7;
+    const uint64_t parts = prng_below(prng, 4);
+    struct codec_writer w = codec_rewrite(&message);
+    crdt_join_encode(&w, &join);
+    crdt_encode(&w, &(struct crdt){.items = &item,
+                                   .item_count = parts != 0,
+                                   .shares = &share,
+                                   .share_count = parts == 1});
+    return (struct command_merge){COMMAND_MERGE_REGISTER, .element = buf_slice(&message),
+                                  .home_op = COMMAND_HOME_JOIN};
+}
+
+// An entry keeps only a part of each old version. The hash is what whole versions lead to.
+static void test_writes_over_large_versions_store_the_same_bytes(void **state) {
+    (void)state;
+    struct prng prng;
+    prng_init(&prng, 1);
+    uint64_t hash = 0;
+    f.clock.v = 1000;
+    for (uint64_t id = 1; id <= 5000; id++) {
+        const uint8_t bytes[2000] = {(uint8_t)prng_below(&prng, 4)};
+        const struct slice data = slice_make(bytes, prng_between(&prng, 1, sizeof(bytes)));
+        const struct command_merge join = random_join(&prng, data);
+        const struct command_merge writes[] = {
+            {0},
+            COUNTER(1),
+            {COMMAND_MERGE_COUNTER, .amount = 2, .resets = true},
+            {COMMAND_MERGE_REGISTER, .element = data},
+            {COMMAND_MERGE_SET, .element = data},
+            {COMMAND_MERGE_SET, .assigns = true},
+        };
+        const uint64_t choice = prng_below(&prng, 12);
+        const enum status st = run(id, choice < 6 ? writes[choice] : join);
+        assert_true(st == STATUS_OK || st == STATUS_FAILED_PRECONDITION);
+        struct mvcc_version version;
+        f.machine->end(f.machine->ctx);
+        (void)!mvcc_read_stored(apply_reader(f.apply), KEY, HLC_MAX, &version);
+        hash = hash64(version.meta, hash64(version.value, hash + 16UL * st + version.kind));
+    }
+    assert_int_equal(hash, UINT64_C(0x729CE7CE39B3D83F));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_late_merge_is_in_all_newer_versions, setup,
@@ -222,6 +278,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_restart, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_delete_finds_shares_after_a_sweep, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_writes_over_large_versions_store_the_same_bytes, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

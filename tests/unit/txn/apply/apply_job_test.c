@@ -2,6 +2,8 @@
 // Digests, snapshots, sizes and middles that jobs read: as on the loop, and safe to give up.
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_reads.h"
+#include "txn/crdt/crdt.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -238,6 +240,152 @@ static void test_an_entry_may_read_more_than_any_cache_holds(void **state) {
     fake_jobs_finish(&jobs);
 }
 
+#define PLAIN  SLICE_LITERAL("\0\0\0\1")
+#define HOME   SLICE_LITERAL("\x10\0\0\x10")
+#define RECORD SLICE_LITERAL("\x13\0\0\1")
+
+enum { WRITES_MAX = 50 };
+
+// Returns a commit that applies the mutation to `count` keys.
+static struct slice write_keys(struct slice keyspace, uint32_t first, uint32_t count,
+                               struct command_mutation mutation) {
+    static uint8_t keys[WRITES_MAX][6];
+    static struct command_mutation mutations[WRITES_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        memcpy(keys[i], keyspace.data, keyspace.size);
+        keys[i][4] = (uint8_t)(1 + ((first + i) >> 8));
+        keys[i][5] = (uint8_t)(first + i);
+        mutations[i] = mutation;
+        mutations[i].key = slice_make(keys[i], sizeof(keys[i]));
+    }
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(&w, &(struct command_commit){.txn = fixture_id(++f.next_id),
+                                                       .mutation_count = count,
+                                                       .mutations = mutations});
+    return buf_slice(&f.payload);
+}
+
+// The result lives until the next call.
+static struct command_mutation merge_of(struct command_merge merge) {
+    static struct buf value;
+    buf_deinit(&value);
+    buf_init(&value, 1024);
+    struct codec_writer w = codec_rewrite(&value);
+    command_merge_encode(&w, &merge);
+    return (struct command_mutation){COMMAND_MERGE, .value = buf_slice(&value)};
+}
+
+// From jemalloc, which a sanitizer replaces.
+int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
+    __attribute__((weak));
+
+static int64_t heap_size(void) {
+    uint64_t allocated = 0;
+    uint64_t freed = 0;
+    size_t size = sizeof(uint64_t);
+    assert_int_equal(mallctl("thread.allocated", &allocated, &size, NULL, 0), 0);
+    assert_int_equal(mallctl("thread.deallocated", &freed, &size, NULL, 0), 0);
+    return (int64_t)(allocated - freed);
+}
+
+static void note_heap(void *out, struct shard_id shard, struct slice key, struct hlc_ts ts) {
+    (void)shard, (void)key, (void)ts;
+    *(int64_t *)out = heap_size();
+}
+
+static void expect_small_copies(struct slice keyspace, struct command_mutation write) {
+    static const uint8_t bytes[60000];
+    const struct command_mutation put = {COMMAND_PUT, .value = {bytes, sizeof(bytes)}};
+    if (mallctl == NULL) { skip(); }
+    for (uint32_t i = 0; i < WRITES_MAX; i++) {
+        assert_int_equal(fixture_apply(&f, 1, write_keys(keyspace, i, 1, put)).status, STATUS_OK);
+        m->end(m->ctx);
+    }
+    const struct slice commit = write_keys(keyspace, 0, WRITES_MAX, write);
+    const int64_t before = heap_size();
+    int64_t during = INT64_MAX;
+    apply_set_observer(f.apply, &(struct apply_observer){.ctx = &during, .written = note_heap});
+    assert_int_equal(fixture_apply(&f, 1, commit).status, STATUS_OK);
+    assert_true(during < before + WRITES_MAX * (int64_t)sizeof(bytes) / 10);
+}
+
+static void test_an_assignment_keeps_no_old_values(void **state) {
+    (void)state;
+    expect_small_copies(PLAIN,
+                        merge_of((struct command_merge){COMMAND_MERGE_SET, .assigns = true}));
+}
+
+static void open_home(void) {
+    apply_set_range(f.apply, ONE, HOME, SLICE_LITERAL("\x10\0\0\x11"));
+    const struct command_mutation count =
+        merge_of((struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1});
+    assert_int_equal(fixture_apply(&f, 1, write_keys(HOME, WRITES_MAX, 1, count)).status,
+                     STATUS_OK);
+}
+
+static void test_a_delete_in_a_home_keeps_no_old_values(void **state) {
+    (void)state;
+    open_home();
+    expect_small_copies(HOME, (struct command_mutation){.kind = COMMAND_DELETE});
+}
+
+static void test_a_join_keeps_no_values_that_it_removes(void **state) {
+    (void)state;
+    struct buf join;
+    buf_init(&join, 1024);
+    struct codec_writer w = codec_rewrite(&join);
+    crdt_join_encode(&w,
+                     &(struct crdt_join){.receiver.of = {HLC_MAX}, .sender.of = {HLC_MAX, {1}}});
+    open_home();
+    expect_small_copies(
+        HOME, merge_of((struct command_merge){COMMAND_MERGE_REGISTER, .element = buf_slice(&join),
+                                              .home_op = COMMAND_HOME_JOIN}));
+    buf_deinit(&join);
+}
+
+static void test_a_record_that_misses_is_read_once(void **state) {
+    (void)state;
+    apply_set_range(f.apply, ONE, RECORD, SLICE_LITERAL("\x13\0\0\2"));
+    payloads[1] =
+        bytes_copy(write_keys(RECORD, 0, 1, (struct command_mutation){.kind = COMMAND_PUT}));
+    entries[1].payload = bytes_slice(payloads[1]);
+    make_cold();
+    assert_int_equal(apply_cold(1), 1);
+    assert_int_equal(jobs.accepted[JOB_URGENT], 1);
+}
+
+static void test_an_id_that_misses_overtakes_the_prefetches(void **state) {
+    (void)state;
+    payloads[1] = bytes_copy(fixture_commit(&f, fixture_id(0), OPS(PUT("a", "1"))));
+    entries[1].payload = bytes_slice(payloads[1]);
+    make_cold();
+    for (uint32_t i = 0; i < 2000; i++) {
+        const struct slice key = slice_make(&i, sizeof(i));
+        apply__prefetch_query(f.apply, &(struct apply_query){APPLY_WALK_EFFECT, .start = key});
+    }
+    assert_in_range(apply_cold(1), 1, 4);
+    fake_jobs_finish(&jobs);
+}
+
+static void test_a_removed_replica_leaves_no_page(void **state) {
+    (void)state;
+    const struct slice key = SLICE_LITERAL("\0\0\0\1k099");
+    struct mvcc_version version;
+    make_cold();
+    assert_int_equal(apply_try_read(f.apply, key, HLC_MAX, &version), STATUS_NOT_CACHED);
+    fake_jobs_finish(&jobs);
+    // A compaction drops the version without telling the cache.
+    uint8_t encoded[MVCC_KEY_SIZE_MAX];
+    struct engine_batch *batch = engine_batch_create(f.engine);
+    engine_remove(batch, ENGINE_VERSION,
+                  slice_make(encoded, mvcc_key_encode(key, f.clock, encoded)));
+    assert_int_equal(engine_write(f.engine, batch, false), STATUS_OK);
+    engine_batch_destroy(batch);
+    sim_engine_set_misses(f.engine, 0);
+    m->remove(m->ctx, ONE);
+    assert_int_equal(apply_try_read(f.apply, key, HLC_MAX, &version), STATUS_NOT_FOUND);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -247,6 +395,12 @@ int main(void) {
         TEST(test_walks_may_be_closed_under_their_jobs),
         TEST(test_entries_behind_a_deferred_one_are_read_in_parallel),
         TEST(test_an_entry_may_read_more_than_any_cache_holds),
+        TEST(test_an_assignment_keeps_no_old_values),
+        TEST(test_a_delete_in_a_home_keeps_no_old_values),
+        TEST(test_a_join_keeps_no_values_that_it_removes),
+        TEST(test_a_record_that_misses_is_read_once),
+        TEST(test_an_id_that_misses_overtakes_the_prefetches),
+        TEST(test_a_removed_replica_leaves_no_page),
         TEST(test_middle_of_a_job_counts_while_the_range_stays),
         TEST(test_recent_size_is_that_of_a_job_for_the_present_range),
     };

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Receipts follow their keys through splits, merges and snapshots, and expire on every replica alike.
+// Receipts follow their keys through splits, merges and snapshots, and expire alike everywhere.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"

@@ -8,6 +8,7 @@
 #include "tests/lib/receiver.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/txn/router/router_world.h"
+#include "txn/dispatch/dispatch_internal.h"
 #include "txn/dispatch/dispatch_parked.h"
 
 #include <setjmp.h>
@@ -833,6 +834,33 @@ static void test_failures_are_logged_although_no_cache_holds_all_their_messages(
     buf_deinit(&acts);
 }
 
+static void test_counts_survive_an_eviction_and_a_miss(void **state) {
+    (void)state;
+    struct world_node *node = world_node(world, world_leader(world, WORLD_LEFT));
+    emit(KEY("a"), "a");
+    subscribe(&one, GATEWAY, 1, 0);
+    const struct command_act later = {COMMAND_LATER, one.effects[0], .later_ms = 1};
+    for (int i = 0; i < 2; i++) {
+        subscription_answer(one.subscription, &later);
+        world_run(world, 200);
+    }
+    assert_int_equal(one.count, 3);
+    dispatch_parked_clear(&node->dispatch->parked);
+    dispatch__park(dispatch__line(dispatch__queue(node->dispatch, WORLD_LEFT, 1), KEY("a")), true);
+    world_make_cold(world);
+    answer(&one, 2, COMMAND_LATER);
+    world_run(world, 200);
+    struct buf record;
+    struct command_outbox_row row;
+    buf_init(&record, 1 << 20);
+    while (apply_effect_record(node->apply, &later.effect, &record) == STATUS_NOT_CACHED) {
+        world_run(world, 1);
+    }
+    assert_int_equal(command_outbox_record_decode(buf_slice(&record), false, &row), STATUS_OK);
+    assert_int_equal(row.retry.counts.failures, 3);
+    buf_deinit(&record);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -876,6 +904,7 @@ int main(void) {
         CASE(test_a_miss_neither_admits_an_emit_nor_refuses_its_retry),
         CASE(test_uncached_messages_are_counted_and_delivered_once),
         CASE(test_failures_are_logged_although_no_cache_holds_all_their_messages),
+        CASE(test_counts_survive_an_eviction_and_a_miss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

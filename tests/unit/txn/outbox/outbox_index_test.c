@@ -3,6 +3,8 @@
 #include "txn/outbox/outbox_index.h"
 
 #include "dataplane/base/prng.h"
+#include "storage/engine/miss_cache.h"
+#include "tests/lib/fake_jobs.h"
 #include "tests/sim/disk/sim_engine.h"
 
 #include <setjmp.h>
@@ -60,9 +62,52 @@ static void test_outbox_index_shows_what_the_store_holds(void **state) {
     engine_close(engine);
 }
 
+static enum status read_first(struct outbox_index *index, struct slice from) {
+    struct outbox_reader reader;
+    struct slice value;
+    assert_int_equal(outbox_reader_open(&reader, index), STATUS_OK);
+    assert_int_equal(outbox_reader_find(&reader, from), STATUS_OK);
+    const enum status st = outbox_reader_value(&reader, &value);
+    outbox_reader_close(&reader);
+    return st;
+}
+
+// Regression: pages that were read ahead could not be evicted, so no other job started.
+static void test_reading_ahead_holds_up_no_other_read(void **state) {
+    (void)state;
+    static const uint8_t large[256 << 10];
+    struct engine *store = sim_engine_create(&(struct sim_engine_options){0});
+    struct engine_batch *batch = engine_batch_create(store);
+    for (uint8_t i = 0; i < 160; i++) {
+        engine_put(batch, ENGINE_EFFECT, slice_make(&i, 1), slice_make(large, sizeof(large)));
+    }
+    assert_int_equal(engine_write(store, batch, false), STATUS_OK);
+    engine_batch_clear(batch);
+    struct miss_cache *cache = miss_cache_create(store, batch);
+    struct outbox_index *index =
+        outbox_index_create(miss_cache_engine(cache), SLICE_LITERAL("\0"), SLICE_LITERAL("\xFF"));
+    assert_int_equal(read_first(index, SLICE_EMPTY), STATUS_OK);
+    struct fake_jobs jobs;
+    fake_jobs_init(&jobs);
+    miss_cache_begin_turn(cache, &jobs.port, 100);
+    sim_engine_set_misses(store, 1);
+    for (uint8_t i = 0; i < 160; i += 40) {
+        assert_int_equal(read_first(index, slice_make(&i, 1)), STATUS_NOT_CACHED);
+        fake_jobs_finish(&jobs);
+        assert_int_equal(read_first(index, slice_make(&i, 1)), STATUS_OK);
+        assert_int_equal(read_first(index, slice_make(&(uint8_t){(uint8_t)(i + 20)}, 1)),
+                         STATUS_OK);
+    }
+    outbox_index_destroy(index);
+    miss_cache_destroy(cache);
+    engine_batch_destroy(batch);
+    engine_close(store);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_outbox_index_shows_what_the_store_holds),
+        cmocka_unit_test(test_reading_ahead_holds_up_no_other_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
