@@ -219,6 +219,7 @@ struct kept {
     struct bytes *start;
     struct bytes *end;
     struct hlc_ts floor;
+    uint64_t keyspace;
 };
 
 struct trim {
@@ -247,7 +248,7 @@ static uint32_t last_bucket(const struct trim *self, uint32_t keyspace) {
     struct hlc_ts highest = HLC_ZERO;
     bool indexed = false;
     for (uint32_t i = 0; i < self->count; i++) {
-        if (shard_keyspace_of(bytes_slice(self->shards[i].start)) != keyspace) { continue; }
+        if (self->shards[i].keyspace != keyspace) { continue; }
         highest = hlc_larger(highest, self->shards[i].floor);
         indexed = true;
     }
@@ -338,7 +339,7 @@ static bool tend_shard(struct changes *self, struct shard_id id, struct trim *tr
     const struct hlc_ts floor =
         shard != NULL && shard->backfill != NULL ? HLC_ZERO : floor_of(self, id);
     const struct hlc_ts left =
-        hlc_add_us(coverage.watched, 2 * WATCHED_PERIODS * config->limits.upkeep_us);
+        hlc_add_us(coverage.watched, config->limits.upkeep_us * 2 * WATCHED_PERIODS);
     if (shard == NULL &&
         (!is_bounded(range) || hlc_before(left, floor) ||
          hlc_before(hlc_add_us(left, IDLE_HORIZONS * config->limits.horizon_us), now))) {
@@ -351,7 +352,7 @@ static bool tend_shard(struct changes *self, struct shard_id id, struct trim *tr
     coverage.expiries_after = hlc_larger(coverage.expiries_after, hlc_smaller(floor, bound));
     ARRAY_RESERVE(trim->shards, trim->count, trim->capacity, 4);
     trim->shards[trim->count++] =
-        (struct kept){bytes_copy(range.start), bytes_copy(range.end), floor};
+        (struct kept){bytes_copy(range.start), bytes_copy(range.end), floor, coverage.keyspace};
     trim->hash += hash64(range.end, hash64(range.start, floor.v));
     return apply_set_coverage(config->apply, id, coverage);
 }

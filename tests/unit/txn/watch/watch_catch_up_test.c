@@ -26,7 +26,8 @@ static void restart(void) {
 }
 
 static void restart_with_short_periods(void) {
-    restart_with((struct changes_limits){8000, 4, 1000, UPKEEP_MS * 1000, HORIZON_MS * 1000});
+    restart_with((struct changes_limits){8000, 4, 1000, UPKEEP_MS * UINT64_C(1000),
+                                         HORIZON_MS * UINT64_C(1000)});
 }
 
 static uint64_t entry_count(uint32_t node) {
@@ -96,7 +97,7 @@ static void test_a_failover_needs_no_scan(void **state) {
     open_expiring(3, checkpoint);
     assert_string_equal(within(1000), "34~4~1~2");
     expect_no_scan();
-    assert_int_equal(mark_count("changes.read"), 2 * 5);
+    assert_int_equal(mark_count("changes.read"), 10);
 }
 
 // Regression: a split discarded the buffer.
@@ -183,7 +184,7 @@ static void test_watchers_share_a_scan(void **state) {
         assert_string_equal(within(20), &"abcdefghijklmnopqrst"[i]);
     }
     assert_int_equal(mark_count("changes.backfill"), 1);
-    assert_in_range(mark_count("changes.visit"), FILLER_KEYS, 2 * FILLER_KEYS);
+    assert_in_range(mark_count("changes.visit"), FILLER_KEYS, UINT64_C(2) * FILLER_KEYS);
 }
 
 // Regression: scans ran in order of arrival.
@@ -209,7 +210,7 @@ static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
     struct command_change change;
     // Each of them is further behind than all before it.
     for (uint64_t i = 0; !watch_next(recent, &change); i++) {
-        assert_true(mark_count("changes.visit") < 2 * FILLER_KEYS);
+        assert_true(mark_count("changes.visit") < UINT64_C(2) * FILLER_KEYS);
         if (i % 10 == 0) { open_expiring(1, after - hlc_from_wall((i + 1) * 1000000).v); }
         world_run(world, 1);
     }
@@ -279,11 +280,11 @@ static void test_the_index_follows_the_gc_threshold(void **state) {
     const uint64_t first = write_filler();
     (void)put(KEY("c"), "1");
     (void)put(KEY("x"), "2");
-    world_run(world, 2 * UPKEEP_MS);
+    world_run(world, UINT64_C(2) * UPKEEP_MS);
     assert_int_equal(entry_count(2), FILLER_KEYS + 2);
     watch_close(watch);
     world_frontier(world, WORLD_LEFT, (struct hlc_ts){first});
-    world_run(world, 3 * UPKEEP_MS);
+    world_run(world, UINT64_C(3) * UPKEEP_MS);
     assert_int_equal(entry_count(2), 2);
     assert_true(mark_count("changes.trimmed") > 0);
     restart();
@@ -299,17 +300,17 @@ static void test_the_index_ends_when_no_watcher_can_resume(void **state) {
     watch_close(watch);
     world_run(world, 50);
     restart_with_short_periods();
-    world_run(world, 10 * UPKEEP_MS);
+    world_run(world, UINT64_C(10) * UPKEEP_MS);
     const uint64_t at = put(KEY("c"), "1");
     (void)put(KEY("d"), "2");
     (void)put(KEY("x"), "3");
     world_frontier(world, WORLD_LEFT, (struct hlc_ts){at});
-    world_run(world, 2 * UPKEEP_MS);
+    world_run(world, UINT64_C(2) * UPKEEP_MS);
     assert_false(is_indexed(1, WORLD_LEFT));
     assert_true(is_indexed(1, WORLD_RIGHT));
-    world_run(world, 7 * HORIZON_MS);  // the right shard keeps all its history
+    world_run(world, UINT64_C(7) * HORIZON_MS);  // the right shard keeps all its history
     assert_false(is_indexed(1, WORLD_RIGHT));
-    assert_int_equal(mark_count("changes.index_ended"), 2 * WORLD_REPLICAS);
+    assert_int_equal(mark_count("changes.index_ended"), UINT64_C(2) * WORLD_REPLICAS);
     (void)put(KEY("c"), "4");
     assert_int_equal(entry_count(1), 0);
 }
@@ -320,7 +321,7 @@ static void test_an_expiry_beyond_the_horizon_is_indexed_in_time(void **state) {
     restart_with_short_periods();
     open_expiring(1, 0);
     assert_string_equal(within(10), "");
-    const uint64_t checkpoint = put_for(KEY("c"), "1", 2 * HORIZON_MS);
+    const uint64_t checkpoint = put_for(KEY("c"), "1", UINT64_C(2) * HORIZON_MS);
     assert_string_equal(within(100), "1");
     assert_int_equal(entry_count(1), 1);
     open_expiring(1, checkpoint);
