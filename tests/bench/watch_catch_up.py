@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the node's CPU time for a watch that resumes on UUID keys after a restart, and what the change index adds to a put."""
 import argparse
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -22,6 +23,8 @@ from stubs import pb  # noqa: E402
 BATCH = 1000
 SHARDS = ("--split-at=4", "--split-at=8", "--split-at=c")
 TIMEOUT = 600
+STEADY_SECONDS = 180  # six trims
+REWATCH_SECONDS = 20
 
 
 @contextlib.contextmanager
@@ -87,16 +90,24 @@ def catch_up_seconds(keys: int, backlogs: list[int], options: argparse.Namespace
 
 
 def put_microseconds(watched: bool, options: argparse.Namespace) -> float:
-    """No consumer is connected, so this excludes delivery. It includes the flushes and compactions of the run."""
+    """This excludes delivery. It includes the flushes and compactions of the run, and with --steady the trims."""
     with one_node() as cluster:
-        cli("keyspace", "create", "bench", address=cluster.addresses)
+        cli("keyspace", "create", "bench", *([f"--ttl={options.ttl}s"] if options.ttl else []), address=cluster.addresses)
+        if options.steady:
+            cli("keyspace", "alter", "bench", "--retention", "10s", address=cluster.addresses)
         if watched:
             start_index(cluster, "bench")
         pids = [cluster.nodes[0].process.pid]
         before = cpu_seconds(pids)
         command = [LIGHTCONE, "--address", cluster.addresses, "--format", "json", "bench", "--keys", "1000000",
                    "--outstanding", "256", "--warmup", "0", "--seconds", str(options.seconds)]
-        result = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=TIMEOUT).stdout)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            run = pool.submit(subprocess.run, command, check=True, stdout=subprocess.PIPE, timeout=options.seconds + TIMEOUT)
+            # The index would end once the retention has passed the last watch.
+            while concurrent.futures.wait([run], REWATCH_SECONDS).not_done:
+                if watched:
+                    start_index(cluster, "bench")
+        result = json.loads(run.result().stdout)
         settle(pids, 60)
         return (cpu_seconds(pids) - before) * 1e6 / result["operations"]
 
@@ -106,10 +117,12 @@ def main() -> None:
     parser.add_argument("--keys", type=int, default=100000, help="in the smaller keyspace, before the backlog")
     parser.add_argument("--backlog", type=int, default=10000, help="the smaller one")
     parser.add_argument("--ttl", type=int, default=0, help="the keys' TTL in seconds; none by default")
-    parser.add_argument("--seconds", type=int, default=5, help="of each run of puts")
+    parser.add_argument("--seconds", type=int, help=f"of each run of puts; 5 by default, or {STEADY_SECONDS} with --steady")
+    parser.add_argument("--steady", action="store_true", help="put with a retention of 10 s, so that the index is trimmed")
     parser.add_argument("--rounds", type=int, default=3, help="report medians of this many runs")
     parser.add_argument("--only", choices=("catch-up", "puts"))
     options = parser.parse_args()
+    options.seconds = options.seconds or (STEADY_SECONDS if options.steady else 5)
     print("| Node CPU | Base | Compared | Ratio | Goal |\n|---|---|---|---|---|", flush=True)
     if options.only != "puts":
         base, = catch_up_seconds(options.keys, [options.backlog], options)

@@ -35,6 +35,7 @@ struct apply_observer {
     void (*reset)(void *ctx, struct shard_id shard);
     // The versions from `key` on now belong to `right`, in this store.
     void (*split)(void *ctx, struct shard_id shard, struct slice key, struct shard_id right);
+    void (*index_dropped)(void *ctx);  // by apply_index_drop, even if no shard had coverage
     void *ctx;
 };
 

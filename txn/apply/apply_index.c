@@ -94,6 +94,7 @@ void apply_index_drop(struct apply *self, uint32_t first, uint32_t end) {
             if (self->observer.reset != NULL) { self->observer.reset(self->observer.ctx, it->id); }
         }
     }
+    if (self->observer.index_dropped != NULL) { self->observer.index_dropped(self->observer.ctx); }
     uint8_t low[APPLY_INDEX_PREFIX_SIZE];
     uint8_t high[APPLY_INDEX_PREFIX_SIZE];
     engine_clear(self->engine, self->batch, ENGINE_LOCAL, prefix_of(first, 0, low),

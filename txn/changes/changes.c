@@ -120,8 +120,9 @@ static bool follow(struct changes_shard *shard, struct replica *replica) {
 
 // --- Readers ---
 
-// A slow client keeps a window that took a long scan.
+// A slow client keeps a window that took a long scan, and a floor that it has yet to pass.
 static uint64_t lifetime_ns(const struct changes_reader *reader) {
+    if (changes__precedes(reader->request.after, reader->floor)) { return CHANGES_KEPT_NS; }
     if (reader->request.mode != COMMAND_WATCH_FETCH) { return COMMAND_WATCH_STANDBY_NS + GONE_NS; }
     const struct changes_window *window = reader->window;
     const bool costly = window != NULL && window->state == CHANGES_LOADED && window->slices > 1;
@@ -252,7 +253,6 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
         return STATUS_OK;
     }
     struct changes_shard *shard = shard_for(self, request.shard);
-    // The versions of one key are already stored by time.
     if (!is_one_key(&request)) { (void)changes__index_use(shard); }
     if (hlc_equal(request.after.ts, HLC_MAX)) {
         const struct hlc_ts floor = hlc_larger(shard->floor, shard->first_floor);
@@ -266,6 +266,13 @@ enum status changes_on_watch(struct changes *self, struct node_id from, struct s
     if (request.number <= reader->request.number) {
         reader->request.need = hlc_larger(reader->request.need, request.need);
         return STATUS_OK;
+    }
+    // The gateway may learn of a split first. The other options of a feed never change.
+    if (!slice_equal(request.start, reader->request.start) ||
+        !slice_equal(request.end, reader->request.end)) {
+        changes__release_tasks(reader);
+        reader->slices = 0;
+        reader->is_one_key = is_one_key(&request);
     }
     bytes_unref(reader->asked);
     reader->asked = bytes_copy(body);
@@ -286,8 +293,8 @@ struct changes *changes_create(const struct changes_config *config) {
     timer_by(config->timers, &self->upkeep_timer,
              env_now(config->env) + config->limits.upkeep_us * 1000);
     engine_view_init(&self->cache, apply_store(config->apply), ENGINE_REACH_CACHE);
-    apply_set_observer(config->apply,
-                       &(struct apply_observer){on_version, on_reset, on_split, self});
+    apply_set_observer(config->apply, &(struct apply_observer){on_version, on_reset, on_split,
+                                                               changes__index_cancel_trim, self});
     for (int i = 0; i < 2; i++) {
         buf_init(&self->recent[i].records, min_u64(config->limits.size_max / 16, RECENT_SIZE_MAX));
     }

@@ -59,8 +59,8 @@ static void raise_ceiling(const struct changes *self, struct shard_id id, struct
     }
 }
 
-// A trim would remove entries by the coverage at its start.
-static void cancel_trim(struct changes *self) {
+void changes__index_cancel_trim(void *changes) {
+    struct changes *self = changes;
     changes__task_release(self->trim);
     self->trim = NULL;
     self->trimmed = 0;
@@ -76,7 +76,7 @@ bool changes__index_use(struct changes_shard *shard) {
             apply_disk_is_full(apply) || !is_bounded(range)) {
             return false;
         }
-        cancel_trim(self);
+        changes__index_cancel_trim(self);
         coverage = (struct apply_coverage){.writes_after = apply_latest(apply, shard->id),
                                            .expiries_after = HLC_MAX,
                                            .keyspace = shard_keyspace_of(range.start)};
@@ -188,7 +188,7 @@ bool changes__index_backfill(struct changes_shard *shard, struct hlc_ts after) {
     if (shard->backfill != NULL) { return true; }
     if (!changes__index_use(shard)) { return false; }
     MARK("changes.backfill");
-    cancel_trim(self);
+    changes__index_cancel_trim(self);
     const uint64_t age = hlc_larger(shard->closed, after).v - after.v;
     const uint64_t slack = min_u64(max_u64(age, hlc_from_wall(SLACK_US).v), after.v);
     const struct shard_range range = apply_range(apply, shard->id);
@@ -306,7 +306,7 @@ static void trim_finish(struct changes_task *task) {
         return;
     }
     const uint64_t hash = written && task->status == STATUS_OK ? trim->hash : 0;
-    cancel_trim(self);
+    changes__index_cancel_trim(self);
     self->trimmed = hash;
 }
 

@@ -43,7 +43,7 @@ struct changes_scan {
     bool expiries;
     // Returns false to end the slice.
     bool (*add)(struct changes_scan *self, struct command_place place, bool expires);
-    struct buf last;  // the encoded key of the version that was visited last
+    struct buf last;  // the store's key at which it paused
 };
 
 enum changes_window_state {
@@ -60,7 +60,8 @@ struct changes_window {
     struct changes_scan scan;  // first
     struct changes_reader *reader;
     enum changes_window_state state;
-    uint32_t slices;  // of its scan so far; 0 once it uses the index
+    uint32_t slices;   // of its scan so far; 0 once it uses the index
+    bool lacks_index;  // it would use one
     struct command_place *from;
     struct command_place *to;
     struct command_place *seen;
@@ -100,6 +101,7 @@ struct changes_reader {
     struct hlc_ts asked_after;  // where that place began
     uint64_t asked_ns;
     bool waits;
+    bool is_one_key;                // its versions are stored by time, so it needs no index
     bool has_yielded;               // it gets no further page in this turn
     bool scanning;                  // the last page said that it waits for the disk
     struct hlc_ts next_expiry;      // of the last page
@@ -142,6 +144,10 @@ static inline bool changes__precedes(struct command_place place, struct hlc_ts t
     return command_place_compare(place, (struct command_place){.ts = ts}) < 0;
 }
 
+static inline bool changes__needs_index(const struct changes_reader *reader) {
+    return reader->slices > 1 && !reader->is_one_key;
+}
+
 // Returns whether the reader wants expiry times, and a stored version may have a later one.
 static inline bool changes__may_expire(const struct changes_reader *reader,
                                        struct command_place after) {
@@ -170,7 +176,8 @@ void changes__scan_init(struct changes_scan *scan, struct changes *self, struct 
 void changes__scan_deinit(struct changes_scan *scan);
 // Visits up to `steps` versions. STATUS_NOT_CACHED: more follow.
 NODISCARD enum status changes__scan_versions(struct changes_scan *scan, uint32_t steps);
-// Reads whole buckets of the index until it has taken `steps`, and lowers *last to their end.
+// Reads `steps` entries and the rest of their bucket, and lowers *last to its end.
+// STATUS_NOT_CACHED: it has paused inside that bucket.
 NODISCARD enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace,
                                           uint32_t steps, struct hlc_ts *last);
 
@@ -182,6 +189,8 @@ bool changes__index_covers(const struct changes_shard *shard, struct command_pla
 // Extends the index to a position, unless a backfill is running. Returns false if none can run.
 // The shard's timer fires when it ends.
 bool changes__index_backfill(struct changes_shard *shard, struct hlc_ts after);
+// A trim goes by the coverage at its start, and would write purged keys back as tombstones.
+void changes__index_cancel_trim(void *changes);
 // The callback of upkeep_timer.
 void changes__index_tend(void *changes);
 

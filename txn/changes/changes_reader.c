@@ -130,7 +130,7 @@ static bool is_loading(const struct changes_reader *reader) {
 
 static bool scans_long(const struct changes_reader *reader) {
     return reader->window != NULL && reader->window->state < CHANGES_READING_INDEX &&
-           reader->slices > 1;
+           reader->window->lacks_index;
 }
 
 // The reply views the reader's page, its window or the notes.
@@ -184,8 +184,8 @@ static struct hlc_ts oldest_start(const struct changes_reader *reader) {
 static void extend_expiries(const struct changes_reader *reader) {
     struct changes_shard *shard = reader->shard;
     const struct apply_coverage coverage = apply_coverage(shard->changes->config.apply, shard->id);
-    if (reader->request.expirations && reader->slices > 1 && coverage.expiries_until.v != 0 &&
-        hlc_before(coverage.expiries_until, coverage.ceiling)) {
+    if (reader->request.expirations && changes__needs_index(reader) &&
+        coverage.expiries_until.v != 0 && hlc_before(coverage.expiries_until, coverage.ceiling)) {
         (void)changes__index_backfill(shard, coverage.expiries_until);
     }
 }
@@ -202,7 +202,7 @@ static bool stand_by(struct changes_reader *reader) {
         (reader->window != NULL && command_place_compare(*reader->window->seen, after) < 0)) {
         changes__window_release(reader);
     }
-    if (reader->slices != 1 && reader->page == NULL && !is_loading(reader) &&
+    if (reader->slices != 1 && !reader->is_one_key && reader->page == NULL && !is_loading(reader) &&
         changes__may_expire(reader, noted) && !changes__index_covers(shard, noted, false, true) &&
         changes__index_use(shard)) {
         if (reader->slices > 1) {

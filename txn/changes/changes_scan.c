@@ -13,7 +13,7 @@ void changes__scan_init(struct changes_scan *scan, struct changes *self, struct 
     scan->store = apply_store(self->config.apply);
     scan->start = bytes_copy(start);
     scan->end = bytes_copy(end);
-    buf_init(&scan->last, MVCC_KEY_SIZE_MAX);
+    buf_init(&scan->last, APPLY_INDEX_KEY_SIZE_MAX);
 }
 
 void changes__scan_deinit(struct changes_scan *scan) {
@@ -115,9 +115,10 @@ enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, ui
     const struct slice end = apply_index_bound(keyspace, apply_index_bucket(*last), stop, high);
     struct engine_cursor *cursor = engine_cursor_create_below(scan->store, ENGINE_LOCAL, end);
     uint32_t bucket = apply_index_bucket(scan->first);
-    engine_cursor_seek(cursor, apply_index_bound(keyspace, bucket, start, low));
+    const bool resumed = scan->last.size > 0;
+    engine_cursor_seek(cursor, resumed ? buf_slice(&scan->last)
+                                       : apply_index_bound(keyspace, bucket, start, low));
     enum status st = STATUS_OK;
-    bool full = false;
     for (uint32_t taken = 0;
          engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
          taken++) {
@@ -126,10 +127,17 @@ enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, ui
         if (st != STATUS_OK) { break; }
         MARK("changes.index_entry");
         const uint32_t reached = apply_index_bucket(entry.place.ts);
-        if (reached > bucket && (full || taken >= steps)) {
+        if (reached > bucket && taken > 0 && (resumed || taken >= steps)) {
             last->v = ((uint64_t)reached << APPLY_INDEX_BUCKET_SHIFT) - 1;
             break;
         }
+        if (taken >= steps) {
+            buf_reset(&scan->last);
+            st = buf_append(&scan->last, engine_cursor_key(cursor));
+            if (st == STATUS_OK) { st = STATUS_NOT_CACHED; }
+            break;
+        }
+        taken += (uint32_t)entry.place.key.size / STEP_SIZE;
         bucket = reached;
         const bool beyond = slice_compare(stop, entry.place.key) <= 0;
         if (beyond || slice_compare(entry.place.key, start) < 0) {
@@ -137,7 +145,7 @@ enum status changes__scan_index(struct changes_scan *scan, uint32_t keyspace, ui
             continue;
         }
         if (entry.expires ? scan->expiries : scan->writes) {
-            full |= !scan->add(scan, entry.place, entry.expires);
+            (void)scan->add(scan, entry.place, entry.expires);
         }
         engine_cursor_next(cursor);
     }

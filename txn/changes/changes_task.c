@@ -6,7 +6,8 @@
 
 enum { RETRY_NS = 10000000, INLINE_PAUSE_NS = 250000, DEBT_MAX = 1000 };
 
-static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {8, 4, 2};
+// Short tasks get half of the default `read.threads`.
+static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {2, 4, 2};
 
 static void schedule(struct changes *self) {
     const struct changes_config *config = &self->config;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A window is loaded from the versions if its range is small, and otherwise from the change index.
+// A window is loaded from the versions of its range or from the change index, whichever is cheaper.
 // Where there can be no index, the scan of the versions goes on to the end of the range.
 //
 // Apply tells a window nothing. A write always precedes its expiry, so the reader finds each new
@@ -12,7 +12,8 @@
 enum {
     FIRST_SLICE_DIVISOR = 8,
     STEPS_MIN = 4,
-    SLICES_MAX = 8,  // a larger range waits for the backfill
+    SLICES_MAX = 8,           // a larger range waits for the backfill
+    CHEAPER_SLICES_MAX = 64,  // a larger range always prefers the index
     SHARES = 8,
 };
 
@@ -104,26 +105,40 @@ static void run(struct job *job) {
     }
 }
 
+// The index costs up to a seek per bucket. A watch from the beginning needs the whole range anyway.
+static bool is_scan_cheaper(const struct changes_window *window) {
+    const struct changes_reader *reader = window->reader;
+    const uint64_t steps = (uint64_t)(reader->slices - 1) * window->steps;
+    return window->from->ts.v > 1 && reader->slices <= CHEAPER_SLICES_MAX &&
+           apply_index_bucket(window->from->ts) + steps < apply_index_bucket(window->seen->ts);
+}
+
 static void load(struct changes_window *window) {
     struct changes_scan *scan = &window->scan;
     struct changes_shard *shard = window->reader->shard;
     const struct changes_config *config = &shard->changes->config;
-    const uint32_t slices = window->reader->slices;
-    enum changes_queue queue = CHANGES_SHORT;
-    window->state = CHANGES_SCANNING;
+    enum changes_queue queue = CHANGES_LONG;
     window->size_max = size_limit(window);
     window->steps = config->limits.slice;
-    if (slices > 1 && changes__index_covers(shard, *window->from, scan->writes, scan->expiries)) {
+    if (window->state == CHANGES_READING_INDEX) {
+        changes__task_start(&scan->task, queue);
+        return;
+    }
+    const bool needed = changes__needs_index(window->reader);
+    window->state = CHANGES_SCANNING;
+    window->lacks_index =
+        needed && !changes__index_covers(shard, *window->from, scan->writes, scan->expiries);
+    if (needed && !window->lacks_index && !is_scan_cheaper(window)) {
+        buf_reset(&scan->last);
         window->state = CHANGES_READING_INDEX;
         window->slices = 0;
         window->coverage = apply_coverage(config->apply, shard->id);
-    } else if (slices > 1 && changes__index_backfill(shard, window->from->ts) &&
-               slices > SLICES_MAX) {
+    } else if (window->lacks_index && changes__index_backfill(shard, window->from->ts) &&
+               window->reader->slices > SLICES_MAX) {
         window->state = CHANGES_AWAITING_INDEX;
         return;
-    } else if (window->slices > 0) {
-        queue = CHANGES_LONG;
-    } else {
+    } else if (window->slices == 0) {
+        queue = CHANGES_SHORT;
         MARK("changes.walk");
         window->steps = window->steps / FIRST_SLICE_DIVISOR + STEPS_MIN;
     }

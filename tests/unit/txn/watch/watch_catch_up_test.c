@@ -52,10 +52,17 @@ static uint32_t count_up_to(uint64_t goal) {
     return count;
 }
 
+// An index read takes a job per slice of its first bucket, so the filler gets buckets of its own.
+static uint64_t write_old_filler(void) {
+    (void)write_filler();
+    world_run(world, 1100);
+    return put(KEY("a"), "outside");
+}
+
 // Watches a large range at node 1 and disconnects. Returns the checkpoint, after which "34~4~1~2"
 // happens within two seconds.
 static uint64_t watch_and_leave(void) {
-    (void)write_filler();
+    (void)write_old_filler();
     (void)put_for(KEY("c"), "1", 2000);
     (void)put_for(KEY("h"), "2", 2000);
     open_expiring(1, 0);
@@ -96,7 +103,9 @@ static void test_a_failover_needs_no_scan(void **state) {
     world_run(world, 60000);
     open_expiring(3, checkpoint);
     assert_string_equal(within(1000), "34~4~1~2");
-    expect_no_scan();
+    // The reader also visits a version for each second of its absence before it prefers the index.
+    assert_in_range(mark_count("changes.visit"), 0, 60 + 10);
+    assert_int_equal(mark_count("changes.backfill"), 0);
     assert_int_equal(mark_count("changes.read"), 10);
 }
 
@@ -135,6 +144,47 @@ static void test_a_feed_leaves_a_replica_that_has_to_scan(void **state) {
     assert_string_equal(within(2000), "~4~1~2");
 }
 
+// Regression: it cost a seek for each second in which the keyspace was written.
+static void test_a_modest_range_does_not_pay_for_its_time_away(void **state) {
+    (void)state;
+    enum { ROWS = 40, SECONDS = 80 };
+    for (uint32_t i = 0; i < ROWS; i++) {
+        (void)put(slice_make((uint8_t[]){0, 0, 0, 1, 'c', (uint8_t)i}, 6), ".");
+    }
+    const uint64_t checkpoint = watch_and_leave();
+    for (uint32_t i = 0; i < SECONDS; i++) {
+        (void)put(KEY("k"), ".");
+        world_run(world, 1100);
+    }
+    restart();
+    open_range(1, checkpoint, KEY("c\0"), KEY("e"));
+    assert_string_equal(within(100), "3");
+    assert_int_equal(mark_count("changes.index_entry"), 0);
+    assert_in_range(mark_count("changes.visit"), ROWS, ROWS + 10);
+}
+
+// Regression: the replica forgot after 3 s that the watch had started at the beginning.
+static void test_a_watch_of_a_restored_keyspace_survives_a_pause(void **state) {
+    (void)state;
+    const struct hlc_ts restored = {write_filler()};
+    struct world_call call;
+    struct buf order;
+    buf_init(&order, 1024);
+    struct codec_writer w = codec_rewrite(&order);
+    command_fence_order_encode(
+        &w, &(struct command_fence_order){.action = COMMAND_FENCE_CREATED, .at = restored});
+    world_send(world_node(world, 1), &call, COMMAND_RETAIN, KEY("b"), buf_slice(&order));
+    world_run(world, 100);
+    assert_int_equal(call.status, STATUS_OK);
+    world_call_deinit(&call);
+    buf_deinit(&order);
+    world_frontier(world, WORLD_LEFT, restored);
+    restart();
+    open_range(1, 1, KEY("b"), KEY("m"));
+    world_run(world, 20000);
+    assert_int_equal(count_up_to(restored.v), FILLER_KEYS);
+}
+
 // --- First watches ---
 
 static void test_a_first_watch_at_a_recent_commit_needs_no_scan(void **state) {
@@ -166,7 +216,7 @@ static void test_watchers_share_a_scan(void **state) {
     enum { WATCHERS = 20 };
     struct watch *watches[WATCHERS];
     uint64_t times[WATCHERS];
-    (void)write_filler();
+    (void)write_old_filler();
     for (size_t i = 0; i < WATCHERS; i++) {
         times[i] = put(KEY("c"), LETTERS + i);
     }
@@ -202,7 +252,7 @@ static void test_a_one_key_watch_overtakes_a_large_scan(void **state) {
 
 static void test_watchers_far_behind_do_not_starve_a_recent_one(void **state) {
     (void)state;
-    const uint64_t after = write_filler();
+    const uint64_t after = write_old_filler();
     (void)put(KEY("c"), "1");
     restart();
     open_expiring(1, after);
@@ -252,6 +302,22 @@ static void test_a_watch_of_one_key_starts_no_index(void **state) {
     (void)put_for(KEY("h"), "1", 10);
     assert_string_equal(within(300), "1~1");
     assert_int_equal(entry_count(1), 0);
+}
+
+// Regression: a standby, or a key with many versions, indexed the whole shard.
+static void test_a_watch_of_one_busy_key_scans_no_other(void **state) {
+    (void)state;
+    const uint64_t after = write_filler();
+    for (size_t i = 0; i < 50; i++) {
+        (void)put_for(KEY("h"), LETTERS + i, 1000);
+    }
+    restart();
+    open_range(1, after, KEY("h"), KEY("h\0"));
+    assert_string_equal(within(6000), "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX~X");
+    assert_int_equal(mark_count("changes.backfill"), 0);
+    for (uint32_t node = 1; node <= WORLD_REPLICAS; node++) {
+        assert_false(is_indexed(node, WORLD_LEFT));
+    }
 }
 
 static void test_a_failed_backfill_leaves_the_feed_to_another_replica(void **state) {
@@ -325,7 +391,7 @@ static void test_an_expiry_beyond_the_horizon_is_indexed_in_time(void **state) {
     assert_string_equal(within(100), "1");
     assert_int_equal(entry_count(1), 1);
     open_expiring(1, checkpoint);
-    assert_string_equal(within(2 * HORIZON_MS - 200), "");
+    assert_string_equal(within(UINT64_C(2) * HORIZON_MS - 200), "");
     assert_true(entry_count(1) > 1);
     assert_string_equal(within(200), "~1");
 }
@@ -449,6 +515,123 @@ static void test_a_large_window_is_bounded_and_freed_by_a_job(void **state) {
     end_jobs();
 }
 
+// Regression: eight index reads could occupy all four reader threads.
+static void test_watches_leave_reader_threads_to_other_work(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    restart();
+    use_jobs();
+    for (int i = 0; i < 8; i++) {
+        open_at(1, checkpoint);
+    }
+    world_run(world, 20);
+    assert_in_range(jobs.count, 1, 3);
+    for (int ms = 0; ms < 100; ms++, world_run(world, 1)) {
+        if (jobs.count == 0) { continue; }
+        const uint64_t before = mark_count("changes.index_entry");
+        fake_jobs_run(&jobs);
+        assert_true(mark_count("changes.index_entry") == before || jobs.items[0]->rank == JOB_LONG);
+        fake_jobs_done(&jobs);
+    }
+    assert_true(mark_count("changes.index_entry") > 0);
+    end_jobs();
+}
+
+// Regression: one job read a whole bucket, however large.
+static void test_an_index_read_pauses_inside_a_bucket(void **state) {
+    (void)state;
+    const uint64_t checkpoint = watch_and_leave();
+    const uint64_t last = write_filler();
+    restart();
+    use_jobs();
+    open_at(1, checkpoint);
+    uint32_t count = 0;
+    for (int ms = 0; watch_resolved(watch).v < last; ms++) {
+        assert_true(ms < 10000);
+        while (jobs.count > 0) {
+            const uint64_t before = mark_count("changes.index_entry");
+            fake_jobs_run(&jobs);
+            assert_in_range(mark_count("changes.index_entry") - before, 0, 5);
+            fake_jobs_done(&jobs);
+        }
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {
+            count++;
+        }
+    }
+    assert_int_equal(count, FILLER_KEYS + 2);
+    assert_true(mark_count("changes.index_entry") >= FILLER_KEYS);
+    end_jobs();
+}
+
+// Regression: the trim wrote the purged keys back, as tombstones.
+static void test_a_purge_cancels_a_running_trim(void **state) {
+    (void)state;
+    (void)watch_and_leave();
+    world_run(world, 50);
+    restart_with_short_periods();
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        struct apply *apply = world->nodes[i].apply;
+        assert_true(apply_set_coverage(apply, WORLD_LEFT, (struct apply_coverage){0}));
+        assert_true(apply_set_coverage(apply, WORLD_RIGHT, (struct apply_coverage){0}));
+    }
+    use_jobs();
+    world_run(world, UPKEEP_MS + 10);
+    fake_jobs_run(&jobs);
+    for (uint32_t i = 0; i < WORLD_REPLICAS; i++) {
+        apply_index_drop(world->nodes[i].apply, 1, 2);
+    }
+    fake_jobs_done(&jobs);
+    assert_int_equal(mark_count("changes.trimmed"), 0);
+    end_jobs();
+}
+
+static char replied[8];  // the values of all pages
+
+static bool note_reply(struct world *self, const struct world_letter *letter) {
+    (void)self;
+    struct command_changes page;
+    if (letter->type != PEER_CHANGES) { return false; }
+    assert_int_equal(command_changes_decode(bytes_slice(letter->body), &page), STATUS_OK);
+    struct codec_reader r;
+    codec_reader_init(&r, page.rows);
+    for (struct command_change change; command_change_next(&r, &change);) {
+        assert_true(strlen(replied) + 1 < sizeof(replied));
+        replied[strlen(replied)] = (char)change.now.value.data[0];
+    }
+    return true;
+}
+
+static void request_page(uint64_t number, uint64_t after, struct slice end) {
+    struct buf body;
+    buf_init(&body, 1024);
+    struct codec_writer w = codec_rewrite(&body);
+    command_watch_encode(&w, &(struct command_watch){1, number, WORLD_LEFT, KEY("b"), end,
+                                                     .after.ts.v = after, .page_size = 1000});
+    assert_int_equal(
+        changes_on_watch(world_node(world, 1)->changes, (struct node_id){4}, buf_slice(&body)),
+        STATUS_OK);
+    buf_deinit(&body);
+    world_run(world, 100);
+}
+
+// Regression: the gateway knew of a split before the replica, and got both halves in one feed.
+static void test_a_narrowed_feed_gets_no_page_of_its_old_range(void **state) {
+    (void)state;
+    const uint64_t after = put(KEY("c"), "1") - 1;
+    (void)put(KEY("h"), "2");
+    world_run(world, 100);
+    use_jobs();
+    world->lose = note_reply;
+    request_page(1, after, KEY("m"));
+    assert_int_equal(jobs.count, 1);
+    request_page(2, after, KEY("f"));
+    fake_jobs_finish(&jobs);
+    world_run(world, 10);
+    assert_string_equal(replied, "1");
+    end_jobs();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_resume_after_a_restart_reads_what_was_missed, setup,
@@ -485,6 +668,18 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_page_from_below_a_new_gc_threshold_is_dropped, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_large_window_is_bounded_and_freed_by_a_job, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_modest_range_does_not_pay_for_its_time_away, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_watch_of_a_restored_keyspace_survives_a_pause, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_watch_of_one_busy_key_scans_no_other, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_watches_leave_reader_threads_to_other_work, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_an_index_read_pauses_inside_a_bucket, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_purge_cancels_a_running_trim, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_narrowed_feed_gets_no_page_of_its_old_range, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
