@@ -13,6 +13,7 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "txn/apply/apply_internal.h"
 
@@ -95,6 +96,24 @@ static void await_watermark(struct apply *self, struct apply_shard *shard, struc
     apply__held_put(self, shard);
 }
 
+static size_t shared_size(struct slice key, struct slice bound) {
+    size_t size = 0;
+    while (size < key.size && size < bound.size && key.data[size] == bound.data[size]) {
+        size++;
+    }
+    return size;
+}
+
+// A key may be personal data, and no purge removes a receipt. This keeps enough of it to tell 256
+// parts of a shard apart, even with hexadecimal keys.
+static struct slice coarsened(const struct apply_shard *shard, struct slice key) {
+    enum { OWN_SIZE = 2 };
+    const size_t shared = max_u64(shared_size(key, bytes_slice(shard->range_start)),
+                                  shared_size(key, bytes_slice(shard->range_end)));
+    const size_t size = max_u64(shared, SHARD_KEYSPACE_PREFIX_SIZE) + OWN_SIZE;
+    return slice_make(key.data, min_u64(key.size, size));
+}
+
 void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         struct apply_receipt receipt, struct slice commit) {
     struct apply_receipt_cache *cache = &self->receipts;
@@ -102,6 +121,8 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
     if (commit.size > 0) {
         const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
         ASSERT(st == STATUS_OK);
+        receipt.first = coarsened(shard, receipt.first);
+        receipt.last = coarsened(shard, receipt.last);
         if (MUTANT(FIRST_KEY_ONLY)) { receipt.last = receipt.first; }
     }
     (void)apply__receipts_of(self, shard, txn, self->now);

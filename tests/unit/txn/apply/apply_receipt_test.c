@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -85,6 +86,18 @@ static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
         assert_int_equal(outcome_of(*at, 2), STATUS_CONDITION_FAILED);
     }
     assert_int_equal(commit(1, OPS(PUT("k", "other"))).status, STATUS_INVALID_ARGUMENT);
+}
+
+// Regression: the name of a purged key stayed in its receipts.
+static void test_a_receipt_keeps_two_bytes_beyond_a_boundary(void **state) {
+    (void)state;
+    (void)commit(1, OPS(PUT("mallory", "1")));
+    struct engine_cursor *cursor = engine_cursor_create(eager.engine, ENGINE_LOCAL);
+    engine_cursor_seek(cursor, (struct slice){(const uint8_t[]){RECEIPTS}, 1});
+    const struct slice value = engine_cursor_value(cursor);
+    assert_non_null(memmem(value.data, value.size, "mal", 3));
+    assert_null(memmem(value.data, value.size, "mall", 4));
+    engine_cursor_destroy(cursor);
 }
 
 // The request may still be in flight, and its keys are unknown.
@@ -312,6 +325,7 @@ int main(void) {
         TEST(test_a_cross_shard_commit_leaves_one_record),
         TEST(test_snapshots_of_descendants_have_each_receipt_once),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
+        TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
         TEST(test_a_commit_is_kept_until_the_watermark_passes),
         TEST(test_compactions_drop_expired_receipts),
