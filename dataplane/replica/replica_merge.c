@@ -88,7 +88,7 @@ static enum status propose(struct replica *self, struct slice payload,
     proposal->shard_epoch = self->descriptor.epoch;
     const enum status st = replica_propose(self, proposal);
     proposal->payload = SLICE_EMPTY;
-    if (st == STATUS_OK) { self->split_proposed = proposal->index; }
+    if (st == STATUS_OK) { replica__pause_until(self, proposal); }
     return st;
 }
 

@@ -78,8 +78,13 @@ enum status replica_propose_split(struct replica *self, struct shard_id right, s
     st = w.status == STATUS_OK ? replica_propose(self, proposal) : w.status;
     proposal->payload = SLICE_EMPTY;
     buf_deinit(&payload);
-    if (st == STATUS_OK) { self->split_proposed = proposal->index; }
+    if (st == STATUS_OK) { replica__pause_until(self, proposal); }
     return st;
+}
+
+void replica__pause_until(struct replica *self, const struct replica_proposal *proposal) {
+    self->split_proposed = proposal->index;
+    self->unadmitted = NULL;
 }
 
 // --- Accepting ---

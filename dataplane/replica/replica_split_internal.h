@@ -78,3 +78,5 @@ NODISCARD enum status replica__read_entry(const struct replica *self, uint64_t i
                                           struct log_entry *out);
 // Returns whether an unapplied command matches, or may match because it is unreadable.
 bool replica__has_ahead(const struct replica *self, bool (*matches)(struct slice payload));
+// Stops serving until this change of the range is applied. Earlier entries wait for no turn.
+void replica__pause_until(struct replica *self, const struct replica_proposal *proposal);

@@ -4,6 +4,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/replica/replica_range.h"
 #include "dataplane/replica/replica_turns.h"
 #include "tests/sim/fleet.h"
 
@@ -163,6 +164,21 @@ static void test_a_turn_is_for_all_shards_of_one_keyspace(void **state) {
     assert_int_equal(admitted(QUIET_KEY, 1, 0), 1);
 }
 
+static void ignore_result(struct replica_proposal *proposal,
+                          const struct replica_proposal_result *result) {
+    (void)proposal, (void)result;
+}
+
+// Regression: it waited behind all commits, while the shard served nothing.
+static void test_a_change_of_the_range_waits_for_no_turn(void **state) {
+    (void)state;
+    static struct replica_proposal cede = {.done = ignore_result};
+    read_from(QUIET_KEY);
+    assert_int_equal(admitted(SECOND_KEY, BURST, 0), TURN);
+    assert_int_equal(replica_propose_cede(replica_of(1, SECOND_KEY), HLC_ZERO, &cede), STATUS_OK);
+    assert_int_equal(admitted(SECOND_KEY, 0, 0), BURST - TURN + 1);
+}
+
 static void test_the_shards_of_a_keyspace_take_turns(void **state) {
     (void)state;
     read_from(QUIET_KEY);
@@ -229,6 +245,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_a_keyspace_waits_only_while_another_is_active),
         TEST(test_a_turn_is_for_all_shards_of_one_keyspace),
+        TEST(test_a_change_of_the_range_waits_for_no_turn),
         TEST(test_the_shards_of_a_keyspace_take_turns),
         TEST(test_a_keyspace_that_is_led_elsewhere_competes),
         TEST(test_the_quantum_grows_with_the_latency_of_the_disk),

@@ -67,7 +67,11 @@ class SimulatorTest(unittest.TestCase):
             self.assertIn(expected, self.record("--seed", seed)["summary"])
 
     def test_the_page_agrees_with_the_trace(self) -> None:
-        data = self.record("--plan", "current", "--seed", 3, "--faults", "crash,isolate,drop,duplicate", "--fault-ms", 4000, "--trace")
+        for seed in range(3, 20):  # any change of the product changes what a seed does
+            data = self.record("--plan", "current", "--seed", seed, "--faults", "crash,isolate,drop,duplicate", "--fault-ms", 4000, "--trace")
+            is_complete = not any(it.startswith("Omitted") for it in data["notes"])
+            if is_complete and {0, 2, 3, 4} <= {it["outcome"] for it in messages(data)}:
+                break
         delivered = [it for it in messages(data) if it["outcome"] == 0]
         self.assert_same_events([(it["sent"] + it["took"], it["to"], it["from"]) for it in delivered], self.traced(r"deliver +\w+ +(\d+)"))
         raft = self.traced(r"deliver +raft .*\n +shard (\d+) \S+ -> \S+ (\w+)(\S?) term (\d+) .* entries (\d+)( REJECT)?")
