@@ -9,6 +9,9 @@
 #include "dataplane/replica/replica_internal.h"
 #include "dataplane/shard/shard_range.h"
 
+// Stops serving until this change of the range is applied. Earlier entries wait for no turn.
+void replica__pause_until(struct replica *self, const struct replica_proposal *proposal);
+
 // Takes range and epoch of the descriptor from the store.
 void replica__follow_range(struct replica *self);
 // Returns how many entries precede an uncommitted SPLIT of a state that this replica lacks. It
@@ -78,5 +81,3 @@ NODISCARD enum status replica__read_entry(const struct replica *self, uint64_t i
                                           struct log_entry *out);
 // Returns whether an unapplied command matches, or may match because it is unreadable.
 bool replica__has_ahead(const struct replica *self, bool (*matches)(struct slice payload));
-// Stops serving until this change of the range is applied. Earlier entries wait for no turn.
-void replica__pause_until(struct replica *self, const struct replica_proposal *proposal);

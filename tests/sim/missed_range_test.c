@@ -178,6 +178,16 @@ static void test_a_split_is_proven_despite_a_bad_sector(void **state) {
     expect_both_without_node_1(2);
 }
 
+// The leader would wait for a voter that lags, unless it had only just fallen behind.
+static void force_merge_at(struct slice key) {
+    static struct replica_proposal cede;
+    cede = (struct replica_proposal){.done = on_proposed};
+    const struct shard_id right = holder_of(key)->id;
+    const struct hlc_ts gc = apply_gc(node_core_apply(fleet->nodes[1].core), right);
+    assert_int_equal(replica_propose_cede(fleet_replica(fleet, 1, right.v), gc, &cede), STATUS_OK);
+    AWAIT(!is_boundary(key))
+}
+
 // THIRD splits off without node 2. It absorbs RIGHT, which node 3 lacks, and node 1 dies.
 static void merge_shards_of_different_survivors(bool right_splits) {
     trim_eagerly();
@@ -191,15 +201,8 @@ static void merge_shards_of_different_survivors(bool right_splits) {
     put_both(1, 2);
     truncate_log_of(LOW);
     truncate_log_of(BOUNDARY);
-    merge_at(BOUNDARY);
-    if (right_splits) {
-        static struct replica_proposal cede = {.done = on_proposed};
-        const struct shard_id last = holder_of(HIGH)->id;
-        const struct hlc_ts gc = apply_gc(node_core_apply(fleet->nodes[1].core), last);
-        assert_int_equal(replica_propose_cede(fleet_replica(fleet, 1, last.v), gc, &cede),
-                         STATUS_OK);
-        AWAIT(!is_boundary(HIGH))
-    }
+    force_merge_at(BOUNDARY);
+    if (right_splits) { force_merge_at(HIGH); }
     fleet_run(fleet, 2 * SECOND);
     fleet_stop(fleet, 1);
     fleet->drops = NULL;

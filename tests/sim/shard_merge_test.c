@@ -457,8 +457,10 @@ static void test_a_data_store_is_rebuilt_during_a_merge_and_a_split(void **state
 }
 
 static uint32_t stored_outcomes(uint32_t node) {
+    const uint8_t kind = fleet_version < CLUSTER_VERSION_RECEIPTS ? 0x11 : 0x1E;
+    const uint8_t bounds[] = {kind, (uint8_t)(kind + 1)};
     return (uint32_t)sim_engine_count_range(fleet->nodes[node].data_engine, ENGINE_LOCAL,
-                                            SLICE_LITERAL("\x11"), SLICE_LITERAL("\x12"));
+                                            slice_make(bounds, 1), slice_make(bounds + 1, 1));
 }
 
 // Regression: each split or merge interrupted the flattening, and left another partial copy.
@@ -537,5 +539,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_merge_resumes_once_the_upgrade_is_stored, setup,
                                         teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest legacy[] = {cmocka_unit_test_setup_teardown(
+        test_repeated_merges_do_not_pile_up_outcomes, setup, teardown)};
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
+    return failed + cmocka_run_group_tests(legacy, NULL, NULL);
 }
