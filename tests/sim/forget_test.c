@@ -174,5 +174,5 @@ int main(void) {
     log_set_level(LOG_LEVEL_ERROR);
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
     fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
-    return failed + cmocka_run_group_tests(tests, NULL, NULL);
+    return failed | cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ extern uint8_t fixture_version;
 #define FIXTURE_RUN_BOTH(failed, tests)                   \
     (failed) = cmocka_run_group_tests(tests, NULL, NULL); \
     fixture_version = 0;                                  \
-    (failed) += cmocka_run_group_tests(tests, NULL, NULL)
+    (failed) |= cmocka_run_group_tests(tests, NULL, NULL)
 
 struct fixture {
     struct engine *engine;
