@@ -5,6 +5,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_range.h"
+#include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/merge_fixture.h"
 
 #include <setjmp.h>
@@ -135,6 +136,28 @@ static void merge_at(struct slice key) {
     catalog_plan_merge_encode(&w, holder_of(key)->id, holder_of(key)->epoch);
     assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
     AWAIT(!is_boundary(key))
+}
+
+static uint64_t stored_versions(uint32_t node) {
+    return sim_engine_count_range(fleet->nodes[node].data_engine, ENGINE_VERSION,
+                                  SLICE_LITERAL("\0"), SLICE_LITERAL("\xff"));
+}
+
+// As when a crash undoes a SPLIT in the data store, after the right half has left the node.
+static void test_a_split_erases_a_right_half_that_was_removed(void **state) {
+    (void)state;
+    assert_int_equal(fleet_put(fleet, 1, MIDDLE, 7), STATUS_OK);
+    fleet_run(fleet, SECOND);
+    const uint64_t versions = stored_versions(3);
+    const uint64_t erased = mark_count("replica.split.right_erased");
+    const struct log_store *log = raftlog_store(fleet->nodes[3].log);
+    log->remove(log->ctx, (struct shard_id){THIRD}, 1);
+    split_at(MIDDLE);
+    AWAIT(left_epoch(3) == 2)
+    assert_int_equal(mark_count("replica.split.right_erased"), erased + 1);
+    assert_null(fleet_replica(fleet, 3, THIRD));
+    assert_int_equal(stored_versions(3), versions - 1);
+    assert_int_equal(fleet_get(fleet, 3, MIDDLE), 7);
 }
 
 static void truncate_log_of(struct slice key) {
@@ -417,6 +440,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             test_an_old_split_is_proven_by_the_only_node_with_the_right_half, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_reelected_leader_commits_no_split_alone, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_split_erases_a_right_half_that_was_removed, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_new_leader_commits_no_split_alone, setup, teardown),
     };

@@ -151,8 +151,7 @@ bool sim_splits_are_settled(const struct sim_world *world) {
 // --- Rare paths ---
 
 static const char *const paths[] = {"node.holds_nothing", "node.opens_unreported",
-                                    "node.leftover_range", "replica.split.right_erased",
-                                    "gateway.read_recut"};
+                                    "node.leftover_range", "gateway.read_recut"};
 enum { PATH_COUNT = sizeof(paths) / sizeof(paths[0]) };
 
 uint32_t sim_splits_paths_reached(void) {
