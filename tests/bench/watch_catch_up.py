@@ -102,7 +102,7 @@ def put_microseconds(watched: bool, options: argparse.Namespace) -> float:
         command = [LIGHTCONE, "--address", cluster.addresses, "--format", "json", "bench", "--keys", "1000000",
                    "--outstanding", "256", "--warmup", "0", "--seconds", str(options.seconds)]
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            run = pool.submit(subprocess.run, command, check=True, stdout=subprocess.PIPE, timeout=options.seconds + TIMEOUT)
+            run = pool.submit(lambda: subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=options.seconds + TIMEOUT))
             # The index would end once the retention has passed the last watch.
             while concurrent.futures.wait([run], REWATCH_SECONDS).not_done:
                 if watched:
@@ -131,7 +131,7 @@ def main() -> None:
         print(f"| Ten times the keyspace | {base:.3f} s | {large:.3f} s | {large / base:.2f} | 2 |", flush=True)
     if options.only != "catch-up":
         runs = [[put_microseconds(watched, options) for watched in (False, True)] for _ in range(options.rounds)]
-        plain, indexed = map(statistics.median, zip(*runs))
+        plain, indexed = (float(statistics.median(column)) for column in zip(*runs))
         print(f"| A put to a watched keyspace | {plain:.1f} µs | {indexed:.1f} µs | {indexed / plain:.2f} | 1.2 |")
 
 

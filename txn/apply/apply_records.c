@@ -12,6 +12,7 @@ struct paging {
     const struct apply_shard *shard;
     const struct command_export *request;
     enum command_pass pass;
+    uint8_t kind;  // of the outcomes that the pass reads: first legacy ones, then receipts
     struct apply__spans spans;
     struct codec_writer records;
     struct codec_writer next;
@@ -99,7 +100,8 @@ static struct snapshot_span rest_of(struct paging *self, uint8_t space[APPLY_OUT
         const bool has_legacy = self->shard->has_legacy || self->shard->closed_count > 0;
         const bool in_receipts = from.size > 0 ? from.data[0] == APPLY_LOCAL_RECEIPTS : !has_legacy;
         span = self->spans.items[in_receipts ? APPLY_SPAN_RECEIPTS : APPLY_SPAN_OUTCOMES];
-        span.start = apply__space_key(span.start.data[0], self->shard->space, txn, space);
+        self->kind = in_receipts ? APPLY_LOCAL_RECEIPTS : APPLY_LOCAL_OUTCOME;
+        span.start = apply__space_key(self->kind, self->shard->space, txn, space);
         return span;
     }
     if (self->pass == COMMAND_PASS_JOURNAL) {
@@ -136,7 +138,7 @@ static enum status fill(struct paging *self) {
     const struct snapshot_span span = rest_of(self, space);
     struct engine_cursor *cursor =
         self->pass == COMMAND_PASS_OUTCOMES
-            ? apply__space_cursor_with_gaps(self->apply, self->shard, span.start.data[0])
+            ? apply__space_cursor_with_gaps(self->apply, self->shard, self->kind)
             : NULL;
     if (cursor == NULL) {
         cursor = engine_cursor_create_below(apply_loop_store(self->apply), span.family, span.end);
@@ -157,8 +159,7 @@ static enum status fill(struct paging *self) {
         if (!engine_cursor_valid(cursor) ||
             slice_compare(engine_cursor_key(cursor), span.end) >= 0) {
             st = engine_cursor_status(cursor);
-            if (self->pass == COMMAND_PASS_OUTCOMES && span.start.data[0] == APPLY_LOCAL_OUTCOME &&
-                self->shard->held.receipts.are_used) {
+            if (self->kind == APPLY_LOCAL_OUTCOME && self->shard->held.receipts.are_used) {
                 continue_at(self, self->spans.items[APPLY_SPAN_RECEIPTS].start);
             } else {
                 leave_shard(self);
