@@ -562,5 +562,8 @@ int main(void) {
         TEST(test_a_lagging_member_denies_no_keyspace),
     };
     log_set_level(LOG_LEVEL_ERROR);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const struct CMUnitTest legacy[] = {TEST(test_a_retry_counts_once_after_time_jumps)};
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    fleet_version = CLUSTER_VERSION_RECEIPTS - 1;
+    return failed | cmocka_run_group_tests(legacy, NULL, NULL);
 }

@@ -296,5 +296,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_burial_and_the_way_back_respect_what_is_prepared,
                                         setup, teardown),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = 0;
+    FIXTURE_RUN_BOTH(failed, tests);
+    return failed;
 }
