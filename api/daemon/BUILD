@@ -26,10 +26,10 @@ lightcone_cc_library(
         "//api/stream",
         "//dataplane/base",
         "//dataplane/base:memory_shares",
-        "//storage/engine",
         "//dataplane/loop",
         "//dataplane/obs",
         "//dataplane/transport",
+        "//storage/engine",
         "//storage/engine:rocksdb_engine",
     ],
 )

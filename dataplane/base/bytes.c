@@ -42,6 +42,14 @@ bool slice_has_prefix(struct slice s, struct slice prefix) {
     return prefix.size <= s.size && slice_equal((struct slice){s.data, prefix.size}, prefix);
 }
 
+size_t slice_common_prefix_size(struct slice a, struct slice b) {
+    size_t size = 0;
+    while (size < a.size && size < b.size && a.data[size] == b.data[size]) {
+        size++;
+    }
+    return size;
+}
+
 struct bytes *bytes_create(size_t size) {
     ASSERT(size <= BYTES_SIZE_MAX);
     // mem_alloc would zero what the caller is about to fill; mem_realloc of nothing does not.

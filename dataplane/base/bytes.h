@@ -34,6 +34,7 @@ struct slice slice_from_string(const char *text);
 int slice_compare(struct slice a, struct slice b);
 bool slice_equal(struct slice a, struct slice b);
 bool slice_has_prefix(struct slice s, struct slice prefix);
+size_t slice_common_prefix_size(struct slice a, struct slice b);
 
 // Immutable shared block: one allocation, count first.
 struct bytes {

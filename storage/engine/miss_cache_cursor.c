@@ -185,7 +185,7 @@ static struct engine_cursor *scan_create(struct engine *base, enum engine_family
         .status = ops_status,
         .destroy = ops_destroy,
     };
-    struct miss_cache *cache = (struct miss_cache *)(void *)base;
+    struct miss_cache *cache = miss_cache_of(base);
     if (cache->jobs == NULL) { return engine_cursor_create(cache->store, family); }
     struct cursor *self = mem_alloc(sizeof(*self));
     *self = (struct cursor){.base.ops = &ops, .cache = cache, .family = family};
@@ -237,7 +237,7 @@ static struct engine_cursor *point_create(struct engine *base, enum engine_famil
         .destroy = ops_destroy,
     };
     ASSERT(family == ENGINE_VERSION);
-    struct miss_cache *cache = (struct miss_cache *)(void *)base;
+    struct miss_cache *cache = miss_cache_of(base);
     struct engine_cursor *store = engine_point_cursor_create(cache->store, family);
     if (cache->jobs == NULL) { return store; }
     engine_cursor_reach(store, ENGINE_REACH_CACHE);
@@ -248,7 +248,7 @@ static struct engine_cursor *point_create(struct engine *base, enum engine_famil
 
 static enum status get(struct engine *base, enum engine_family family, struct slice key,
                        struct buf *out_value) {
-    struct miss_cache *self = (struct miss_cache *)(void *)base;
+    struct miss_cache *self = miss_cache_of(base);
     ASSERT(family != ENGINE_VERSION);
     if (self->jobs == NULL) { return engine_get(self->store, family, key, out_value); }
     struct bytes *records = NULL;

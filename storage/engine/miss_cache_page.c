@@ -77,12 +77,7 @@ static void drop_empty_parts(struct miss_page *self) {
 }
 
 static size_t common_prefix_size(struct miss_part part) {
-    size_t size = 0;
-    while (size < part.start->size && size < part.end->size &&
-           part.start->data[size] == part.end->data[size]) {
-        size++;
-    }
-    return size;
+    return slice_common_prefix_size(bytes_slice(part.start), bytes_slice(part.end));
 }
 
 // The first part always stays, so that the cursor that asked makes progress.
@@ -144,7 +139,7 @@ bool miss_page_precedes(const struct miss_page *self, struct slice key, int orde
            slice_compare(key, miss_record_at(bytes_slice(self->records), 0).key) <= order_max;
 }
 
-// A hot key must keep its page: while the store has a range deletion, every seek would miss.
+// A hot key must keep its page: in a range that was once deleted, every seek would miss.
 bool miss_page_put_version(struct miss_page *self, const struct engine_change *put) {
     ASSERT(self->kind == MISS_LOOKUP);
     if (slice_compare(put->key, bytes_slice(self->range.start)) < 0 ||

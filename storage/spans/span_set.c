@@ -171,15 +171,6 @@ void span_set_add(struct span_set *self, struct bytes *start, struct bytes *end,
 
 // --- Writes ---
 
-static size_t common_prefix_size(const struct span *span) {
-    size_t size = 0;
-    while (size < span->start->size && size < span->end->size &&
-           span->start->data[size] == span->end->data[size]) {
-        size++;
-    }
-    return size;
-}
-
 // Appending inside a span leaves an empty fragment per row, and those would evict useful spans.
 // Drops the narrowest fragment that lies between two writes.
 static void limit_fragments(struct span_set *self, uint32_t at, uint64_t origin) {
@@ -194,7 +185,8 @@ static void limit_fragments(struct span_set *self, uint32_t at, uint64_t origin)
     if (end - first <= FRAGMENTS_MAX) { return; }
     size_t longest = 0;
     for (uint32_t i = first + 1; i + 1 < end; i++) {
-        const size_t size = common_prefix_size(self->items[i]);
+        const size_t size = slice_common_prefix_size(bytes_slice(self->items[i]->start),
+                                                     bytes_slice(self->items[i]->end));
         if (size >= longest) {
             longest = size;
             at = i;
