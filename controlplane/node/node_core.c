@@ -268,6 +268,7 @@ static void upkeep(void *ctx) {
     node_core__skew_turn(self, true);
     node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
+    raftlog_tick(self->config.log);
     node_core__flatten(self);
     node_core__splits_begin(self);
     node_core__read_age_check(self);
@@ -323,6 +324,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     self->host.apply = self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
+    raftlog_set_jobs(config->log, config->jobs);
     apply_keep_remnants(self->apply, config->env);
     apply_recover(self->apply);
     apply_begin_turn(self->apply, config->turn_steps);
@@ -383,6 +385,7 @@ void node_core_destroy(struct node_core *self) {
     if (self->table != NULL) { replica_table_destroy(self->table); }
     if (self->catalog_machine != NULL) { catalog_machine_destroy(self->catalog_machine); }
     if (self->catalog != NULL) { catalog_destroy(self->catalog); }
+    raftlog_set_jobs(self->config.log, NULL);
     apply_destroy(self->apply);
     trace_destroy(self->trace);
     heat_destroy(self->heat);

@@ -98,10 +98,15 @@ struct log_store {
     enum status (*bounds)(void *ctx, struct shard_id shard, struct log_bounds *out);
     // Entries [low, high), at most count_max and about size_max bytes but at least one; the caller
     // unrefs them. STATUS_NOT_FOUND when low is trimmed or beyond the end; STATUS_CORRUPT when a
-    // record fails its checksum.
+    // record fails its checksum. Call `load` first, unless it is a rare read of one entry.
     enum status (*read)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high,
                         uint32_t count_max, uint64_t size_max, struct log_entry *out,
                         uint32_t *out_count);
+    // Returns whether a read from `low` would not wait for the disk. If it would, the entries are
+    // fetched in the background, and `take_loaded` then names the shard. Both may be NULL.
+    bool (*load)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high, uint64_t size_max);
+    // Returns a shard whose readers should call `load` again, or false if there is none.
+    bool (*take_loaded)(void *ctx, struct shard_id *out);
     // Bytes of the entries that are held after index. Needed only with a budget for the log.
     uint64_t (*size_after)(void *ctx, struct shard_id shard, uint64_t index);
     // Drops entries up to and including index (durable when the next group is). The caller holds

@@ -242,6 +242,8 @@ static enum status raft_dispatch(struct raft_core *core, const struct raft_event
         return raft__on_hollowed(core);
     case RAFT_EVENT_LINK_FREE:
         return raft__on_link_free(core, event->u.target);
+    case RAFT_EVENT_LOADED:
+        return raft__on_loaded(core);
     case RAFT_EVENT_RESUMED:
         return raft__on_resumed(core);
     case RAFT_EVENT_COMMITTED:

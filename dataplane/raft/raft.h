@@ -142,6 +142,7 @@ enum raft_event_type {
     // that is made anew within one boot has forgotten its promises.
     RAFT_EVENT_HOLLOWED,
     RAFT_EVENT_LINK_FREE,  // the turn that RAFT_ACTION_AWAIT_LINK asked for has come, for target
+    RAFT_EVENT_LOADED,     // the log store has finished a load of this shard
     RAFT_EVENT_RESUMED,    // undoes HOLLOWED: the state machine kept its contents, and can go on
     RAFT_EVENT_COMMITTED,  // another group's log proves that an entry of this one is committed
     // A hollow voter or a learner campaigns, to pass on entries that the others lack. It steps down

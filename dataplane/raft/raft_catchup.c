@@ -84,21 +84,31 @@ const struct log_entry *raft__entry(const struct raft_core *core, uint64_t index
     return held ? &catchup->entries[index - catchup->first] : NULL;
 }
 
+static struct raft_range raft_catchup_range(const struct raft_core *core, uint64_t index) {
+    return (struct raft_range){index, min_u64(index + RAFT_CATCHUP_MAX, core->log.first),
+                               core->config.append_size_max};
+}
+
+bool raft__catchup_load(const struct raft_core *core, uint64_t index) {
+    const struct log_store *store = core->config.log;
+    if (store->load == NULL || index >= core->log.first || index <= core->log.trim_index) {
+        return true;
+    }
+    const struct raft_range range = raft_catchup_range(core, index);
+    return store->load(store->ctx, core->config.shard, range.low, range.high, range.size_max);
+}
+
 bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
     struct raft_catchup *catchup = &core->catchup;
     ASSERT(index > core->log.trim_index);
     ASSERT(index < core->log.first);
     if (catchup->count > 0) { return raft__entry(core, index) != NULL; }
+    if (!raft__catchup_load(core, index)) { return false; }
     if (catchup->entries == NULL) {
         catchup->entries = mem_alloc_array(RAFT_CATCHUP_MAX, sizeof(*catchup->entries));
     }
-    struct raft_range range = {
-        .low = index,
-        .high = min_u64(index + RAFT_CATCHUP_MAX, core->log.first),
-        .size_max = core->config.append_size_max,
-    };
     uint32_t count = 0;
-    enum status st = raft_store_read(core, range, catchup->entries, &count);
+    enum status st = raft_store_read(core, raft_catchup_range(core, index), catchup->entries, &count);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         raft_trimmed(core, index, raft__term_at(core, index));
     }

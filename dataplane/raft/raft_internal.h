@@ -208,8 +208,10 @@ uint64_t raft__last_index_of_term(const struct raft_core *core, uint64_t low, ui
                                   uint64_t term);
 // The entry from memory or from the catch-up buffer, or NULL.
 const struct log_entry *raft__entry(const struct raft_core *core, uint64_t index);
-// Tries to hold entries from index on in the catch-up buffer; false when it is taken in this step
-// or the entries are trimmed.
+// Returns false if the store must first load that entry. RAFT_EVENT_LOADED then follows.
+bool raft__catchup_load(const struct raft_core *core, uint64_t index);
+// Tries to hold entries from index on in the catch-up buffer; false when it is taken in this step,
+// or the entries are trimmed or not loaded.
 bool raft__catchup_fill(struct raft_core *core, uint64_t index);
 void raft__catchup_release(struct raft_core *core);
 void raft__catchup_free(struct raft_core *core);
@@ -338,6 +340,7 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
 // What the peer's state and window allow, at most messages_max.
 void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_t messages_max);
 enum status raft__on_link_free(struct raft_core *core, struct node_id node);
+enum status raft__on_loaded(struct raft_core *core);
 // Moves commit to the quorum's match when that entry is of this term (5.4.2).
 void raft__advance_commit(struct raft_core *core);
 void raft__announce(struct raft_core *core);

@@ -122,6 +122,7 @@ void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_
             return;
         }
         uint64_t next = peer->next;
+        if (!raft__catchup_load(core, next)) { return; }
         if (raft__entry(core, next) == NULL && core->catchup.count > 0) {
             // The buffer serves another peer in this step; this one's reply or its resend gets the
             // next.
@@ -141,6 +142,18 @@ enum status raft__on_link_free(struct raft_core *core, struct node_id node) {
     const uint64_t next = peer->next;
     raft__replicate(core, peer, 1);
     if (peer->next > next && peer->next <= core->log.last) { raft_await_link(core, peer); }
+    return STATUS_OK;
+}
+
+// A step can serve only one peer from the store, so each waits for its turn at the link.
+enum status raft__on_loaded(struct raft_core *core) {
+    for (uint32_t i = 0; core->role == RAFT_LEADER && i < core->peer_count; i++) {
+        struct raft_progress *peer = &core->peers[i];
+        if (peer->state == RAFT_REPLICATE && peer->next < core->log.first &&
+            support_find(core->config.support, peer->node) != NULL) {
+            raft_await_link(core, peer);
+        }
+    }
     return STATUS_OK;
 }
 

@@ -124,7 +124,10 @@ static bool awaits_reads(const struct replica *self, const struct replica *right
 static bool advance(struct replica *self) {
     struct replica *right = replica_table_find(self->table, self->absorbing.entry.right);
     if (right != NULL && replica_is_ceded(right)) {
-        if (!replica__may_apply(self) || awaits_reads(self, right)) { return false; }
+        if (!replica__may_apply(self) || !replica__load(self, self->applied + 1) ||
+            awaits_reads(self, right)) {
+            return false;
+        }
         absorb(self, right);
         return true;
     }

@@ -118,7 +118,7 @@ static void foresee_waiting(struct replica *self) {
     const uint64_t last = raft_entry(self->raft, first) != NULL ? raft_last_index(self->raft)
                                                                 : raft_commit_index(self->raft);
     const uint64_t end = min_u64(last, self->applied + FORESEEN_MAX) + 1;
-    if (first >= end || self->machine->foresee == NULL) { return; }
+    if (first >= end || self->machine->foresee == NULL || !replica__load(self, first)) { return; }
     const uint32_t got = replica__collect(self, first, (uint32_t)(end - first));
     self->machine->foresee(self->machine->ctx, self->descriptor.id, self->table->collect, got);
     replica__collect_release(self, got);
@@ -132,7 +132,8 @@ void replica__apply(struct replica *self, bool despite_debt) {
     if (self->hollow) { return; }
     const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
     const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
-    while (self->applied < goal && may_go_on(self, despite_debt)) {
+    while (self->applied < goal && may_go_on(self, despite_debt) &&
+ replica__load(self, self->applied + 1)) {
         const uint32_t count =
             (uint32_t)min_u64(goal - self->applied,
                               self->foreseen > self->applied ? RETRIED_MAX : REPLICA_COLLECT_MAX);

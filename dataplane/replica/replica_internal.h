@@ -286,9 +286,12 @@ static inline uint64_t replica__wall(const struct replica *self) {
 
 // replica_drive.c: feeds one event to raft and carries out its actions.
 enum status replica__step(struct replica *self, struct raft_event *event);
+// Returns whether that entry can be collected now. Otherwise the log store loads it, and
+// replica__resume_loaded then marks the replica dirty.
+bool replica__load(const struct replica *self, uint64_t index);
+void replica__resume_loaded(struct replica_table *table);
 // Fetches entries [first, first + count) into table->collect: from raft's window, or from the log
-// store. Returns how many; those
-// read from the store carry references that replica__collect_release drops.
+// store. Returns how many. replica__collect_release drops their references.
 uint32_t replica__collect(struct replica *self, uint64_t first, uint32_t count);
 void replica__collect_release(struct replica *self, uint32_t count);
 void replica__release_held(struct replica *self);

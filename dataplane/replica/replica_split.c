@@ -309,7 +309,9 @@ bool replica__may_go(struct replica *self) {
     replica__apply(self, true);
     replica__tell_outcomes(table);
     replica__open_halves(table);
-    if (self->deferred) { return false; }  // a SPLIT may follow that entry
+    const bool loads = !self->hollow && self->absorbing.index == 0 &&
+                       self->applied < raft_commit_index(self->raft);
+    if (self->deferred || loads) { return false; }  // a SPLIT may follow that entry
     // A SPLIT may follow the ABSORB.
     if (self->split_unflushed == 0 && (self->absorbing.index == 0 || self->absorbing.stuck)) {
         return true;

@@ -318,6 +318,7 @@ void replica__drive_all(struct replica_table *self) {
 void replica_table_turn(struct replica_table *self) {
     replica__debt_turn(self);
     replica__resume_deferred(self);
+    replica__resume_loaded(self);
     replica__links_serve(self);
     replica__serve_waiting(self);
     for (uint32_t round = 0; round < TABLE_ROUNDS_MAX; round++) {

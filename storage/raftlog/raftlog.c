@@ -50,6 +50,7 @@ struct raftlog_shard *raftlog__ensure(struct raftlog *self, struct shard_id shar
 }
 
 static void shard_free(struct raftlog *self, struct raftlog_shard *shard) {
+    raftlog__loads_drop(shard);
     HASH_DEL(self->shards, shard);
     mem_free(shard->sizes.starts);
     raftlog__pending_deinit(shard);
@@ -125,6 +126,7 @@ static void truncate(struct raftlog_shard *shard, uint64_t from) {
     const uint32_t pending = shard->pending_count;
     raftlog__pending_pop_newest(shard, n < pending ? (uint32_t)n : pending);
     raftlog__marks_truncate(shard, from);
+    raftlog__loads_cut(shard);
     shard->bounds.last_index = from - 1;
 }
 
@@ -188,6 +190,7 @@ static void begin_anew(struct raftlog *self, struct raftlog_shard *shard,
     engine_remove(self->gathering->batch, ENGINE_LOG, raftlog__shard_key(id, RAFTLOG_DAMAGE, low));
     raftlog__pending_pop_newest(shard, shard->pending_count);
     raftlog__marks_truncate(shard, 0);
+    raftlog__loads_cut(shard);
     shard->damage = (struct raftlog_damage){0};
     shard->damage_text = NULL;
     shard->base = (struct raftlog_base){base->index, base->ceiling, base->timestamp};
@@ -308,6 +311,7 @@ static bool has_work(const struct raftlog_group *group) {
 }
 
 void raftlog_turn(struct raftlog *self) {
+    raftlog__loads_start(self);
     // A writer that finishes at once may have caused more work.
     while (self->writing == NULL && has_work(self->gathering)) {
         struct raftlog_group *group = self->gathering;
@@ -406,6 +410,8 @@ enum status raftlog_open(const struct raftlog_config *config, struct raftlog **o
         .submit = store_submit,
         .bounds = store_bounds,
         .read = raftlog__read,
+        .load = raftlog__load,
+        .take_loaded = raftlog__take_loaded,
         .size_after = raftlog__size_after,
         .trim = store_trim,
         .memberships = raftlog__memberships,
@@ -419,6 +425,8 @@ enum status raftlog_open(const struct raftlog_config *config, struct raftlog **o
     group_init(&self->groups[1], config->engine);
     self->gathering = &self->groups[0];
     const enum status st = raftlog__recover(self, err);
+    engine_cursor_destroy(self->cursor);
+    self->cursor = NULL;
     if (st != STATUS_OK) {
         raftlog_destroy(self);
         return st;
@@ -438,7 +446,6 @@ void raftlog_destroy(struct raftlog *self) {
     }
     group_deinit(&self->groups[0]);
     group_deinit(&self->groups[1]);
-    engine_cursor_destroy(self->cursor);
     buf_deinit(&self->scratch);
     mem_free(self);
 }

@@ -11,6 +11,7 @@
 //             tests/unit/storage/raftlog/raftlog_test.c
 #pragma once
 
+#include "dataplane/port/job.h"
 #include "dataplane/port/log_store.h"
 #include "storage/engine/engine.h"
 
@@ -45,9 +46,14 @@ void raftlog_destroy(struct raftlog *self);
 // The port for replicas. Preconditions beyond log_store.h: the entries of a write follow each other
 // and the log's end (after truncation); a log that does not start at 1 is given its start by trim.
 const struct log_store *raftlog_store(struct raftlog *self);
-// Sends what gathered since the last turn to the writer, if no group is being written. Called at
-// the end of each loop turn.
+// Sets the jobs that load entries. Without them, as at first, reads wait for the disk. Abandons all
+// loads.
+void raftlog_set_jobs(struct raftlog *self, const struct jobs *jobs);
+// Starts loads, and sends what gathered since the last turn to the writer, if no group is being
+// written. Called at the end of each loop turn.
 void raftlog_turn(struct raftlog *self);
+// Ages the loaded entries, and drops idle ones. Call it about every 100 ms.
+void raftlog_tick(struct raftlog *self);
 // Writes and syncs the group's batch; FATAL when that fails. The only function here that may run
 // off the loop.
 void raftlog_group_write(struct raftlog_group *group);

@@ -109,6 +109,7 @@ struct raftlog_shard {
     uint32_t pending_head;
     uint32_t pending_count;
     uint32_t pending_capacity;
+    struct raftlog_load *loads;
     UT_hash_handle hh;
 };
 
@@ -121,11 +122,30 @@ struct raftlog_group {
     uint32_t capacity;
 };
 
+// A read of the entries [low, high).
+struct raftlog_read {
+    struct shard_id shard;
+    uint64_t low;
+    uint64_t high;
+    uint64_t size_left;
+    struct log_entry *entries;
+    uint32_t count;  // so far
+};
+
+struct raftlog_loads {
+    const struct jobs *jobs;  // may be NULL
+    struct raftlog_load *queued;
+    struct raftlog_load *started;  // the oldest first
+    uint64_t size;                 // of those
+    uint32_t running;
+};
+
 struct raftlog {
     struct raftlog_config config;
     struct log_store store;
     struct raftlog_shard *shards;  // by id
-    struct engine_cursor *cursor;
+    struct engine_cursor *cursor;  // during recovery
+    struct raftlog_loads loads;
     struct raftlog_group groups[2];  // one gathers while the other is written
     struct raftlog_group *gathering;
     struct raftlog_group *writing;  // NULL when the writer is idle
@@ -169,6 +189,10 @@ NODISCARD enum status raftlog__recover(struct raftlog *self, struct err *err);
 enum status raftlog__read(void *ctx, struct shard_id shard, uint64_t low, uint64_t high,
                           uint32_t count_max, uint64_t size_max, struct log_entry *out,
                           uint32_t *out_count);
+// Returns whether the read takes another entry, and charges its size. The first one always fits.
+bool raftlog__read_fits(struct raftlog_read *self, uint64_t size);
+// Reads stored entries, on any thread. An error concerns the entry after those that were read.
+NODISCARD enum status raftlog__read_store(struct engine *engine, struct raftlog_read *read);
 
 // Puts a record of the shard itself into the gathering group; the value is in scratch.
 void raftlog__put_scratch(struct raftlog *self, const struct raftlog_shard *shard,
@@ -180,6 +204,18 @@ void raftlog__settle(struct raftlog_shard *shard);
 // Puts a START or CHECKPOINT record, with the membership in force at its index.
 void raftlog__put_start(struct raftlog *self, const struct raftlog_shard *shard,
                         enum raftlog_key_kind kind);
+
+// --- Reads in jobs (raftlog_load.c) ---
+
+bool raftlog__load(void *ctx, struct shard_id id, uint64_t low, uint64_t high, uint64_t size_max);
+bool raftlog__take_loaded(void *ctx, struct shard_id *out);
+// STATUS_NOT_CACHED unless a job has read the first entry, or has failed to.
+NODISCARD enum status raftlog__read_loaded(const struct raftlog_shard *shard,
+                                           struct raftlog_read *read);
+void raftlog__loads_start(struct raftlog *self);
+// Invalidates what jobs have read or are reading, because entries may be replaced.
+void raftlog__loads_cut(const struct raftlog_shard *shard);
+void raftlog__loads_drop(const struct raftlog_shard *shard);
 
 // --- Repair (raftlog_repair.c) ---
 

@@ -6,64 +6,65 @@
 #include "dataplane/base/minmax.h"
 #include "storage/raftlog/raftlog_internal.h"
 
-// Entries [low, high) of one shard.
-struct span {
-    struct shard_id shard;
-    uint64_t low;
-    uint64_t high;
-};
-
-// What a read may still take.
-struct budget {
-    uint64_t size_left;
-    uint32_t count;
-    uint32_t count_max;
-};
-
-// At least one entry is taken whatever its size.
-static bool take(struct budget *self, uint64_t size) {
-    if (self->count == self->count_max) { return false; }
+bool raftlog__read_fits(struct raftlog_read *self, uint64_t size) {
+    if (self->low + self->count == self->high) { return false; }
     if (self->count > 0 && size > self->size_left) { return false; }
-    self->size_left -= size < self->size_left ? size : self->size_left;
-    self->count++;
+    self->size_left -= min_u64(size, self->size_left);
     return true;
 }
 
-// The span lies in the store.
-static enum status read_store(struct raftlog *self, const struct span *span, struct budget *budget,
-                              struct log_entry *out) {
-    ENGINE_MAY_BLOCK("Raft takes old entries synchronously, at most 4 MiB in sequence");
+static enum status read_records(struct engine_cursor *cursor, struct raftlog_read *read) {
     uint8_t key[RAFTLOG_KEY_SIZE];
-    engine_cursor_refresh(self->cursor);
-    engine_cursor_seek(self->cursor, raftlog__entry_key(span->shard, span->low, key));
-    for (uint64_t index = span->low; index < span->high; index++) {
-        if (!engine_cursor_valid(self->cursor)) {
-            const enum status st = engine_cursor_status(self->cursor);
+    for (uint64_t index = read->low; index < read->high; index++) {
+        const struct slice wanted = raftlog__entry_key(read->shard, index, key);
+        if (index == read->low) {
+            engine_cursor_seek(cursor, wanted);
+        } else {
+            engine_cursor_next(cursor);
+        }
+        if (!engine_cursor_valid(cursor)) {
+            const enum status st = engine_cursor_status(cursor);
             return st == STATUS_OK ? STATUS_CORRUPT : st;  // bounds say it exists
         }
-        const struct slice wanted = raftlog__entry_key(span->shard, index, key);
-        if (!slice_equal(engine_cursor_key(self->cursor), wanted)) { return STATUS_CORRUPT; }
-        const struct slice record = engine_cursor_value(self->cursor);
-        if (!take(budget, record.size)) { return STATUS_OK; }
-        const enum status st = raftlog__entry_decode(record, index, &out[budget->count - 1]);
-        if (st != STATUS_OK) {
-            budget->count--;
-            return st;
-        }
-        // The step after the last entry could meet an error that concerns nobody.
-        if (index + 1 < span->high) { engine_cursor_next(self->cursor); }
+        if (!slice_equal(engine_cursor_key(cursor), wanted)) { return STATUS_CORRUPT; }
+        const struct slice record = engine_cursor_value(cursor);
+        if (!raftlog__read_fits(read, record.size)) { break; }
+        const enum status st = raftlog__entry_decode(record, index, &read->entries[read->count]);
+        if (st != STATUS_OK) { return st; }
+        read->count++;
     }
     return STATUS_OK;
 }
 
-static void read_pending(const struct raftlog_shard *shard, uint64_t low, uint64_t high,
-                         struct budget *budget, struct log_entry *out) {
+enum status raftlog__read_store(struct engine *engine, struct raftlog_read *read) {
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOG);
+    const enum status st = read_records(cursor, read);
+    engine_cursor_destroy(cursor);
+    return st;
+}
+
+static enum status read_single(struct raftlog *self, struct raftlog_read *read) {
+    ENGINE_MAY_BLOCK("when a replica opens, or searches its last entries for a split or merge");
+    return raftlog__read_store(self->config.engine, read);
+}
+
+static enum status read_durable(struct raftlog *self, const struct raftlog_shard *shard,
+                                struct raftlog_read *read) {
+    enum status st = raftlog__read_loaded(shard, read);
+    if (st != STATUS_NOT_CACHED) { return st; }
+    st = read->high - read->low == 1 ? read_single(self, read)
+                                     : raftlog__read_store(self->config.engine, read);
+    if (st != STATUS_OK) { raftlog__note_unreadable(self, read->shard, read->low + read->count); }
+    return st;
+}
+
+static void read_pending(const struct raftlog_shard *shard, struct raftlog_read *read) {
     const uint64_t first = raftlog__pending_first(shard);
-    for (uint64_t index = low; index < high; index++) {
+    for (uint64_t index = read->low + read->count; index >= first && index < read->high; index++) {
         const struct raftlog_pending *p = raftlog__pending_at(shard, (uint32_t)(index - first));
         ASSERT(p->entry.index == index);
-        if (!take(budget, p->entry.record.size)) { return; }
-        log_entry_ref(&out[budget->count - 1], &p->entry);
+        if (!raftlog__read_fits(read, p->entry.record.size)) { return; }
+        log_entry_ref(&read->entries[read->count++], &p->entry);
     }
 }
 
@@ -78,21 +79,15 @@ enum status raftlog__read(void *ctx, struct shard_id id, uint64_t low, uint64_t 
     if (shard == NULL || low <= shard->bounds.trim_index || low > shard->bounds.last_index) {
         return STATUS_NOT_FOUND;
     }
-    high = min_u64(high, shard->bounds.last_index + 1);
-    struct budget budget = {size_max, 0, count_max};
-    const uint64_t pending = raftlog__pending_first(shard);
-    if (low < pending) {
-        const struct span span = {id, low, min_u64(high, pending)};
-        const enum status st = read_store(self, &span, &budget, out);
-        if (st != STATUS_OK) { raftlog__note_unreadable(self, id, low + budget.count); }
-        // What precedes a damaged record is as good as ever; the next read begins at the damage.
-        if (st != STATUS_OK && budget.count == 0) { return st; }
-    }
-    // Only when everything before it was taken.
-    if (low + budget.count >= pending) {
-        read_pending(shard, low + budget.count, high, &budget, out);
-    }
-    ASSERT(budget.count > 0);
-    *out_count = budget.count;
+    high = min_u64(min_u64(high, low + count_max), shard->bounds.last_index + 1);
+    struct raftlog_read read = {id, low, min_u64(high, raftlog__pending_first(shard)), size_max,
+                                .entries = out};
+    const enum status st = low < read.high ? read_durable(self, shard, &read) : STATUS_OK;
+    // What precedes a damaged record is as good as ever; the next read begins at the damage.
+    if (st != STATUS_OK && read.count == 0) { return st; }
+    read.high = high;
+    read_pending(shard, &read);
+    ASSERT(read.count > 0);
+    *out_count = read.count;
     return STATUS_OK;
 }

@@ -33,7 +33,9 @@ void raftlog__checkpoint_drop(struct raftlog *self, struct raftlog_shard *shard)
 
 void raftlog__note_unreadable(struct raftlog *self, struct shard_id id, uint64_t index) {
     struct raftlog_shard *shard = raftlog__find(self, id);
-    if (shard == NULL || index > shard->bounds.last_index) { return; }
+    if (shard == NULL || index <= shard->bounds.trim_index || index > shard->bounds.last_index) {
+        return;
+    }
     shard->bounds.unreadable_index = max_u64(shard->bounds.unreadable_index, index);
     raftlog__settle(shard);
     self->found_unreadable = true;

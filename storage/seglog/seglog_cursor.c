@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A cursor copies its record under the log's mutex and pins nothing between moves. The writer can
-// therefore reuse a segment, or close the legacy store, at any time.
+// A cursor copies its record, and pins nothing between moves. The writer can therefore reuse a
+// segment, or close the legacy store, at any other time.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "storage/seglog/seglog_internal.h"
@@ -10,6 +10,7 @@ struct seglog_cursor {
     struct seglog *log;
     struct seglog_cursor *next;    // guarded by the log's mu
     struct engine_cursor *legacy;  // likewise
+    uint32_t reading;              // likewise: the id of a segment, or 0
     struct buf key;
     struct buf value;
     enum status status;
@@ -30,10 +31,37 @@ static void load_legacy(struct seglog_cursor *self) {
     copy(&self->value, engine_cursor_value(self->legacy));
 }
 
+// Releases the mutex during the read, because the writer and the shard loop need it.
+static bool try_read(struct seglog_cursor *self, struct seglog_slot slot) {
+    struct seglog *log = self->log;
+    const struct seglog_segment segment = log->segments[slot.segment - log->first_sequence];
+    self->reading = segment.id;
+    seglog__unlock(log);
+    const enum status st = seglog__read(log, &segment, slot.offset, slot.size, &self->value);
+    seglog__lock(log);
+    self->reading = 0;
+    if (slot.segment < log->first_sequence) { log->wants_prepare = true; }
+    return st == STATUS_OK;
+}
+
+bool seglog__is_being_read(const struct seglog *self, uint32_t id) {
+    const struct seglog_cursor *cursor = self->cursors;
+    while (cursor != NULL && cursor->reading != id) {
+        cursor = cursor->next;
+    }
+    return cursor != NULL;
+}
+
+// A failed read is repeated under the mutex, so that its report names the current slot.
 static void load(struct seglog_cursor *self, struct seglog_key key) {
     uint8_t bytes[SEGLOG_KEY_SIZE_MAX];
+    engine_assert_may_block();
     const struct seglog_slot *slot = seglog_index_seek(&self->log->index, &key, UINT32_MAX);
-    self->status = slot != NULL ? seglog__read_value(self->log, slot, &self->value) : STATUS_OK;
+    self->status = STATUS_OK;
+    if (slot != NULL && !try_read(self, *slot)) {
+        slot = seglog_index_seek(&self->log->index, &key, UINT32_MAX);
+        if (slot != NULL) { self->status = seglog__read_value(self->log, slot, &self->value); }
+    }
     if (self->status != STATUS_OK) {
         self->status = seglog__report_record(self->log, key, slot, self->status);
     }

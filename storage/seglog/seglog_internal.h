@@ -232,8 +232,9 @@ bool seglog__op_decode(struct codec_reader *r, struct seglog_op *out);
 
 // seglog_cursor.c
 struct engine_cursor *seglog__cursor_create(struct engine *engine, enum engine_family family);
-// Under mu.
+// Both under mu.
 void seglog__cursors_leave_legacy(struct seglog *self);
+bool seglog__is_being_read(const struct seglog *self, uint32_t id);
 
 // seglog_write.c
 // After STATUS_NO_SPACE, the next call must pass the same batch, and continues where this stopped.

@@ -58,6 +58,7 @@ static uint32_t find_retired(const struct seglog *self, bool reusable) {
     const uint32_t capacity = capacity_max(self);
     for (uint32_t i = 0; i < self->retired_count; i++) {
         const struct seglog_segment *segment = &self->retired[i];
+        if (seglog__is_being_read(self, segment->id)) { continue; }
         const bool fits = segment->capacity == capacity && segment->end <= 2 * capacity;
         const bool condemned = segment->id <= self->purge_id;
         if ((self->legacy == NULL && fits && !condemned && i < count_max) == reusable) { return i; }

@@ -23,10 +23,12 @@ lightcone_cc_library(
         ":raftlog_fixture",
         "//dataplane/base",
         "//storage/raftlog",
+        "//tests/lib:fake_jobs",
         "//tests/sim/disk",
         "//tests/unit/dataplane/base:death",
     ],
 ) for name in [
+    "raftlog_load_test",
     "raftlog_marks_test",
     "raftlog_recover_test",
     "raftlog_test",

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+// Stored entries are read by jobs. A read of several entries on the loop fails an assertion here.
+#include "dataplane/base/mark.h"
+#include "tests/lib/fake_jobs.h"
+#include "tests/sim/disk/sim_engine.h"
+#include "tests/unit/storage/raftlog/raftlog_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+enum { LAST = 20, SHARDS = 20, RESULTS_MAX = 8 };
+
+static struct fake_jobs jobs;
+
+static int setup_jobs(void **state) {
+    (void)setup(state);
+    struct fixture *f = *state;
+    fake_jobs_init(&jobs);
+    raftlog_set_jobs(f->log, &jobs.port);
+    for (uint64_t id = 1; id <= SHARDS; id++) {
+        submit(f, (struct shard_id){id}, 1, LAST, 1);
+    }
+    raftlog_turn(f->log);
+    (void)engine_forbid_blocking(true);
+    return 0;
+}
+
+static int teardown_jobs(void **state) {
+    (void)engine_forbid_blocking(false);
+    raftlog_set_jobs(((struct fixture *)*state)->log, NULL);
+    fake_jobs_finish(&jobs);
+    return teardown(state);
+}
+
+static bool load(const struct fixture *f, struct shard_id shard, uint64_t low) {
+    return f->store->load(f->store->ctx, shard, low, LAST + 1, UINT64_MAX);
+}
+
+// Returns how many loads have finished when no further job starts.
+static uint32_t finish_loads(const struct fixture *f) {
+    uint32_t count = 0;
+    for (raftlog_turn(f->log); jobs.count > 0; raftlog_turn(f->log)) {
+        fake_jobs_finish(&jobs);
+        for (struct shard_id id; f->store->take_loaded(f->store->ctx, &id);) {
+            count++;
+        }
+    }
+    return count;
+}
+
+static void test_a_load_serves_later_reads(void **state) {
+    struct fixture *f = *state;
+    assert_false(load(f, A, 5));
+    assert_false(load(f, A, 6));
+    jobs.refuses = true;
+    assert_int_equal(finish_loads(f), 0);
+    jobs.refuses = false;
+    assert_int_equal(finish_loads(f), 1);
+    assert_true(mark_count("raftlog.loaded") > 0);
+    assert_true(load(f, A, 5) && load(f, A, LAST));
+    assert_entries(f, A, 5, LAST, 1);
+    assert_entries(f, A, 9, 12, 1);
+    assert_false(load(f, A, 4));
+}
+
+static void test_a_truncation_invalidates_results_and_running_jobs(void **state) {
+    struct fixture *f = *state;
+    assert_false(load(f, A, 10));
+    assert_int_equal(finish_loads(f), 1);
+    assert_false(load(f, A, 1));
+    raftlog_turn(f->log);
+    fake_jobs_run(&jobs);
+    submit(f, A, 8, LAST, 2);
+    raftlog_turn(f->log);
+    fake_jobs_done(&jobs);
+    struct shard_id woken;
+    assert_true(f->store->take_loaded(f->store->ctx, &woken));
+    assert_int_equal(woken.v, A.v);
+    assert_false(load(f, A, 8));
+    assert_false(load(f, A, 10));
+    assert_int_equal(finish_loads(f), 1);
+    assert_entries(f, A, 8, LAST, 2);
+}
+
+static void test_entries_trimmed_under_a_job_are_not_called_unreadable(void **state) {
+    struct fixture *f = *state;
+    assert_false(load(f, A, 1));
+    raftlog_turn(f->log);
+    f->store->trim(f->store->ctx, A, 10, 1);
+    assert_int_equal(finish_loads(f), 1);
+    assert_false(raftlog_repair(f->log));
+    assert_int_equal(read_status(f, A, 1, LAST), STATUS_NOT_FOUND);
+    assert_false(load(f, A, 11));
+}
+
+static void test_a_read_gets_the_error_of_its_job(void **state) {
+    struct fixture *f = *state;
+    const uint8_t key[17] = {[7] = (uint8_t)A.v, 3, [16] = 5};
+    assert_int_equal(sim_engine_corrupt(f->engine, ENGINE_LOG, slice_make(key, sizeof(key))),
+                     STATUS_OK);
+    assert_false(load(f, A, 1));
+    assert_int_equal(finish_loads(f), 1);
+    assert_int_equal(bounds_of(f, A).unreadable_index, 5);
+    assert_int_equal(read_count(f, A, 1, LAST), 4);
+    assert_true(load(f, A, 5));
+    assert_int_equal(read_status(f, A, 5, LAST), STATUS_CORRUPT);
+}
+
+static void test_unused_results_delay_other_loads_only_for_a_while(void **state) {
+    struct fixture *f = *state;
+    for (uint64_t id = 1; id <= SHARDS; id++) {
+        assert_false(load(f, (struct shard_id){id}, 1));
+    }
+    assert_int_equal(finish_loads(f), RESULTS_MAX);
+    assert_entries(f, A, 1, LAST, 1);
+    assert_int_equal(finish_loads(f), 1);
+    uint32_t count = RESULTS_MAX + 1;
+    for (int ticks = 0; count < SHARDS; ticks++) {
+        assert_in_range(ticks, 0, 10);
+        raftlog_tick(f->log);
+        count += finish_loads(f);
+    }
+}
+
+static void test_a_removed_shard_abandons_its_loads(void **state) {
+    struct fixture *f = *state;
+    assert_false(load(f, A, 10));
+    raftlog_turn(f->log);
+    assert_false(load(f, A, 1));
+    f->store->remove(f->store->ctx, A, 1);
+    assert_int_equal(finish_loads(f), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_jobs, teardown_jobs)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_load_serves_later_reads),
+        TEST(test_a_truncation_invalidates_results_and_running_jobs),
+        TEST(test_entries_trimmed_under_a_job_are_not_called_unreadable),
+        TEST(test_a_read_gets_the_error_of_its_job),
+        TEST(test_unused_results_delay_other_loads_only_for_a_while),
+        TEST(test_a_removed_shard_abandons_its_loads),
+    };
+    return cmocka_run_group_tests_name("raftlog_load", tests, NULL, NULL);
+}
