@@ -63,6 +63,7 @@ lightcone_cc_library(
         ":ballast",
         ":engine",
         "//dataplane/base",
+        "//dataplane/codec",
         "//dataplane/loop",
         "//deploy/bazel/sys:rocksdb",
     ],

@@ -4,6 +4,7 @@
 // the C API's vectored put would allocate two C++ vectors a call instead.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <string.h>
@@ -13,7 +14,7 @@ struct rocksdb_batch {
     rocksdb_writebatch_t *batch;
     struct rocksdb_scratch key;
     struct rocksdb_scratch other;  // a value in parts, or the end of a range
-    bool has_range;                // deletion
+    struct buf ranges;             // that it deletes
 };
 
 static struct rocksdb_batch *self_of(struct engine_batch *base) {
@@ -24,8 +25,8 @@ rocksdb_writebatch_t *rocksdb_engine__batch(const struct engine_batch *base) {
     return ((const struct rocksdb_batch *)(const void *)base)->batch;
 }
 
-bool rocksdb_engine__batch_has_range(const struct engine_batch *base) {
-    return ((const struct rocksdb_batch *)(const void *)base)->has_range;
+struct slice rocksdb_engine__batch_ranges(const struct engine_batch *base) {
+    return buf_slice(&((const struct rocksdb_batch *)(const void *)base)->ranges);
 }
 
 static struct slice join(struct rocksdb_scratch *scratch, struct slice head, struct slice tail) {
@@ -58,7 +59,11 @@ static void ops_remove_range(struct engine_batch *base, enum engine_family famil
     struct rocksdb_batch *self = self_of(base);
     const struct slice low = rocksdb_scratch__key(&self->key, family, start);
     const struct slice high = rocksdb_scratch__key(&self->other, family, end);
-    self->has_range = true;
+    struct codec_writer w;
+    codec_writer_init(&w, &self->ranges);
+    codec_put_slice(&w, low);
+    codec_put_slice(&w, high);
+    if (w.status != STATUS_OK) { FATAL("out of memory for a range deletion"); }
     rocksdb_writebatch_delete_range(self->batch, (const char *)low.data, low.size,
                                     (const char *)high.data, high.size);
 }
@@ -82,7 +87,7 @@ static void ops_clear(struct engine_batch *base) {
         self->batch = rocksdb_writebatch_create();
     }
     rocksdb_writebatch_clear(self->batch);
-    self->has_range = false;
+    buf_reset(&self->ranges);
 }
 
 static void ops_destroy(struct engine_batch *base) {
@@ -90,6 +95,7 @@ static void ops_destroy(struct engine_batch *base) {
     rocksdb_writebatch_destroy(self->batch);
     rocksdb_scratch__deinit(&self->key);
     rocksdb_scratch__deinit(&self->other);
+    buf_deinit(&self->ranges);
     mem_free(self);
 }
 
@@ -106,6 +112,7 @@ struct engine_batch *rocksdb_engine__batch_create(struct engine *base) {
     ASSERT(base != NULL);
     struct rocksdb_batch *self = mem_alloc(sizeof(*self));
     self->base.ops = &ops;
+    buf_init(&self->ranges, BYTES_SIZE_MAX);
     self->batch = rocksdb_writebatch_create();
     return &self->base;
 }

@@ -16,8 +16,8 @@
 // asked whether all on the way could be read
 // (docs/internals/decisions/0016-iterator-read-errors.md).
 //
-// On the cache alone a block that is missing is such an error, so there is no `merged` then. While
-// the store has range deletions, such a cursor says "not cached" to every seek.
+// On the cache alone a block that is missing is such an error, so there is no `merged` then. Such a
+// cursor says "not cached" when it comes to a key that a range deletion may cover.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -46,10 +46,12 @@ struct rocksdb_cursor {
     uint64_t flushes;
     enum engine_family family;
     enum engine_reach reach;
-    bool blind;  // on the cache alone, in a store with range deletions
+    // On the cache alone, in a store with range deletions:
+    struct bytes *deleted;  // their list; may be NULL
+    bool blind;             // they are unknown
     bool point;
     bool valid;
-    bool over_limit;  // the last move
+    bool gave_up;  // the last move
     uint32_t skips_max;
     uint64_t *steps;              // NULL = no limit
     rocksdb_perfcontext_t *perf;  // counts skips; NULL without a limit, and for a point cursor
@@ -72,6 +74,8 @@ static void drop_iterators(struct rocksdb_cursor *self) {
     if (self->merged != NULL) { rocksdb_iter_destroy(self->merged); }
     self->plain = NULL;
     self->merged = NULL;
+    bytes_unref(self->deleted);
+    self->deleted = NULL;
 }
 
 static void renew(struct rocksdb_cursor *self) {
@@ -82,10 +86,14 @@ static void renew(struct rocksdb_cursor *self) {
     self->flushes = atomic_load_explicit(&engine->flushes, memory_order_relaxed);
     // Asked before and after: what `plain` sees holds no range deletion if both answers are one.
     const uint64_t clean = rocksdb_ranges__clean(&engine->ranges);
+    const bool is_cached = self->reach == ENGINE_REACH_CACHE;
+    const uint64_t begun = atomic_load(&engine->ranges.begun);
+    if (clean == 0 && is_cached) { self->deleted = rocksdb_ranges__list(&engine->ranges); }
     self->plain = rocksdb_create_iterator(engine->db, self->options);
     const bool merges = clean == 0 || rocksdb_ranges__clean(&engine->ranges) != clean;
-    self->blind = merges && self->reach == ENGINE_REACH_CACHE;
-    if (merges && !self->blind) {
+    self->blind = merges && is_cached &&
+                  (self->deleted == NULL || atomic_load(&engine->ranges.begun) != begun);
+    if (merges && !is_cached) {
         self->merged = rocksdb_create_iterator(engine->db, self->merged_options);
     }
     self->valid = false;
@@ -155,12 +163,12 @@ static void ops_limit(struct engine_cursor *base, uint32_t skips_max, uint64_t *
 static bool begin_move(struct rocksdb_cursor *self, uint64_t *out_skips) {
     if (self->reach != ENGINE_REACH_CACHE) { engine_assert_may_block(); }
     self->valid = false;
-    self->over_limit = self->steps != NULL && *self->steps == 0;
-    if (self->perf != NULL && !self->over_limit) {
+    self->gave_up = self->steps != NULL && *self->steps == 0;
+    if (self->perf != NULL && !self->gave_up) {
         rocksdb_set_perf_level(rocksdb_enable_count);
         *out_skips = rocksdb_perfcontext_metric(self->perf, rocksdb_internal_delete_skipped_count);
     }
-    return !self->over_limit;
+    return !self->gave_up;
 }
 
 static void end_move(const struct rocksdb_cursor *self, uint64_t skips_before) {
@@ -174,9 +182,9 @@ static void end_move(const struct rocksdb_cursor *self, uint64_t skips_before) {
 // Returns whether the move may pass one more row that was removed by range.
 static bool may_skip_row(struct rocksdb_cursor *self, uint32_t skipped) {
     if (self->steps == NULL) { return true; }
-    self->over_limit = skipped == self->skips_max || *self->steps == 0;
-    *self->steps -= !self->over_limit;
-    return !self->over_limit;
+    self->gave_up = skipped == self->skips_max || *self->steps == 0;
+    *self->steps -= !self->gave_up;
+    return !self->gave_up;
 }
 
 // --- Moving ---
@@ -253,12 +261,17 @@ static void release_blocks(rocksdb_iterator_t *it) {
 static void landed(struct rocksdb_cursor *self, enum direction direction) {
     if (self->merged != NULL) {
         if (is_behind(self, direction)) { walk_gap(self, direction); }
-        if (self->over_limit || (!rocksdb_iter_valid(self->plain) && has_error(self->plain))) {
+        if (self->gave_up || (!rocksdb_iter_valid(self->plain) && has_error(self->plain))) {
             self->valid = false;
             return;
         }
     }
     self->valid = rocksdb_iter_valid(shown(self)) != 0;
+    if (self->valid && self->deleted != NULL &&
+        rocksdb_ranges__contain(self->deleted, key_of(self->plain))) {
+        self->valid = false;
+        self->gave_up = true;
+    }
     if (!self->valid && self->reach == ENGINE_REACH_BULK && !self->point) {
         release_blocks(self->plain);
         release_blocks(self->merged);
@@ -334,7 +347,7 @@ static struct slice ops_value(const struct engine_cursor *base) {
 
 static enum status ops_status(const struct engine_cursor *base) {
     const struct rocksdb_cursor *self = const_self_of(base);
-    if (self->blind || self->over_limit) { return STATUS_NOT_CACHED; }
+    if (self->blind || self->gave_up) { return STATUS_NOT_CACHED; }
     char *error = NULL;
     rocksdb_iter_get_error(self->plain, &error);
     if (error == NULL && self->merged != NULL) { rocksdb_iter_get_error(self->merged, &error); }

@@ -203,12 +203,12 @@ static enum status ops_flush(struct engine *base) {
 static enum status ops_write(struct engine *base, struct engine_batch *batch, bool sync) {
     struct rocksdb_engine *self = self_of(base);
     const bool sync_wal = sync && self->use == ROCKSDB_ENGINE_LOG;
-    const bool has_range = rocksdb_engine__batch_has_range(batch);
+    const struct slice ranges = rocksdb_engine__batch_ranges(batch);
     char *error = NULL;
-    if (has_range) { rocksdb_ranges__write_begins(self); }
+    if (ranges.size > 0) { rocksdb_ranges__write_begins(self, ranges); }
     rocksdb_write(self->db, sync_wal ? self->sync_options : self->write_options,
                   rocksdb_engine__batch(batch), &error);
-    if (has_range) { rocksdb_ranges__write_ended(self); }
+    if (ranges.size > 0) { rocksdb_ranges__write_ended(self); }
     struct err err = {0};
     const enum status st = rocksdb_engine__status(error, &err, "write");
     // A compaction has read a corrupt block, after which RocksDB rejects all writes.
@@ -344,6 +344,8 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     rocksdb_io__deinit(&self->io);
     rocksdb_space__destroy(self->space);
     (void)pthread_mutex_destroy(&self->filters_mu);
+    (void)pthread_mutex_destroy(&self->ranges.mu);
+    bytes_unref(self->ranges.list);
     if (self->get_options != NULL) { rocksdb_readoptions_destroy(self->get_options); }
     if (self->cached_options != NULL) { rocksdb_readoptions_destroy(self->cached_options); }
     if (self->write_options != NULL) { rocksdb_writeoptions_destroy(self->write_options); }
@@ -377,5 +379,6 @@ void rocksdb_engine__install(struct rocksdb_engine *self) {
         .compact = rocksdb_ranges__compact,
     };
     self->filters_mu = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    self->ranges.mu = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     self->base.ops = &ops;
 }

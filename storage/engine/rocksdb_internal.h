@@ -26,8 +26,10 @@ struct rocksdb_ranges {
     atomic_bool stopping;
     bool running;  // constant while the store is open, as the thread
     pthread_t thread;
-    pthread_mutex_t mu;  // a leaf: for the wake-up alone
+    pthread_mutex_t mu;  // a leaf
     pthread_cond_t wake;
+    // Guarded by mu: the deleted ranges, while there are any. NULL = they are unknown, or too many.
+    struct bytes *list;
 };
 
 struct rocksdb_engine {
@@ -102,7 +104,8 @@ void rocksdb_engine__install(struct rocksdb_engine *self);
 struct engine_batch *rocksdb_engine__batch_create(struct engine *base);
 // The RocksDB batch inside.
 rocksdb_writebatch_t *rocksdb_engine__batch(const struct engine_batch *base);
-bool rocksdb_engine__batch_has_range(const struct engine_batch *base);
+// Its range deletions, each as two slices of stored keys.
+struct slice rocksdb_engine__batch_ranges(const struct engine_batch *base);
 void rocksdb_engine__set_reach(rocksdb_readoptions_t *options, enum engine_reach reach);
 struct engine_cursor *rocksdb_engine__cursor_create(struct engine *base, enum engine_family family);
 struct engine_cursor *rocksdb_engine__point_cursor_create(struct engine *base,
@@ -111,8 +114,11 @@ struct engine_cursor *rocksdb_engine__point_cursor_create(struct engine *base,
 
 // 0 while the store may hold some; otherwise a number that differs when it held some in between.
 uint64_t rocksdb_ranges__clean(const struct rocksdb_ranges *self);
-// Around the write of each batch that holds one.
-void rocksdb_ranges__write_begins(struct rocksdb_engine *self);
+// Returns a reference to their list, which a new deletion replaces. It may be NULL.
+struct bytes *rocksdb_ranges__list(struct rocksdb_ranges *self);
+bool rocksdb_ranges__contain(const struct bytes *list, struct slice stored_key);
+// Around the write of each batch that holds some.
+void rocksdb_ranges__write_begins(struct rocksdb_engine *self, struct slice ranges);
 void rocksdb_ranges__write_ended(struct rocksdb_engine *self);
 // Compacts them away; false when some are left. The thread calls it, and tests.
 bool rocksdb_ranges__sweep(struct rocksdb_engine *self);

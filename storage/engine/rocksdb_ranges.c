@@ -13,6 +13,7 @@
 // hold deletions are rewritten, with what lies below them.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <inttypes.h>
@@ -23,6 +24,7 @@
 enum {
     SETTLE_S = 5,         // removals of one moment go together
     AGAIN_S_MAX = 300,    // after attempts that left some: a full disk, or an unreadable block
+    LIST_SIZE_MAX = 8192,
     FORCE_OPTIMIZED = 3,  // BottommostLevelCompaction::kForceOptimized
 };
 
@@ -51,8 +53,40 @@ uint64_t rocksdb_ranges__clean(const struct rocksdb_ranges *self) {
     return atomic_load(&self->gone) == begun ? begun + 1 : 0;
 }
 
-void rocksdb_ranges__write_begins(struct rocksdb_engine *self) {
-    atomic_fetch_add(&self->ranges.begun, 1);
+struct bytes *rocksdb_ranges__list(struct rocksdb_ranges *self) {
+    check(pthread_mutex_lock(&self->mu));
+    struct bytes *list = self->list != NULL ? bytes_ref(self->list) : NULL;
+    check(pthread_mutex_unlock(&self->mu));
+    return list;
+}
+
+bool rocksdb_ranges__contain(const struct bytes *list, struct slice stored_key) {
+    struct codec_reader r;
+    for (codec_reader_init(&r, bytes_slice(list)); codec_remaining(&r) > 0;) {
+        const struct slice low = codec_get_slice(&r, LIST_SIZE_MAX);
+        const struct slice high = codec_get_slice(&r, LIST_SIZE_MAX);
+        if (slice_compare(low, stored_key) <= 0 && slice_compare(stored_key, high) < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void rocksdb_ranges__write_begins(struct rocksdb_engine *self, struct slice ranges) {
+    struct rocksdb_ranges *all = &self->ranges;
+    check(pthread_mutex_lock(&all->mu));
+    struct bytes *before = all->list;
+    const bool is_clean = rocksdb_ranges__clean(all) != 0;
+    const size_t kept = is_clean ? 0 : bytes_slice(before).size;
+    all->list = NULL;
+    if ((is_clean || kept > 0) && kept + ranges.size <= LIST_SIZE_MAX) {
+        all->list = bytes_create(kept + ranges.size);
+        if (kept > 0) { memcpy(all->list->data, before->data, kept); }
+        memcpy(all->list->data + kept, ranges.data, ranges.size);
+    }
+    atomic_fetch_add(&all->begun, 1);
+    check(pthread_mutex_unlock(&all->mu));
+    bytes_unref(before);
 }
 
 void rocksdb_ranges__write_ended(struct rocksdb_engine *self) {
@@ -292,7 +326,6 @@ void rocksdb_ranges__start(struct rocksdb_engine *self) {
         atomic_store(&ranges->gone, UINT64_MAX);
         return;
     }
-    check(pthread_mutex_init(&ranges->mu, NULL));
     check(pthread_cond_init(&ranges->wake, NULL));
     ranges->running = pthread_create(&ranges->thread, NULL, run, self) == 0;
     if (!ranges->running) { FATAL("cannot start a thread for the store in %s", self->path); }
@@ -309,6 +342,5 @@ void rocksdb_ranges__stop(struct rocksdb_engine *self) {
     rocksdb_disable_manual_compaction(self->db);  // ends the one that runs
     check(pthread_join(ranges->thread, NULL));
     check(pthread_cond_destroy(&ranges->wake));
-    check(pthread_mutex_destroy(&ranges->mu));
     ranges->running = false;
 }

@@ -3,7 +3,7 @@
 // and a trim removes what no watch can ask for. Coverage grows only after the entries are written,
 // and shrinks before they are removed.
 //
-// A trim removes entries one by one. While the store has a range deletion, every read is a job.
+// A trim removes entries one by one. A range deletion would force a compaction.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"

@@ -561,6 +561,36 @@ static void test_rocksdb_cursor_on_the_cache_shows_no_removed_rows(void **state)
     engine_close(engine);
 }
 
+static enum status seek_in_cache(struct engine *engine, int row) {
+    char key[16];
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOCAL);
+    engine_cursor_reach(cursor, ENGINE_REACH_CACHE);
+    engine_cursor_seek(cursor, key_at(row, key));
+    const enum status st = engine_cursor_valid(cursor) ? STATUS_OK : engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    return st;
+}
+
+// Regression: one range deletion turned the reads of all shards into jobs.
+static void test_rocksdb_cursor_on_the_cache_reads_beside_deleted_ranges(void **state) {
+    struct fixture *f = *state;
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    rocksdb_engine_stop_compacting(engine);
+    put_rows(engine, ENGINE_LOCAL, 0, ROWS);
+    remove_rows(engine, ENGINE_LOCAL, 100, 200);
+    remove_rows(engine, ENGINE_LOCAL, 300, 400);
+    for (int row = 0; row < 500; row++) {
+        assert_int_equal(seek_in_cache(engine, row),
+                         row / 100 % 2 == 1 ? STATUS_NOT_CACHED : STATUS_OK);
+    }
+    for (int row = 1000; row < 2000; row++) {  // too many to list
+        remove_rows(engine, ENGINE_LOCAL, row, row + 1);
+        assert_int_equal(seek_in_cache(engine, row), STATUS_NOT_CACHED);
+        assert_int_equal(seek_in_cache(engine, 100), STATUS_NOT_CACHED);
+    }
+    engine_close(engine);
+}
+
 // Goal: a view stops its cursors after so many steps or bytes, and when it is told to.
 static void test_view_ends_with_its_allowance(void **state) {
     struct fixture *f = *state;
@@ -656,6 +686,7 @@ int main(void) {
         TEST(test_rocksdb_cursor_on_the_cache_never_ends_early),
         TEST(test_rocksdb_cursor_on_the_cache_shows_no_removed_rows),
         TEST(test_rocksdb_cursor_on_the_cache_reads_no_index),
+        TEST(test_rocksdb_cursor_on_the_cache_reads_beside_deleted_ranges),
         TEST(test_view_ends_with_its_allowance),
         TEST(test_rocksdb_stores_have_threads_and_count_files),
     };
