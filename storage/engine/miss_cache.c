@@ -420,6 +420,7 @@ struct miss_cache *miss_cache_create(struct engine *store, struct engine_batch *
     struct miss_cache *self = mem_alloc(sizeof(*self));
     self->base.ops = &miss_cache__ops;
     self->observer.changed = on_change;
+    self->generation = 1;
     self->store = store;
     self->batch = batch;
     for (struct miss_job *it = self->slots; it < self->slots + MISS_CACHE_JOBS; it++) {

@@ -37,7 +37,7 @@ void miss_cache_warm(struct miss_cache *self, enum engine_family family, struct 
                      struct slice end);
 // Moves the get or point seek that has just missed to the front of the queue.
 void miss_cache_hurry(struct miss_cache *self);
-// Returns a number that changes whenever a retry may get further.
+// Returns a positive number that changes whenever a retry may get further.
 uint64_t miss_cache_generation(const struct miss_cache *self);
 
 // Starts the waiting jobs. Call it after writing the batch, since none starts before.

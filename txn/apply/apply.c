@@ -156,8 +156,8 @@ struct apply *apply_create(struct engine *engine) {
     self->reader = mvcc_reader_create(engine);
     self->budget.misses = miss_cache_create(engine, self->batch);
     buf_init(&self->scratch, LOCAL_VALUE_SIZE_MAX);
-    buf_init(&self->receipts.stored, APPLY_RECEIPTS_SIZE_MAX);
-    buf_init(&self->receipts.set, APPLY_RECEIPTS_SIZE_MAX);
+    self->ids = apply_ids_create();
+    buf_init(&self->receipts, APPLY_RECEIPTS_SIZE_MAX);
     buf_init(&self->result, RESULT_SIZE_MAX);
     buf_init(&self->resolved, RESOLVED_SIZE_MAX);
     self->kept_us = APPLY_OUTCOME_KEPT_US;
@@ -186,11 +186,10 @@ void apply_destroy(struct apply *self) {
     fair_pool_deinit(&self->lock_pool);
     mem_free(self->unswept);
     mem_free(self->ranged);
-    apply_decided_deinit(&self->decided);
+    apply_ids_destroy(self->ids);
     apply_merged_clear(&self->merged);
     buf_deinit(&self->scratch);
-    buf_deinit(&self->receipts.stored);
-    buf_deinit(&self->receipts.set);
+    buf_deinit(&self->receipts);
     buf_deinit(&self->result);
     buf_deinit(&self->resolved);
     mvcc_reader_destroy(self->reader);

@@ -572,6 +572,7 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
         apply__note_writes(shard, entry->timestamp, entry->timestamp);
     }
     apply__reads_begin(self);
+    apply__ids_open(self, shard);
     if (command_is_prepare(entry->payload)) {
         apply__prepare(self, shard, entry, out);
     } else if (command_is_resolve(entry->payload)) {
@@ -583,6 +584,6 @@ void apply__command(struct apply *self, struct apply_shard *shard, const struct 
     } else {
         commit_at_once(self, shard, entry, out);
     }
-    self->budget.keeps_ids = false;
     if (!apply__reads_end(self)) { *out = (struct apply_result){.status = STATUS_NOT_CACHED}; }
+    apply__ids_close(self, out->status == STATUS_NOT_CACHED ? shard : NULL);
 }

@@ -36,8 +36,7 @@ struct apply_walks {
     struct job job;  // first
     bool waiting;    // for this job
     bool running;
-    bool missed;          // it waits for the miss cache,
-    uint64_t generation;  // for as long as that stays at this
+    uint64_t generation;  // it waits for the miss cache while that stays at this; 0 = it does not
     // The job's, while it runs:
     struct engine *store;
     struct cached_read *reads;  // in the order of evaluation
@@ -113,8 +112,7 @@ bool apply__waits(struct apply *self, struct apply_shard *shard) {
     if (walks->waiting && !walks->running) {
         walks->running = jobs_submit(self->jobs, &walks->job) == STATUS_OK;
     }
-    return walks->waiting ||
-           (walks->missed && walks->generation == miss_cache_generation(self->budget.misses));
+    return walks->waiting || walks->generation == miss_cache_generation(self->budget.misses);
 }
 
 static struct apply_walks *walks_of(struct apply_shard *shard) {
@@ -133,12 +131,13 @@ void apply__defer(struct apply *self, struct apply_shard *shard) {
     walks->job.rank = JOB_URGENT;
     walks->store = self->engine;
     walks->waiting = self->budget.needs_job;
-    walks->missed = !walks->waiting;
-    walks->generation = miss_cache_generation(self->budget.misses);
+    walks->generation = walks->waiting ? 0 : miss_cache_generation(self->budget.misses);
     (void)apply__waits(self, shard);
 }
 
 void apply__walks_drop(struct apply_shard *shard) {
+    apply_ids_destroy(shard->ids);
+    shard->ids = NULL;
     if (shard->walks == NULL) { return; }
     if (shard->walks->running) {
         job_abandon(&shard->walks->job);
@@ -171,14 +170,7 @@ struct engine *apply_loop_store(struct apply *self) {
 void apply__reads_begin(struct apply *self) {
     self->budget.may_defer = self->budget.reader != NULL;
     self->budget.exceeded = self->budget.needs_job = false;
-    self->budget.purpose = APPLY_FOR_ENTRY;
-    self->receipts.shard = NULL;
-}
-
-void apply__keep_ids(struct apply *self, const struct apply_shard *shard) {
-    self->budget.keeps_ids = true;
-    self->budget.open_space = (struct apply_open_space){shard->space, shard->receipts.largest,
-                                                        shard->receipts.has_own, shard->has_legacy};
+    self->budget.is_entry = true;
 }
 
 bool apply__reads_end(struct apply *self) {
@@ -189,7 +181,8 @@ bool apply__reads_end(struct apply *self) {
 void apply_lookups_begin(struct apply *self) {
     ASSERT(!self->budget.may_defer);
     apply__reads_begin(self);
-    self->budget.purpose = APPLY_FOR_REQUEST;
+    self->budget.is_entry = false;
+    apply__ids_open(self, NULL);
 }
 
 bool apply_lookups_missed(const struct apply *self) {
@@ -197,6 +190,7 @@ bool apply_lookups_missed(const struct apply *self) {
 }
 
 bool apply_lookups_end(struct apply *self) {
+    apply__ids_close(self, NULL);
     self->budget.may_defer = false;
     return !self->budget.exceeded;
 }
@@ -231,13 +225,18 @@ static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_q
 // The entry cannot go on without its first miss, whereas later ones may not even be needed.
 static void note_miss(struct apply_budget *budget) {
     ASSERT(budget->may_defer);
-    if (!budget->exceeded && budget->purpose == APPLY_FOR_ENTRY) {
-        miss_cache_hurry(budget->misses);
-    }
+    if (!budget->exceeded && budget->is_entry) { miss_cache_hurry(budget->misses); }
     budget->exceeded = true;
 }
 
-// The size of a request bounds its lookups, so they take nothing from the turn's budget.
+// The size of a request bounds its lookups, so they take nothing from the turn's budget. Returns the
+// view to restore.
+static struct engine_view lift_budget(struct apply_budget *budget) {
+    const struct engine_view before = budget->view;
+    budget->view.steps = budget->view.bytes = UINT64_MAX;
+    return before;
+}
+
 static enum status look_up(struct apply *self, struct apply_walk *walk) {
     struct apply_budget *budget = &self->budget;
     const struct apply_query *query = &walk->query;
@@ -245,8 +244,7 @@ static enum status look_up(struct apply *self, struct apply_walk *walk) {
         apply__prefetch_query(self, query);
         return STATUS_NOT_CACHED;
     }
-    const struct engine_view before = budget->view;
-    budget->view.steps = budget->view.bytes = UINT64_MAX;
+    const struct engine_view before = lift_budget(budget);
     const enum status st = apply_walk_run(walk, apply_loop_store(self), budget->reader);
     budget->view = before;
     return st;
@@ -333,18 +331,11 @@ const struct apply_walk *apply__read_effect(struct apply *self, const struct com
 
 enum status apply__read_id(struct apply *self, struct slice key, struct buf *out) {
     struct apply_budget *budget = &self->budget;
-    if (budget->keeps_ids) {
-        const struct apply_walk *walk =
-            apply__walk(self, (struct apply_query){APPLY_WALK_LOCAL, .start = key});
-        if (walk->count == 0) { return STATUS_NOT_FOUND; }
-        buf_reset(out);
-        return buf_append(out, buf_slice(&walk->rows));
-    }
-    if (budget->may_defer && budget->purpose == APPLY_FOR_PREFETCH) {
+    if (!budget->may_defer) { return engine_get(self->engine, ENGINE_LOCAL, key, out); }
+    if (budget->exceeded) {
         miss_cache_prefetch(budget->misses, ENGINE_LOCAL, key);
     } else {
-        struct engine *store = budget->may_defer ? apply_loop_store(self) : self->engine;
-        const enum status st = engine_get(store, ENGINE_LOCAL, key, out);
+        const enum status st = engine_get(apply_loop_store(self), ENGINE_LOCAL, key, out);
         if (st != STATUS_NOT_CACHED) { return st; }
     }
     note_miss(budget);
@@ -355,11 +346,8 @@ enum status apply_try_read(struct apply *self, struct slice key, struct hlc_ts t
                            struct mvcc_version *out) {
     struct apply_budget *budget = &self->budget;
     if (budget->reader == NULL) { return mvcc_read_stored(self->reader, key, ts, out); }
-    const uint64_t steps = budget->view.steps;
-    const uint64_t bytes = budget->view.bytes;
-    budget->view.steps = budget->view.bytes = UINT64_MAX;
+    const struct engine_view before = lift_budget(budget);
     const enum status st = mvcc_read_stored(budget->reader, key, ts, out);
-    budget->view.steps = steps;
-    budget->view.bytes = bytes;
+    budget->view = before;
     return st;
 }

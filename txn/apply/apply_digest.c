@@ -104,7 +104,7 @@ void apply__digest_stale(struct state_digest *state) {
 
 // Each replica removes what does not count when it has time.
 static bool counts(struct state_digest *state, struct slice key, struct slice value) {
-    if (state->span == APPLY_SPAN_EFFECTS || state->span == APPLY_SPAN_JOURNAL) { return true; }
+    if (!apply__span_kinds[state->span].is_filtered) { return true; }
     if (state->span == APPLY_SPAN_VERSIONS) { return mvcc_sieve_counts(&state->sieve, key, value); }
     if (state->span == APPLY_SPAN_RECEIPTS) { return value.size > 0; }
     return !apply__is_forgotten(&state->age, key.data[0], value);
@@ -116,10 +116,7 @@ static void add(struct state_digest *state, struct slice key, struct slice value
     state->digest = hash64_u64(hash64(key, state->digest + state->span) + key.size);
     state->digest = hash64(value, state->digest);
     // The total cannot be derived from these: it must equal that of earlier releases.
-    const uint32_t named = state->span == APPLY_SPAN_RECEIPTS   ? STATE_SPAN_OUTCOMES
-                           : state->span == APPLY_SPAN_PREPARED ? STATE_SPAN_TRANSACTIONS
-                                                                : state->span;
-    uint64_t *span = &state->span_digests.of[named];
+    uint64_t *span = &state->span_digests.of[apply__span_kinds[state->span].name];
     *span = hash64(value, hash64(key, *span));
 }
 

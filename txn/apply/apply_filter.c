@@ -211,7 +211,7 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     if (horizon.gc.v == 0) { return; }
     struct apply__spans spans;
     apply__spans(shard, &spans);
-    if (spans.count <= APPLY_SPAN_VERSIONS) { return; }  // its range is not known yet
+    if (!apply__has_span(&spans, APPLY_SPAN_VERSIONS)) { return; }
     const struct snapshot_span *span = &spans.items[APPLY_SPAN_VERSIONS];
     add_row(&table->versions, span->start, span->end)->horizon = horizon;
 }
@@ -261,7 +261,7 @@ void apply__filters_revoke(struct apply *self, struct apply_shard *shard) {
     struct apply__spans spans;
     apply__spans(shard, &spans);
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
-        if (i != APPLY_SPAN_RECEIPTS && (i >= spans.count || i >= APPLY_SPAN_EFFECTS)) { continue; }
+        if (!apply__span_kinds[i].is_filtered || !apply__has_span(&spans, i)) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         struct rows *rows =
             span->family == ENGINE_VERSION ? &self->filters->versions : &self->filters->local;

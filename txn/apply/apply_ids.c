@@ -2,9 +2,8 @@
 // An entry of resolutions may name an id more than once: two recoveries meet, a message is sent
 // again. A later item must see what an earlier one did, and the batch, which cannot be read, must
 // not be written in between: a crash would leave the first items in the store without the entry's
-// index, and a replay would meet its own traces. So what an entry puts is kept beside the batch
-// until it is over.
-#include "txn/apply/apply_decided.h"
+// index, and a replay would meet its own traces. So the cache also holds the entry's own writes.
+#include "txn/apply/apply_ids.h"
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
@@ -12,110 +11,105 @@
 #include "dataplane/base/mem.h"
 #include "txn/apply/apply_internal.h"
 
-enum { CAPACITY_MIN = 16 };
-enum kind { RECORD, OUTCOME, RECEIPTS };
+enum { BUCKETS = 512, CAPACITY_MIN = 4 };
 
-struct apply_decided_item {
-    struct txn_id txn;
-    uint32_t bucket;
-    uint32_t older;  // the next item in the bucket, counted from 1
-    enum kind kind;
-    union {
-        struct apply_record record;
-        struct command_outcome outcome;
-        struct {
-            size_t offset;
-            size_t size;
-        } receipts;
-    } what;
+struct apply_ids {
+    const struct apply_shard *shard;  // of the items
+    bool is_open;
+    struct apply_id *items;
+    uint32_t count;
+    uint32_t capacity;
+    uint32_t newest[BUCKETS];  // item with that hash of its id, counted from 1
 };
 
-void apply_decided_deinit(struct apply_decided *self) {
+struct apply_ids *apply_ids_create(void) {
+    return mem_alloc(sizeof(struct apply_ids));
+}
+
+void apply_ids_destroy(struct apply_ids *self) {
+    if (self == NULL) { return; }
+    apply_ids_clear(self);
     mem_free(self->items);
-    buf_deinit(&self->receipts);
-    *self = (struct apply_decided){0};
+    mem_free(self);
 }
 
-void apply_decided_open(struct apply_decided *self) {
-    ASSERT(!self->open && self->count == 0);
-    self->open = true;
-    if (self->receipts.size_max == 0) { buf_init(&self->receipts, APPLY_RECEIPTS_SIZE_MAX); }
-    buf_reset(&self->receipts);
-}
-
-void apply_decided_close(struct apply_decided *self) {
-    ASSERT(self->open);
-    self->open = false;
+void apply_ids_clear(struct apply_ids *self) {
     while (self->count > 0) {
-        self->newest[self->items[--self->count].bucket] = 0;
+        const struct apply_id *item = &self->items[--self->count];
+        self->newest[item->bucket] = 0;
+        for (int kind = 0; kind < APPLY_ID_KIND_COUNT; kind++) {
+            bytes_unref(item->values[kind]);
+        }
     }
 }
 
-static uint32_t bucket_of(struct txn_id txn) {
-    return hash64(slice_make(txn.v, sizeof(txn.v)), 0) % APPLY_DECIDED_BUCKETS;
-}
-
-static struct apply_decided_item *append(struct apply_decided *self, struct txn_id txn) {
-    ARRAY_RESERVE(self->items, self->count, self->capacity, CAPACITY_MIN);
-    struct apply_decided_item *item = &self->items[self->count++];
-    const uint32_t bucket = bucket_of(txn);
-    *item = (struct apply_decided_item){txn, bucket, .older = self->newest[bucket]};
-    self->newest[bucket] = self->count;
-    return item;
-}
-
-void apply_decided_put_record(struct apply_decided *self, struct txn_id txn,
-                              const struct apply_record *record) {
-    if (!self->open) { return; }
-    ASSERT(record->prepare.size == 0);  // resolutions prepare nothing
-    append(self, txn)->what.record = *record;
-}
-
-void apply_decided_put_outcome(struct apply_decided *self, struct txn_id txn,
-                               const struct command_outcome *outcome) {
-    if (!self->open) { return; }
-    struct apply_decided_item *item = append(self, txn);
-    item->kind = OUTCOME;
-    item->what.outcome = *outcome;
-}
-
-static const struct apply_decided_item *find(const struct apply_decided *self, struct txn_id txn,
-                                             enum kind kind) {
-    if (self->count == 0) { return NULL; }
-    for (uint32_t i = self->newest[bucket_of(txn)]; i > 0; i = self->items[i - 1].older) {
-        const struct apply_decided_item *item = &self->items[i - 1];
-        if (item->kind == kind && txn_id_equal(item->txn, txn)) { return item; }
+void apply__ids_open(struct apply *self, struct apply_shard *shard) {
+    ASSERT(!self->ids->is_open);
+    apply_ids_clear(self->ids);
+    if (shard != NULL && shard->ids != NULL) {
+        apply_ids_destroy(self->ids);
+        self->ids = shard->ids;
+        shard->ids = NULL;
     }
-    return NULL;
+    self->ids->is_open = true;
 }
 
-void apply_decided_put_receipts(struct apply_decided *self, struct txn_id txn, struct slice set) {
-    if (!self->open) { return; }
-    struct apply_decided_item *item = append(self, txn);
-    item->kind = RECEIPTS;
-    item->what.receipts.offset = self->receipts.size;
-    item->what.receipts.size = set.size;
-    if (buf_append(&self->receipts, set) != STATUS_OK) { FATAL("out of memory for a transaction"); }
+void apply__ids_close(struct apply *self, struct apply_shard *deferred) {
+    ASSERT(self->ids->is_open);
+    self->ids->is_open = false;
+    if (deferred == NULL) { return; }
+    ASSERT(deferred->ids == NULL);
+    deferred->ids = self->ids;
+    self->ids = apply_ids_create();
 }
 
-struct slice apply_decided_receipts(const struct apply_decided *self, struct txn_id txn) {
-    const struct apply_decided_item *item = find(self, txn, RECEIPTS);
-    if (item == NULL) { return SLICE_EMPTY; }
-    return slice_make(self->receipts.data + item->what.receipts.offset, item->what.receipts.size);
+struct apply_id *apply__id(struct apply *self, const struct apply_shard *shard, struct txn_id txn) {
+    struct apply_ids *ids = self->ids;
+    if (!ids->is_open || ids->shard != shard) { apply_ids_clear(ids); }
+    ids->shard = shard;
+    const uint32_t bucket = hash64(slice_make(txn.v, sizeof(txn.v)), 0) % BUCKETS;
+    for (uint32_t i = ids->newest[bucket]; i > 0; i = ids->items[i - 1].older) {
+        if (txn_id_equal(ids->items[i - 1].txn, txn)) { return &ids->items[i - 1]; }
+    }
+    ARRAY_RESERVE(ids->items, ids->count, ids->capacity, CAPACITY_MIN);
+    ids->items[ids->count++] = (struct apply_id){txn, bucket, .older = ids->newest[bucket]};
+    ids->newest[bucket] = ids->count;
+    return &ids->items[ids->count - 1];
 }
 
-bool apply_decided_record(const struct apply_decided *self, struct txn_id txn,
-                          struct apply_record *out) {
-    const struct apply_decided_item *item = find(self, txn, RECORD);
-    if (item == NULL) { return false; }
-    *out = item->what.record;
-    return true;
+static void load(struct apply *self, const struct apply_shard *shard, struct apply_id *item,
+                 enum apply_id_kind kind) {
+    struct apply__lookup lookup = {kind == APPLY_ID_RECORD ? APPLY_LOCAL_TXN : APPLY_LOCAL_OUTCOME,
+                                   .txn = item->txn};
+    struct buf value;
+    buf_init(&value, APPLY_RECEIPTS_SIZE_MAX);
+    const bool found = kind == APPLY_ID_RECEIPTS
+                           ? apply__receipts_read(self, shard, item->txn, &value)
+                           : apply__space_get(self, shard, &lookup, &value) == STATUS_OK;
+    bytes_unref(item->values[kind]);
+    item->values[kind] = found ? bytes_copy(buf_slice(&value)) : NULL;
+    item->is_loaded[kind] = !apply_lookups_missed(self);
+    buf_deinit(&value);
 }
 
-bool apply_decided_outcome(const struct apply_decided *self, struct txn_id txn,
-                           struct command_outcome *out) {
-    const struct apply_decided_item *item = find(self, txn, OUTCOME);
-    if (item == NULL) { return false; }
-    *out = item->what.outcome;
-    return true;
+struct slice apply__id_get(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                           enum apply_id_kind kind) {
+    struct apply_id *item = apply__id(self, shard, txn);
+    if (!item->is_loaded[kind]) { load(self, shard, item, kind); }
+    return bytes_slice(item->values[kind]);
+}
+
+void apply__id_read(struct apply *self, const struct apply_shard *shard, struct txn_id txn) {
+    struct apply_id *item = apply__id(self, shard, txn);
+    for (enum apply_id_kind kind = 0; kind < APPLY_ID_KIND_COUNT; kind++) {
+        if (!item->is_loaded[kind]) { load(self, shard, item, kind); }
+    }
+}
+
+void apply__id_put(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                   enum apply_id_kind kind, struct slice value) {
+    struct apply_id *item = apply__id(self, shard, txn);
+    bytes_unref(item->values[kind]);
+    item->values[kind] = bytes_copy(value);
+    item->is_loaded[kind] = true;
 }

@@ -34,14 +34,19 @@ static void import_outcome(struct apply *self, struct apply_shard *shard,
     apply__journal_outcome(self, shard, fact->txn, &outcome, now);
 }
 
+static bool is_own(const struct apply_shard *shard, const struct command_fact *fact) {
+    return command_fact_overlaps(fact, apply__user_bound(shard->range_start),
+                                 apply__user_bound(shard->range_end));
+}
+
 static bool read_ahead(struct apply *self, const struct apply_shard *shard, struct slice records) {
     struct codec_reader r;
     codec_reader_init(&r, records);
-    apply__keep_ids(self, shard);
     for (struct command_record record; command_record_next(&r, &record);) {
         struct command_fact fact;
-        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.topic == 0) {
-            (void)!apply_outcome(self, shard->id, fact.txn, &(struct command_outcome){0});
+        if (command_fact_decode(&record, &fact) == STATUS_OK && fact.topic == 0 &&
+            is_own(shard, &fact)) {
+            apply__id_read(self, shard, fact.txn);
         }
     }
     return apply__reads_end(self);
@@ -61,15 +66,13 @@ void apply__import(struct apply *self, struct apply_shard *shard, const struct l
         return;
     }
     if (!read_ahead(self, shard, import.records)) { return; }
-    const struct slice start = apply__user_bound(shard->range_start);
-    const struct slice end = apply__user_bound(shard->range_end);
     struct codec_reader r;
     codec_reader_init(&r, import.records);
     for (struct command_record record; command_record_next(&r, &record);) {
         struct command_fact fact;
         const enum status st = command_fact_decode(&record, &fact);
         ASSERT(st == STATUS_OK);
-        if (!command_fact_overlaps(&fact, start, end)) { continue; }
+        if (!is_own(shard, &fact)) { continue; }
         if (fact.topic != 0) {
             import_effect(self, shard, &fact, record.value);
         } else {
@@ -78,5 +81,5 @@ void apply__import(struct apply *self, struct apply_shard *shard, const struct l
         shard->held.journal.imported = entry->timestamp;
     }
     apply__held_put(self, shard);
-    out->payload = end;
+    out->payload = apply__user_bound(shard->range_end);
 }

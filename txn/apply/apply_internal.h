@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // apply_internal.h - the parts of apply: its shards, and the writes of the current entry.
-// Invariants: between entries, `batch`, `merged` and `decided` are empty, and the readers show
+// Invariants: between entries, `batch` and `merged` are empty, and the readers show
 //             everything that was applied.
 // Ownership:  the apply owns all of it.
 // Thread:     the shard loop.
@@ -11,8 +11,8 @@
 #include "dataplane/base/fair_pool.h"
 #include "storage/snapshot/snapshot.h"
 #include "txn/apply/apply.h"
-#include "txn/apply/apply_decided.h"
 #include "txn/apply/apply_garbage.h"
+#include "txn/apply/apply_ids.h"
 #include "txn/apply/apply_index.h"
 #include "txn/apply/apply_lineage.h"
 #include "txn/apply/apply_merged.h"
@@ -58,9 +58,10 @@ struct apply {
     const struct jobs *jobs;  // may be NULL
     struct job *size_job;     // under way; may be NULL
     uint64_t lives;           // of shards, given out so far
-    struct apply_decided decided;
+    struct apply_ids *ids;
+    bool is_resolving;  // the entry sees its own legacy records and outcomes
     struct apply_merged merged;
-    struct apply_receipt_cache receipts;
+    struct buf receipts;  // a set
     struct apply_shard *shards;      // uthash by id
     struct apply_shard *last_shard;  // found last: entries of a shard come in runs
     struct apply_shard **ranged;     // those with a record of their range
@@ -159,6 +160,7 @@ struct apply_shard {
     struct lock_table *locks;      // of the PREPARED records
     struct outbox_index *effects;  // NULL until a page of them is asked for
     struct apply_walks *walks;     // results for the next entry; may be NULL
+    struct apply_ids *ids;         // likewise
     uint32_t prefetches;           // entries that it will still prefetch for
     struct apply_middle *middle;   // see apply_middle_poll; may be NULL
 };
@@ -205,6 +207,14 @@ enum {
     APPLY_SPAN_COUNT
 };
 
+struct apply__span_kind {
+    uint8_t kind;      // of its keys, if it lies in the shard's open space
+    bool needs_range;  // of the shard
+    bool is_filtered;  // compactions drop its garbage
+    uint8_t name;      // in reports of digests (STATE_SPAN_*)
+};
+extern const struct apply__span_kind apply__span_kinds[APPLY_SPAN_COUNT];
+
 // Without a range told, what is kept by transaction alone.
 struct apply__spans {
     struct snapshot_span items[APPLY_SPAN_COUNT];
@@ -216,6 +226,9 @@ struct apply__spans {
     uint8_t journal_high[APPLY_JOURNAL_BOUND_SIZE];
 };
 void apply__spans(const struct apply_shard *shard, struct apply__spans *out);
+static inline bool apply__has_span(const struct apply__spans *spans, uint32_t span) {
+    return spans->count == APPLY_SPAN_COUNT || !apply__span_kinds[span].needs_range;
+}
 // A shard whose range is known, and its spans.
 struct apply_shard *apply__ranged_shard(struct apply *self, struct shard_id id,
                                         struct apply__spans *out_spans);

@@ -8,9 +8,8 @@
 
 void apply__prefetch_query(struct apply *self, const struct apply_query *query) {
     struct miss_cache *cache = self->budget.misses;
-    if (query->kind == APPLY_WALK_LOCAL || query->kind == APPLY_WALK_EFFECT) {
-        miss_cache_prefetch(cache, query->kind == APPLY_WALK_LOCAL ? ENGINE_LOCAL : ENGINE_EFFECT,
-                            query->start);
+    if (query->kind == APPLY_WALK_EFFECT) {
+        miss_cache_prefetch(cache, ENGINE_EFFECT, query->start);
         return;
     }
     uint8_t low[MVCC_KEY_SIZE_MAX];
@@ -35,7 +34,7 @@ static void prefetch_id(struct apply *self, struct shard_id id, struct txn_id tx
     const struct apply_budget before = self->budget;  // a leader may be checking a request
     struct command_outcome outcome;
     apply__reads_begin(self);
-    self->budget.purpose = APPLY_FOR_PREFETCH;
+    self->budget.exceeded = true;  // after a miss, lookups only prefetch
     (void)!apply_outcome(self, id, txn, &outcome);
     if (prepares) { (void)apply_txn_state(self, id, txn); }
     self->budget = before;

@@ -201,9 +201,6 @@ void apply__prepare(struct apply *self, struct apply_shard *shard, const struct 
         return;
     }
     struct command_txn_answer answer;
-    if (shard->has_legacy || shard->closed_count > 0) {
-        apply__keep_ids(self, shard);
-    }  // for rivals
     if (!known_already(self, shard, &prepare, entry->timestamp, &answer)) {
         if (apply__is_old(self->kept_us, prepare.begin,
                           apply__aging(self, shard, entry->timestamp))) {

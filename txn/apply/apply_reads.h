@@ -23,8 +23,7 @@
 // Thread:     any, one at a time.
 
 enum apply_walk_kind {
-    APPLY_WALK_LOCAL,    // rows: the value of the key `start` in ENGINE_LOCAL
-    APPLY_WALK_EFFECT,   // the same in ENGINE_EFFECT
+    APPLY_WALK_EFFECT,   // rows: the value of the key `start` in ENGINE_EFFECT
     APPLY_WALK_BASE,     // as VERSION, but only what a write builds on; `end`: its join, if any
     APPLY_WALK_VERSION,  // ts, rows: the newest version of `start` at or below the timestamp
     APPLY_WALK_CHANGE,   // ts: of the first version in the range above the timestamp
@@ -39,7 +38,7 @@ struct apply_query {
     struct slice start;
     struct slice end;
     struct hlc_ts ts;
-    uint32_t size_max;       // LOCAL, EFFECT, VERSION: a longer value is truncated; 0 = no limit
+    uint32_t size_max;       // EFFECT, VERSION: a longer value is truncated; 0 = no limit
     enum mvcc_kind extends;  // BASE: the kind of value that the write changes; 0 = it replaces any
 };
 
@@ -69,33 +68,19 @@ struct mvcc_version apply_walk_next_version(struct codec_reader *rows);
 struct apply;
 struct apply_shard;
 
-// What the open space of a shard held before the entry.
-struct apply_open_space {
-    uint64_t name;
-    struct txn_id largest;  // of its receipts
-    bool has_receipts;
-    bool has_legacy;
-};
-
-enum apply_purpose { APPLY_FOR_ENTRY, APPLY_FOR_REQUEST, APPLY_FOR_PREFETCH };
-
 struct apply_budget {
     struct engine_view view;     // holds what is left for this turn
     struct mvcc_reader *reader;  // of the view; NULL = there is no budget
     struct miss_cache *misses;
-    enum apply_purpose purpose;          // of the reads in progress
-    bool may_defer;                      // the entry has had no effect yet
-    bool exceeded;                       // one of its reads has given up
-    bool keeps_ids;                      // see apply__keep_ids
-    struct apply_open_space open_space;  // if so
-    bool needs_job;                      // a walk has given up, which the miss cache does not serve
+    bool is_entry;   // the reads in progress are those of an entry, not of a request
+    bool may_defer;  // the entry has had no effect yet
+    bool exceeded;   // one of its reads has given up
+    bool needs_job;  // a walk has given up, which the miss cache does not serve
 };
 
 // Bracket the reads that precede an entry's first effect. If apply__reads_end returns false, some
 // results were placeholders, and the caller must return STATUS_NOT_CACHED without any effect.
 void apply__reads_begin(struct apply *self);
-// Follows that in an entry that looks up ids again after its first effect.
-void apply__keep_ids(struct apply *self, const struct apply_shard *shard);
 NODISCARD bool apply__reads_end(struct apply *self);
 // Returns the result for the shard that is applying, valid until the end of the entry. Outside the
 // bracket, a query that was not made inside blocks.
@@ -112,7 +97,8 @@ struct mvcc_version apply__peek(struct apply *self, struct slice key, uint32_t s
 struct command_effect;
 const struct apply_walk *apply__read_effect(struct apply *self, const struct command_effect *effect,
                                             uint32_t size_max);
-// The same for engine_get of an outcome or a transaction record. The placeholder is NOT_FOUND.
+// The same for engine_get of an outcome or a transaction record, whose results apply_ids.h keeps.
+// The placeholder is NOT_FOUND.
 NODISCARD enum status apply__read_id(struct apply *self, struct slice key, struct buf *out);
 // Hands the reads that gave up to a job.
 void apply__defer(struct apply *self, struct apply_shard *shard);

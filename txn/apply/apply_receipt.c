@@ -23,17 +23,20 @@ static struct slice cut(struct slice key, size_t size_max) {
     return slice_make(key.data, min_u64(key.size, size_max));
 }
 
+static bool has_outcome(const struct apply_receipt *self) {
+    return self->state != COMMAND_TXN_ABORTED;
+}
+
 static void encode(struct codec_writer *w, const struct apply_receipt *self) {
-    ASSERT(self->has_outcome == (self->state != COMMAND_TXN_ABORTED));
     const struct slice first = cut(self->first, BOUND_SIZE_MAX);
     const struct slice last = cut(self->last, BOUND_SIZE_MAX);
     const bool has_last = !slice_equal(first, last);
-    codec_put_u8(w, (uint8_t)((self->has_outcome ? HAS_OUTCOME : 0) | (has_last ? HAS_LAST : 0) |
-                              (self->state == COMMAND_TXN_ABORTED ? IS_ABORTED : 0) |
+    codec_put_u8(w, (uint8_t)((has_outcome(self) ? HAS_OUTCOME : IS_ABORTED) |
+                              (has_last ? HAS_LAST : 0) |
                               (self->state == COMMAND_TXN_COMMITTED ? IS_COMMITTED : 0)));
     codec_put_slice(w, first);
     if (has_last) { codec_put_slice(w, last); }
-    if (self->has_outcome) { command_outcome_encode(w, &self->outcome); }
+    if (has_outcome(self)) { command_outcome_encode(w, &self->outcome); }
     if (self->state == COMMAND_TXN_NONE) { return; }
     codec_put_u64(w, self->ended.v);
     codec_put_u32(w, self->attempt.tag);
@@ -48,11 +51,12 @@ bool apply__receipt_next(struct codec_reader *set, struct apply_receipt *out) {
     const uint8_t flags = codec_get_u8(set);
     const bool is_aborted = (flags & IS_ABORTED) != 0;
     const bool is_committed = (flags & IS_COMMITTED) != 0;
-    *out = (struct apply_receipt){.has_outcome = (flags & HAS_OUTCOME) != 0};
+    *out = (struct apply_receipt){0};
     out->first = codec_get_slice(set, BOUND_SIZE_MAX);
     out->last = (flags & HAS_LAST) != 0 ? codec_get_slice(set, BOUND_SIZE_MAX) : out->first;
-    if (flags >= FLAGS_END || out->has_outcome == is_aborted || (is_aborted && is_committed) ||
-        (out->has_outcome && command_outcome_decode(set, &out->outcome) != STATUS_OK)) {
+    if (flags >= FLAGS_END || ((flags & HAS_OUTCOME) != 0) == is_aborted ||
+        (is_aborted && is_committed) ||
+        (!is_aborted && command_outcome_decode(set, &out->outcome) != STATUS_OK)) {
         codec_fail(set);
     }
     if (is_aborted || is_committed) {
@@ -184,7 +188,7 @@ bool apply__receipts_outcome(struct slice set, const struct apply__age *age, boo
     struct codec_reader r;
     codec_reader_init(&r, set);
     for (struct apply_receipt it; apply__receipt_next(&r, &it);) {
-        if (!it.has_outcome || apply__is_old(age->kept_us, it.outcome.timestamp, age->now)) {
+        if (!has_outcome(&it) || apply__is_old(age->kept_us, it.outcome.timestamp, age->now)) {
             continue;
         }
         // A commit wins over a rejection, or a retry would commit again.
@@ -213,7 +217,7 @@ bool apply__receipts_record(struct slice set, const struct apply__age *age, bool
                                       it.prepared,
                                       .commit = it.outcome.timestamp,
                                       .ended = it.ended,
-                                      .forgotten = it.has_outcome && !is_awaited(&it, age)};
+                                      .forgotten = has_outcome(&it) && !is_awaited(&it, age)};
         found = true;
     }
     return found;

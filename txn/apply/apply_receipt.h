@@ -23,10 +23,9 @@ struct apply_receipt {
     struct txn_attempt attempt;
     struct hlc_ts begin;
     struct hlc_ts prepared;
-    struct hlc_ts ended;  // timestamp of the entry that resolved it
-    bool has_outcome;     // always, unless it is ABORTED
-    struct command_outcome outcome;
-    struct slice encoded;  // set by apply__receipt_next
+    struct hlc_ts ended;             // timestamp of the entry that resolved it
+    struct command_outcome outcome;  // unless it is ABORTED
+    struct slice encoded;            // set by apply__receipt_next
 };
 
 // Returns false at the end of the set, and if it is corrupt; the reader's status tells which.
@@ -66,14 +65,9 @@ struct apply_receipt_spaces {
     struct txn_id largest;  // of those
 };
 
-// Saves the further lookups of an entry that asks for one id several times.
-struct apply_receipt_cache {
-    const struct apply_shard *shard;  // NULL = it is empty
-    struct txn_id txn;
-    struct buf stored;  // from all spaces
-    struct buf set;
-};
-
+// Adds the id's receipts from all the shard's spaces to a set. Returns whether there are any.
+bool apply__receipts_read(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                          struct buf *set);
 // Returns the id's receipts that count for an entry at `now`, valid until the next call.
 struct slice apply__receipts_of(struct apply *self, const struct apply_shard *shard,
                                 struct txn_id txn, struct hlc_ts now);

@@ -36,45 +36,36 @@ static void merge(const struct apply_shard *shard, struct buf *set, struct slice
 }
 
 static void read_space(struct apply *self, const struct apply_shard *shard,
-                       const struct apply_inherited *space, struct txn_id txn) {
-    struct apply_receipt_cache *cache = &self->receipts;
+                       const struct apply_inherited *space, struct txn_id txn, struct buf *set) {
     // Ids that begin with the time are mostly above the largest one of a space.
-    if (!is_above(txn, space->largest) &&
-        apply__space_read(self, APPLY_LOCAL_RECEIPTS, space->name, txn, &cache->set) == STATUS_OK) {
-        merge(shard, &cache->stored, buf_slice(&cache->set),
+    if (!is_above(txn, space->largest) && apply__space_read(self, APPLY_LOCAL_RECEIPTS, space->name,
+                                                            txn, &self->receipts) == STATUS_OK) {
+        merge(shard, set, buf_slice(&self->receipts),
               &(struct apply__age){.start = space->start, .end = space->end});
     }
 }
 
-static struct slice stored_of(struct apply *self, const struct apply_shard *shard,
-                              struct txn_id txn) {
-    struct apply_receipt_cache *cache = &self->receipts;
+bool apply__receipts_read(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
+                          struct buf *set) {
     const struct apply_receipt_spaces *spaces = &shard->receipts;
-    const struct slice decided = apply_decided_receipts(&self->decided, txn);
-    if (decided.size > 0) { return decided; }
-    if (cache->shard != shard || !txn_id_equal(cache->txn, txn)) {
-        buf_reset(&cache->stored);
-        if (spaces->has_own) {
-            const struct apply_inherited own = {shard->space, .largest = spaces->largest};
-            read_space(self, shard, &own, txn);
-        }
-        for (uint32_t i = 0; i < spaces->count; i++) {
-            read_space(self, shard, &spaces->inherited[i], txn);
-        }
-        cache->shard = apply_lookups_missed(self) ? NULL : shard;
-        cache->txn = txn;
+    if (spaces->has_own) {
+        const struct apply_inherited own = {shard->space, .largest = spaces->largest};
+        read_space(self, shard, &own, txn, set);
     }
-    return buf_slice(&cache->stored);
+    for (uint32_t i = 0; i < spaces->count; i++) {
+        read_space(self, shard, &spaces->inherited[i], txn, set);
+    }
+    return set->size > 0;
 }
 
 struct slice apply__receipts_of(struct apply *self, const struct apply_shard *shard,
                                 struct txn_id txn, struct hlc_ts now) {
-    const struct slice stored = stored_of(self, shard, txn);
-    buf_reset(&self->receipts.set);
+    const struct slice stored = apply__id_get(self, shard, txn, APPLY_ID_RECEIPTS);
+    buf_reset(&self->receipts);
     if (stored.size == 0) { return SLICE_EMPTY; }
     const struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, now));
-    merge(shard, &self->receipts.set, stored, &age);
-    return buf_slice(&self->receipts.set);
+    merge(shard, &self->receipts, stored, &age);
+    return buf_slice(&self->receipts);
 }
 
 // --- Writes ---
@@ -96,27 +87,18 @@ static void await_watermark(struct apply *self, struct apply_shard *shard, struc
     apply__held_put(self, shard);
 }
 
-static size_t shared_size(struct slice key, struct slice bound) {
-    size_t size = 0;
-    while (size < key.size && size < bound.size && key.data[size] == bound.data[size]) {
-        size++;
-    }
-    return size;
-}
-
 // A key may be personal data, and no purge removes a receipt. This keeps enough of it to tell 256
 // parts of a shard apart, even with hexadecimal keys.
 static struct slice coarsened(const struct apply_shard *shard, struct slice key) {
     enum { OWN_SIZE = 2 };
-    const size_t shared = max_u64(shared_size(key, bytes_slice(shard->range_start)),
-                                  shared_size(key, bytes_slice(shard->range_end)));
+    const size_t shared = max_u64(slice_common_prefix_size(key, bytes_slice(shard->range_start)),
+                                  slice_common_prefix_size(key, bytes_slice(shard->range_end)));
     const size_t size = max_u64(shared, SHARD_KEYSPACE_PREFIX_SIZE) + OWN_SIZE;
     return slice_make(key.data, min_u64(key.size, size));
 }
 
 void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         struct apply_receipt receipt, struct slice commit) {
-    struct apply_receipt_cache *cache = &self->receipts;
     ASSERT(shard->held.receipts.are_used);
     if (commit.size > 0) {
         const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
@@ -126,13 +108,12 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
         if (MUTANT(FIRST_KEY_ONLY)) { receipt.last = receipt.first; }
     }
     (void)apply__receipts_of(self, shard, txn, self->now);
-    apply__receipts_add(&cache->set, receipt, &self->scratch);
+    apply__receipts_add(&self->receipts, receipt, &self->scratch);
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     engine_put(self->batch, ENGINE_LOCAL,
                apply__space_key(APPLY_LOCAL_RECEIPTS, shard->space, txn, key),
-               buf_slice(&cache->set));
-    apply_decided_put_receipts(&self->decided, txn, buf_slice(&cache->set));
-    cache->shard = NULL;
+               buf_slice(&self->receipts));
+    apply__id_put(self, shard, txn, APPLY_ID_RECEIPTS, buf_slice(&self->receipts));
     shard->receipts.has_own = true;
     if (is_above(txn, shard->receipts.largest)) { shard->receipts.largest = txn; }
     if (receipt.state == COMMAND_TXN_COMMITTED || hlc_before(self->now, receipt.begin)) {
@@ -227,8 +208,7 @@ void apply__receipts_unload(struct apply_shard *shard) {
 static void store(struct apply *self, const struct apply_shard *shard) {
     uint8_t encoded[APPLY_SHARD_KEY_SIZE];
     const struct slice key = apply__shard_key(APPLY_LOCAL_INHERITED, shard->id, encoded);
-    struct codec_writer w = codec_rewrite(&self->receipts.stored);
-    self->receipts.shard = NULL;
+    struct codec_writer w = codec_rewrite(&self->receipts);
     for (uint32_t i = 0; i < shard->receipts.count; i++) {
         const struct apply_inherited *space = &shard->receipts.inherited[i];
         codec_put_u64(&w, space->name);

@@ -125,28 +125,24 @@ bool apply__is_unforgotten(const struct apply__age *age, struct slice value,
            apply__is_old(age->kept_us, record.ended, age->now);
 }
 
-// The record views `value`, which this initializes.
+// Ignores the entry's own writes. The record's views are valid until the next lookup.
 static enum status record_read(struct apply *self, const struct apply_shard *shard,
-                               struct txn_id txn, struct buf *value, struct apply_record *out) {
-    struct apply__lookup lookup = {APPLY_LOCAL_TXN, txn, 0};
-    buf_init(value, APPLY_RECORD_SIZE_MAX);
-    enum status st = apply__space_get(self, shard, &lookup, value);
-    if (st == STATUS_OK) { st = apply__record_decode(buf_slice(value), out); }
-    if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
-        FATAL("shard %llu: cannot read the record of a transaction: %s",
-              (unsigned long long)shard->id.v, status_text(st));
+                               struct txn_id txn, struct apply_record *out) {
+    const struct slice value = apply__id_get(self, shard, txn, APPLY_ID_RECORD);
+    if (value.size == 0) { return STATUS_NOT_FOUND; }
+    if (apply__record_decode(value, out) != STATUS_OK) {
+        FATAL("shard %llu: cannot decode the record of a transaction",
+              (unsigned long long)shard->id.v);
     }
-    return st;
+    return STATUS_OK;
 }
 
 static enum status record_get(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                               struct apply_record *out) {
-    struct buf value;
-    const enum status st = record_read(self, shard, txn, &value, out);
+    const enum status st = record_read(self, shard, txn, out);
     apply__record_place(shard, out);
     shard->has_rivals = shard->has_rivals || out->has_rivals;
     out->prepare = out->anchor = out->rivals = SLICE_EMPTY;
-    buf_deinit(&value);
     return st;
 }
 
@@ -159,11 +155,9 @@ void apply__rival_encode(struct codec_writer *w, const struct apply_record *reco
 static enum status legacy_find(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                                struct hlc_ts now, struct apply_record *out) {
     if (!shard->has_legacy && shard->closed_count == 0) { return STATUS_NOT_FOUND; }
-    struct apply_record record = {0};
-    enum status st = STATUS_OK;
-    if (!apply_decided_record(&self->decided, txn, &record)) {
-        st = record_get(self, shard, txn, &record);
-    }
+    struct apply_record record = apply__id(self, shard, txn)->decided;
+    enum status st =
+        record.state != COMMAND_TXN_NONE ? STATUS_OK : record_get(self, shard, txn, &record);
     if (st == STATUS_OK &&
         apply__record_is_dead(self->kept_us, &record, apply__aging(self, shard, now))) {
         MARK("apply.record_too_old");
@@ -186,16 +180,14 @@ static struct hlc_ts rival_commit_of(struct apply *self, const struct apply_shar
                                      struct txn_id txn, struct txn_attempt attempt) {
     struct apply_record record = {0};
     struct hlc_ts commit = HLC_ZERO;
-    struct buf value;
     struct codec_reader r;
-    (void)record_read(self, shard, txn, &value, &record);
+    (void)record_read(self, shard, txn, &record);
     for (codec_reader_init(&r, record.rivals); commit.v == 0 && codec_remaining(&r) > 0;) {
         record.attempt.number = codec_get_u64(&r);
         record.attempt.tag = codec_get_u32(&r);
         record.commit.v = codec_get_u64(&r);
         if (txn_attempt_equal(record.attempt, attempt)) { commit = record.commit; }
     }
-    buf_deinit(&value);
     return commit;
 }
 
@@ -248,9 +240,8 @@ static void put_with_rivals(struct apply *self, const struct apply_shard *shard,
                             struct apply_record record) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     struct apply_record stored = {0};
-    struct buf before;
     struct buf after;
-    (void)record_read(self, shard, txn, &before, &stored);
+    (void)record_read(self, shard, txn, &stored);
     record.rivals = stored.rivals;
     buf_init(&after, APPLY_RECORD_SIZE_MAX);
     struct codec_writer w = codec_rewrite(&after);
@@ -259,7 +250,6 @@ static void put_with_rivals(struct apply *self, const struct apply_shard *shard,
     engine_put(self->batch, ENGINE_LOCAL, apply__space_key(APPLY_LOCAL_TXN, shard->space, txn, key),
                buf_slice(&after));
     buf_deinit(&after);
-    buf_deinit(&before);
 }
 
 static void put_as(struct apply *self, const struct apply_shard *shard, uint8_t kind,
@@ -281,9 +271,11 @@ static void legacy_put(struct apply *self, struct apply_shard *shard, struct txn
         put_as(self, shard, APPLY_LOCAL_TXN, txn, record);
     }
     shard->has_legacy = true;
-    struct apply_record decided = *record;
-    decided.anchor = SLICE_EMPTY;  // it lies in the lock, which goes
-    apply_decided_put_record(&self->decided, txn, &decided);
+    if (!self->is_resolving) { return; }
+    ASSERT(record->prepare.size == 0);
+    struct apply_record *decided = &apply__id(self, shard, txn)->decided;
+    *decided = *record;
+    decided->anchor = SLICE_EMPTY;  // it lies in the lock, which goes
 }
 
 static struct apply_receipt receipt_of(const struct apply_record *record) {
@@ -328,7 +320,6 @@ void apply__record_end(struct apply *self, struct apply_shard *shard,
                                   .ended = self->now};
     if (!holder->is_legacy) {
         struct apply_receipt receipt = receipt_of(&record);
-        receipt.has_outcome = outcome != NULL;
         if (outcome != NULL) { receipt.outcome = *outcome; }
         remove_prepared(self, APPLY_LOCAL_PREPARED, shard->space, holder->txn);
         apply__receipt_put(self, shard, holder->txn, receipt, prepare.part);
@@ -373,11 +364,8 @@ void apply__record_move(struct apply *self, struct apply_shard *shard,
 static bool are_rivals_resolved(struct apply *self, const struct apply_shard *shard,
                                 struct txn_id txn, struct hlc_ts resolved) {
     struct apply_record stored = {0};
-    struct buf value;
-    (void)record_read(self, shard, txn, &value, &stored);
-    const struct hlc_ts newest = newest_rival(&stored);
-    buf_deinit(&value);
-    return !hlc_before(resolved, newest) || MUTANT(RIVAL_FORGOTTEN_EARLY);
+    (void)record_read(self, shard, txn, &stored);
+    return !hlc_before(resolved, newest_rival(&stored)) || MUTANT(RIVAL_FORGOTTEN_EARLY);
 }
 
 void apply__record_forget(struct apply *self, struct apply_shard *shard,

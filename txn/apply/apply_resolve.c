@@ -9,7 +9,6 @@
 // has seen records that exclude it. Should it happen all the same, stopping is better than one half
 // of a transaction.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -313,37 +312,7 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
     return is_known;
 }
 
-enum { SEEN_BITS = 4096 };
-
-// Makes the lookups that resolve_one will make. An attempt that is prepared here needs fewer,
-// unless the entry names it twice.
-static void read_ids(struct apply *self, struct apply_shard *shard,
-                     const struct command_resolution *items, uint32_t count) {
-    uint64_t seen[SEEN_BITS / 64] = {0};
-    const bool had_rivals = shard->has_rivals;
-    apply__keep_ids(self, shard);
-    for (const struct command_resolution *it = items; it < items + count; it++) {
-        const uint64_t bit = hash64(slice_make(it->txn.v, sizeof(it->txn.v)), 0) % SEEN_BITS;
-        const struct lock_holder *holder = lock_table_find(shard->locks, it->txn);
-        const bool is_prepared = holder != NULL &&
-                                 txn_attempt_equal(holder->attempt, it->attempt) &&
-                                 (seen[bit / 64] >> bit % 64 & 1) == 0;
-        seen[bit / 64] |= UINT64_C(1) << bit % 64;
-        (void)apply__receipts_of(self, shard, it->txn, self->now);
-        if (!is_prepared || shard->has_rivals) {
-            struct apply_record record;
-            (void)!apply__record_find(self, shard, it->txn, self->now, &record);
-        }
-        if (it->decision != COMMAND_DECIDE_FORGET &&
-            (it->decision != COMMAND_DECIDE_COMMIT || !is_prepared)) {
-            struct command_outcome outcome;
-            (void)!apply__outcome_find(self, shard->id, it->txn, self->now, &outcome);
-        }
-    }
-    if (shard->has_rivals != had_rivals) { read_ids(self, shard, items, count); }
-}
-
-// Items see each other through `decided` and `merged`. That is enough, because transactions that
+// Items see each other through `ids` and `merged`. That is enough, because transactions that
 // are prepared together share no keys but merged ones.
 bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
                          const struct command_resolution *items, uint32_t count) {
@@ -362,12 +331,14 @@ void apply__resolve_unasked(struct apply *self, struct apply_shard *shard,
                             const struct command_resolution *items, uint32_t count,
                             struct hlc_ts now) {
     self->now = now;
-    apply_decided_open(&self->decided);
+    apply__ids_open(self, NULL);
+    self->is_resolving = true;
     for (uint32_t i = 0; i < count; i++) {
         resolve_one(
             &(struct resolving){.apply = self, .shard = shard, .item = &items[i], .now = now});
     }
-    apply_decided_close(&self->decided);
+    self->is_resolving = false;
+    apply__ids_close(self, NULL);
 }
 
 void apply__resolve(struct apply *self, struct apply_shard *shard, const struct log_entry *entry,
@@ -378,14 +349,16 @@ void apply__resolve(struct apply *self, struct apply_shard *shard, const struct 
         out->status = STATUS_INVALID_ARGUMENT;
         return;
     }
-    read_ids(self, shard, items, count);
+    for (uint32_t i = 0; i < count; i++) {
+        apply__id_read(self, shard, items[i].txn);
+    }
     if (!apply__resolve_read(self, shard, items, count)) {
         out->status = STATUS_NOT_CACHED;
         mem_free(items);
         return;
     }
     buf_reset(&self->result);
-    apply_decided_open(&self->decided);
+    self->is_resolving = true;
     for (uint32_t i = 0; i < count; i++) {
         const struct command_resolution *item = &items[i];
         struct resolving resolving = {
@@ -405,7 +378,7 @@ void apply__resolve(struct apply *self, struct apply_shard *shard, const struct 
                                         .value = resolving.answer.timestamp.v});
         apply__answer(self, &resolving.answer);
     }
-    apply_decided_close(&self->decided);
+    self->is_resolving = false;
     mem_free(items);
     *out = (struct apply_result){.status = STATUS_OK, .payload = buf_slice(&self->result)};
 }

@@ -41,11 +41,15 @@ enum {
     LEVEL0_FILES_MAX = 12,  // RocksDB slows writers down at 20
 };
 
-// Of the spans that lie in the shard's open space.
-static const uint8_t kinds[APPLY_SPAN_COUNT] = {[APPLY_SPAN_OUTCOMES] = APPLY_LOCAL_OUTCOME,
-                                                [APPLY_SPAN_TXNS] = APPLY_LOCAL_TXN,
-                                                [APPLY_SPAN_RECEIPTS] = APPLY_LOCAL_RECEIPTS,
-                                                [APPLY_SPAN_PREPARED] = APPLY_LOCAL_PREPARED};
+const struct apply__span_kind apply__span_kinds[APPLY_SPAN_COUNT] = {
+    [APPLY_SPAN_OUTCOMES] = {APPLY_LOCAL_OUTCOME, .is_filtered = true, .name = STATE_SPAN_OUTCOMES},
+    [APPLY_SPAN_TXNS] = {APPLY_LOCAL_TXN, .is_filtered = true, .name = STATE_SPAN_TRANSACTIONS},
+    [APPLY_SPAN_VERSIONS] = {.needs_range = true, .is_filtered = true, .name = STATE_SPAN_ROWS},
+    [APPLY_SPAN_EFFECTS] = {.needs_range = true, .name = STATE_SPAN_OUTBOX},
+    [APPLY_SPAN_JOURNAL] = {.name = STATE_SPAN_JOURNAL},
+    [APPLY_SPAN_RECEIPTS] = {APPLY_LOCAL_RECEIPTS, .is_filtered = true, .name = STATE_SPAN_OUTCOMES},
+    [APPLY_SPAN_PREPARED] = {APPLY_LOCAL_PREPARED, .name = STATE_SPAN_TRANSACTIONS},
+};
 
 // Sorts before all versions of the key.
 static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
@@ -56,10 +60,11 @@ static size_t bound(struct slice key, uint8_t out[MVCC_KEY_SIZE_MAX]) {
 static void spans_of(struct shard_id id, struct shard_id space, const struct shard_range *range,
                      struct apply__spans *out) {
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
-        if (kinds[i] == 0) { continue; }
+        const uint8_t kind = apply__span_kinds[i].kind;
+        if (kind == 0) { continue; }
         memset(out->id_bounds[i], 0xFF, sizeof(out->id_bounds[i]));
         out->items[i] = (struct snapshot_span){
-            ENGINE_LOCAL, apply__shard_key(kinds[i], space, out->id_bounds[i]),
+            ENGINE_LOCAL, apply__shard_key(kind, space, out->id_bounds[i]),
             slice_make(out->id_bounds[i], sizeof(out->id_bounds[i]))};
     }
     out->items[APPLY_SPAN_JOURNAL] = (struct snapshot_span){
@@ -176,8 +181,7 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
     // A shard that was removed before has no range record, so it seems to be in epoch 1 again.
     const bool inherited = !shard->ranged && apply__space_is_inherited(self, shard->id, 1);
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
-        if (i >= spans.count && i < APPLY_SPAN_JOURNAL) { continue; }
-        if (inherited && kinds[i] != 0) { continue; }
+        if (!apply__has_span(&spans, i) || (inherited && apply__span_kinds[i].kind != 0)) { continue; }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
         // A page may also hold garbage that the store has dropped.
@@ -315,7 +319,7 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     struct hlc_ts latest;
     const enum status st = meta_decode(snapshot_ingest_meta(ingest->stream), &latest, NULL);
     if (st != STATUS_OK) { return st; }
-    if (kinds[span] != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
+    if (apply__span_kinds[span].kind != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
     switch (span) {
     case APPLY_SPAN_RECEIPTS:
         return check_receipts(value, latest);
@@ -365,7 +369,7 @@ void apply__become_hollow(struct apply *self, struct apply_shard *shard) {
 static void note_transaction(void *ctx, uint32_t span, struct slice key, struct slice value) {
     struct apply_ingested *seen = &((struct apply_ingest *)ctx)->seen;
     struct apply_record record;
-    if (kinds[span] == 0 || key.size != APPLY_OUTCOME_KEY_SIZE) { return; }
+    if (apply__span_kinds[span].kind == 0 || key.size != APPLY_OUTCOME_KEY_SIZE) { return; }
     const uint8_t *id = key.data + APPLY_SHARD_KEY_SIZE;
     seen->has_legacy |= span == APPLY_SPAN_OUTCOMES || span == APPLY_SPAN_TXNS;
     seen->has_receipts |= span == APPLY_SPAN_RECEIPTS;

@@ -30,19 +30,9 @@ static struct slice start_of(uint8_t kind, uint64_t name, uint8_t out[APPLY_SHAR
     return apply__shard_key(kind, (struct shard_id){name}, out);
 }
 
-// The entry's own writes raise the bounds of its open space, but are not in the store yet.
-static bool was_absent(const struct apply *self, uint8_t kind, uint64_t name, struct txn_id txn) {
-    const struct apply_open_space *open = &self->budget.open_space;
-    if (!self->budget.keeps_ids || name != open->name) { return false; }
-    return kind == APPLY_LOCAL_RECEIPTS
-               ? !open->has_receipts || memcmp(txn.v, open->largest.v, sizeof(txn.v)) > 0
-               : !open->has_legacy;
-}
-
 enum status apply__space_read(struct apply *self, uint8_t kind, uint64_t name, struct txn_id txn,
                               struct buf *out) {
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
-    if (was_absent(self, kind, name, txn)) { return STATUS_NOT_FOUND; }
     const enum status st = apply__read_id(self, apply__space_key(kind, name, txn, key), out);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         FATAL("cannot read the data store: %s", status_text(st));

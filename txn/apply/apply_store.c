@@ -131,7 +131,7 @@ static void node_destroy(struct apply *self, struct shard_node *node) {
     struct shard_node *head = (struct shard_node *)self->shards;
     HASH_DEL(head, node);
     self->shards = head == NULL ? NULL : &head->shard;
-    self->receipts.shard = NULL;
+    apply_ids_clear(self->ids);
     ASSERT(node->shard.digest == NULL);  // a walk that nobody closed
     bytes_unref(node->shard.range_start);
     bytes_unref(node->shard.range_end);
@@ -203,7 +203,7 @@ void apply__put_seal(struct apply *self, const struct apply_shard *shard) {
 }
 
 void apply__write_batch(struct apply *self) {
-    self->receipts.shard = NULL;
+    apply_ids_clear(self->ids);
     if (engine_batch_count(self->batch) == 0) { return; }
     const enum status st = engine_write(self->engine, self->batch, false);
     const bool skips = st == STATUS_NO_SPACE && MUTANT(FULL_DISK_SKIPS);
@@ -234,7 +234,7 @@ void apply__commit(struct apply *self, const struct apply_shard *shard) {
 }
 
 bool apply__is_written(const struct apply *self) {
-    return engine_batch_count(self->batch) == 0 && self->merged.keys == NULL && !self->decided.open;
+    return engine_batch_count(self->batch) == 0 && self->merged.keys == NULL && !self->is_resolving;
 }
 
 bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
@@ -243,10 +243,10 @@ bool apply__is_old(uint64_t kept_us, struct hlc_ts ended, struct hlc_ts now) {
 
 static bool legacy_outcome(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                            struct command_outcome *out) {
-    struct apply__lookup lookup = {APPLY_LOCAL_OUTCOME, txn, 0};
-    if (apply_decided_outcome(&self->decided, txn, out)) { return true; }
-    if (apply__space_get(self, shard, &lookup, &self->scratch) != STATUS_OK) { return false; }
-    if (apply__outcome_decode(buf_slice(&self->scratch), out) != STATUS_OK) {
+    if (!shard->has_legacy && shard->closed_count == 0) { return false; }
+    const struct slice value = apply__id_get(self, shard, txn, APPLY_ID_OUTCOME);
+    if (value.size == 0) { return false; }
+    if (apply__outcome_decode(value, out) != STATUS_OK) {
         FATAL("shard %llu: cannot decode an outcome", (unsigned long long)shard->id.v);
     }
     return true;
@@ -276,14 +276,16 @@ void apply__legacy_outcome_put(struct apply *self, struct apply_shard *shard, st
     engine_put(self->batch, ENGINE_LOCAL,
                apply__space_key(APPLY_LOCAL_OUTCOME, shard->space, txn, key),
                buf_slice(&self->scratch));
-    apply_decided_put_outcome(&self->decided, txn, outcome);
+    if (self->is_resolving) {
+        apply__id_put(self, shard, txn, APPLY_ID_OUTCOME, buf_slice(&self->scratch));
+    }
     shard->has_legacy = true;
 }
 
 void apply__outcome_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         const struct command_outcome *outcome, struct slice commit) {
     if (apply__use_receipts(self, shard)) {
-        const struct apply_receipt receipt = {.has_outcome = true, .outcome = *outcome};
+        const struct apply_receipt receipt = {.outcome = *outcome};
         apply__receipt_put(self, shard, txn, receipt, commit);
     } else {
         apply__legacy_outcome_put(self, shard, txn, outcome);

@@ -15,9 +15,8 @@ static struct slice truncated(const struct apply_query *query, struct slice valu
     return value;
 }
 
-static enum status find_value(struct apply_walk *self, struct engine *store,
-                              enum engine_family family) {
-    enum status st = engine_get(store, family, self->query.start, &self->rows);
+static enum status find_effect(struct apply_walk *self, struct engine *store) {
+    enum status st = engine_get(store, ENGINE_EFFECT, self->query.start, &self->rows);
     if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_OK : st; }
     self->count = 1;
     struct buf whole = self->rows;
@@ -130,10 +129,8 @@ static enum status visit(struct visitor *self, struct engine *store, struct mvcc
                                    .ctx = self};
     struct mvcc_above above = {query->start, query->end, .ts = query->ts, .ctx = self};
     switch (query->kind) {
-    case APPLY_WALK_LOCAL:
-        return find_value(self->walk, store, ENGINE_LOCAL);
     case APPLY_WALK_EFFECT:
-        return find_value(self->walk, store, ENGINE_EFFECT);
+        return find_effect(self->walk, store);
     case APPLY_WALK_BASE:
     case APPLY_WALK_VERSION:
         return find_version(self, reader);
