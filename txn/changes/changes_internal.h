@@ -62,6 +62,7 @@ struct changes_window {
     enum changes_window_state state;
     uint32_t slices;   // of its scan so far; 0 once it uses the index
     bool lacks_index;  // it would use one
+    bool is_by_key;    // it lies within one timestamp, and scans from the key of `from` on
     struct command_place *from;
     struct command_place *to;
     struct command_place *seen;

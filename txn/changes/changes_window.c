@@ -148,6 +148,9 @@ static void load(struct changes_window *window) {
 static void finish(struct changes_task *task) {
     struct changes_window *window = (struct changes_window *)task;
     struct changes_reader *reader = window->reader;
+    if (task->status == STATUS_NOT_CACHED && window->is_by_key && window->to->key.size > 0) {
+        task->status = STATUS_OK;  // it is full, and the remaining keys are larger
+    }
     const bool more = task->status == STATUS_NOT_CACHED;
     if (window->state == CHANGES_SCANNING) {
         reader->slices = (uint32_t)max_u64(reader->slices, ++window->slices + more);
@@ -211,6 +214,10 @@ void changes__window_acquire(struct changes_reader *reader, struct command_place
         if (reader->window->state == CHANGES_AWAITING_INDEX) { load(reader->window); }
         return;
     }
+    // The store has the keys of one timestamp in order, so windows can share one pass over them.
+    const bool is_by_key = is_loaded(reader->window) && after.key.size > 0 &&
+                           hlc_equal(reader->window->scan.first, after.ts) &&
+                           slice_compare(reader->request.start, after.key) <= 0;
     changes__window_release(reader);
     struct changes_shard *shard = reader->shard;
     const struct command_place closed = {.ts = shard->closed};
@@ -223,9 +230,12 @@ void changes__window_acquire(struct changes_reader *reader, struct command_place
                               .writes = writes,
                               .expiries = changes__may_expire(reader, after),
                               .add = add};
-    changes__scan_init(&window->scan, shard->changes, reader->request.start, reader->request.end);
+    window->is_by_key = is_by_key;
+    changes__scan_init(&window->scan, shard->changes, is_by_key ? after.key : reader->request.start,
+                       reader->request.end);
+    const struct hlc_ts last = is_by_key ? after.ts : writes ? shard->closed : HLC_MAX;
     changes_place_assign(&window->from, after);
-    changes_place_assign(&window->to, writes ? closed : (struct command_place){.ts = HLC_MAX});
+    changes_place_assign(&window->to, (struct command_place){.ts = last});
     changes_place_assign(&window->seen, closed);
     if (writes || window->scan.expiries) {
         load(window);

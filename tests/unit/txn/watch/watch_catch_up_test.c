@@ -210,6 +210,28 @@ static void test_a_first_watch_into_the_past_scans_once(void **state) {
     assert_in_range(mark_count("changes.visit"), FILLER_KEYS, FILLER_KEYS + FILLER_KEYS / 10);
 }
 
+// Regression: each window read all of them.
+static void test_keys_with_one_expiry_time_are_read_in_few_passes(void **state) {
+    (void)state;
+    open_expiring(1, 0);
+    assert_string_equal(within(10), "");
+    const struct hlc_ts expires = hlc_add_us((struct hlc_ts){write_old_filler()}, 20000000);
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < FILLER_KEYS; i++) {
+        const uint8_t key[] = {0, 0, 0, 1, 'g', (uint8_t)(i >> 8), (uint8_t)i};
+        last = mutate((struct command_mutation){COMMAND_PUT,
+                                                {key, sizeof(key)},
+                                                SLICE_LITERAL("."),
+                                                .expiry = {COMMAND_EXPIRES_AT, .at = expires}});
+    }
+    watch_close(watch);
+    world_run(world, 21000);
+    restart();
+    open_expiring(1, last);
+    assert_int_equal(count_up_to(expires.v), FILLER_KEYS);
+    assert_in_range(mark_count("changes.index_entry"), FILLER_KEYS, UINT64_C(6) * FILLER_KEYS);
+}
+
 // Regression: each watcher got its own scan of the range.
 static void test_watchers_share_a_scan(void **state) {
     (void)state;
@@ -645,6 +667,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_first_watch_into_the_past_scans_once, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_keys_with_one_expiry_time_are_read_in_few_passes,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_watchers_share_a_scan, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_one_key_watch_overtakes_a_large_scan, setup,
                                         teardown),
