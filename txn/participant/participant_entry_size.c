@@ -14,7 +14,6 @@
 
 enum { MEMORY_DIVISOR = 16, ENTRY_SIZE_MIN = 16 << 20, SEEN_KEYS = 1024, MISSES_MAX = 64 };
 
-enum { NOT_CACHED_SIZE = 2 * SHARD_VALUE_SIZE_MAX };  // more than any value with its metadata
 static_assert(ENTRY_SIZE_MIN > 2 * COMMAND_SCAN_BYTES_MAX, "the join of a scanned page fits");
 
 // A growing write batch takes twice its size, while each of six memtables may hold an earlier
@@ -48,17 +47,29 @@ static uint64_t joined_size(struct slice key, const struct mvcc_version *newest,
     return size;
 }
 
-// Returns how much of the key's value the mutation stores again, or NOT_CACHED_SIZE.
-static uint64_t stored_size(const struct participant *self,
-                            const struct command_mutation *mutation) {
+// A merge in a home also keeps the values that its own one hides.
+static bool stores_again(const struct command_mutation *mutation) {
+    struct command_merge merge;
+    return lock_changes_set(mutation) ||
+           (shard_key_is_in_home(mutation->key) && command_merge_of(mutation, &merge) &&
+            merge.type != COMMAND_MERGE_REGISTER && !command_merge_replaces(&merge));
+}
+
+// Sets *out to how much of the key's value the mutation stores again. Returns false after a miss,
+// and then assumes the most.
+static bool stored_size(const struct participant *self, const struct command_mutation *mutation,
+                        uint64_t *out) {
     struct mvcc_version newest;
     const enum status st = apply_try_read(self->config.apply, mutation->key, HLC_MAX, &newest);
-    if (st != STATUS_OK) { return st == STATUS_NOT_CACHED ? NOT_CACHED_SIZE : 0; }
+    *out = st == STATUS_NOT_CACHED ? 2 * SHARD_VALUE_SIZE_MAX : 0;
+    if (st != STATUS_OK) { return st != STATUS_NOT_CACHED; }
     mvcc_expire(&newest, hlc_from_wall(participant__wall(self)));
-    const uint64_t size = newest.value.size + newest.meta.size;
+    *out = newest.value.size + newest.meta.size;
     struct command_merge merge;
-    if (size <= mutation->value.size || !is_join(mutation, &merge)) { return size; }
-    return min_u64(size, joined_size(mutation->key, &newest, merge.element));
+    if (*out > mutation->value.size && is_join(mutation, &merge)) {
+        *out = min_u64(*out, joined_size(mutation->key, &newest, merge.element));
+    }
+    return true;
 }
 
 // --- Commits and prepares ---
@@ -99,9 +110,9 @@ bool participant__refuses_sets(struct participant_exec *self, const struct repli
     uint32_t misses = 0;
     struct command_mutation mutation;
     for (uint32_t i = 0; misses < MISSES_MAX && command_commit_each(&reader, &mutation); i++) {
-        if (i < self->sized_count || !lock_changes_set(&mutation)) { continue; }
-        const uint64_t size = stored_size(self->participant, &mutation);
-        misses += size == NOT_CACHED_SIZE;
+        if (i < self->sized_count || !stores_again(&mutation)) { continue; }
+        uint64_t size = 0;
+        misses += !stored_size(self->participant, &mutation, &size);
         if (misses > 0) { continue; }
         if (self->sized_size + size > limit) {
             if (is_retry(self, replica, reader.txn)) { break; }
@@ -145,7 +156,11 @@ static uint64_t commit_size(const struct participant_exec *self, struct txn_id t
                             uint64_t seen[SEEN_KEYS]) {
     const struct lock_table *locks = participant__locks(self);
     const struct lock_holder *holder = lock_table_find(locks, txn);
-    if (holder == NULL || (holder->set_count == 0 && holder->rewrite_size == 0)) { return 0; }
+    const bool is_home =
+        shard_key_is_in_home(apply_range(self->participant->config.apply, self->shard).start);
+    if (holder == NULL || (holder->set_count == 0 && holder->rewrite_size == 0 && !is_home)) {
+        return 0;
+    }
     uint64_t size = 0;
     struct command_commit_reader reader =
         command_commit_mutations(command_prepare_of(holder->prepare).part);
@@ -154,10 +169,10 @@ static uint64_t commit_size(const struct participant_exec *self, struct txn_id t
         if (mutation.kind != COMMAND_MERGE || seen[hash % SEEN_KEYS] == hash) { continue; }
         seen[hash % SEEN_KEYS] = hash;
         size += lock_table_rewrite_size(locks, mutation.key);
-        if (lock_changes_set(&mutation)) {
-            size +=
-                pending_versions(self, mutation.key) * stored_size(self->participant, &mutation);
-        }
+        if (!stores_again(&mutation)) { continue; }
+        uint64_t stored = 0;
+        (void)stored_size(self->participant, &mutation, &stored);
+        size += pending_versions(self, mutation.key) * stored;
     }
     return size;
 }

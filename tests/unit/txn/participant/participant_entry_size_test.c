@@ -261,22 +261,47 @@ static struct world_call *write_home(uint32_t first, uint32_t count,
     return call;
 }
 
-// Joins the deletes of a home that has seen this one's writes up to `seen`.
-static struct world_call *join(uint32_t count, struct hlc_ts seen) {
+// Joins the state of a home that has seen this one's writes up to `seen`.
+static struct world_call *join_state(uint32_t first, uint32_t count, struct hlc_ts seen,
+                                     const struct crdt *state) {
     struct buf operand;
     struct codec_writer w = writer(&operand);
     crdt_join_encode(&w, &(struct crdt_join){.receiver.of = {HLC_MAX}, .sender.of = {seen, {1}}});
-    crdt_encode(&w, &(struct crdt){0});
+    crdt_encode(&w, state);
     struct buf value;
     w = writer(&value);
     command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_REGISTER,
                                                      .element = buf_slice(&operand),
                                                      .home_op = COMMAND_HOME_JOIN});
-    struct world_call *call =
-        write_home(0, count, (struct command_mutation){COMMAND_MERGE, .value = buf_slice(&value)});
+    struct world_call *call = write_home(
+        first, count, (struct command_mutation){COMMAND_MERGE, .value = buf_slice(&value)});
     buf_deinit(&value);
     buf_deinit(&operand);
     return call;
+}
+
+static struct world_call *join(uint32_t count, struct hlc_ts seen) {
+    return join_state(0, count, seen, &(struct crdt){0});
+}
+
+static void test_a_counter_counts_the_values_that_it_hides(void **state) {
+    (void)state;
+    static const uint8_t hidden[60000];
+    struct buf value;
+    struct codec_writer w = writer(&value);
+    command_merge_encode(&w, &(struct command_merge){COMMAND_MERGE_COUNTER, .amount = 1});
+    const struct command_mutation add = {COMMAND_MERGE, .value = buf_slice(&value)};
+    expect(write_home(0, HOME_KEYS, add), STATUS_OK);
+    struct crdt other = {0};
+    crdt_apply(&other,
+               &(struct crdt_write){2, {1}, COMMAND_PUT, .value = {hidden, sizeof(hidden)}});
+    for (uint32_t first = 0; first < HOME_KEYS; first += 15) {
+        expect(join_state(first, 15, HLC_ZERO, &other), STATUS_OK);
+    }
+    expect(write_home(0, HOME_KEYS, add), STATUS_RESOURCE_EXHAUSTED);
+    expect(write_home(0, HOME_KEYS / 2, add), STATUS_OK);
+    crdt_deinit(&other);
+    buf_deinit(&value);
 }
 
 static void test_a_join_counts_the_values_that_it_keeps(void **state) {
@@ -302,6 +327,7 @@ int main(void) {
         TEST(test_resolutions_are_spread_over_entries),
         TEST(test_late_resolutions_count_newer_versions_once),
         TEST(test_the_sets_of_a_transaction_share_the_rewrite_limit),
+        TEST(test_a_counter_counts_the_values_that_it_hides),
         TEST(test_a_join_counts_the_values_that_it_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
