@@ -25,9 +25,14 @@ struct item {
     struct txn_attempt attempt;
 };
 
-// The records for one log entry. For shard 0 there are none, and all shards get the watermark.
+enum batch_kind {
+    BATCH_WATERMARK,  // for all shards of the keyspace
+    BATCH_FORGETS,    // legacy records of one shard, for one log entry
+};
+
 struct batch {
     struct batch *next;
+    enum batch_kind kind;
     struct shard_id shard;
     uint32_t keyspace;
     struct hlc_ts newest;  // commit timestamp
@@ -54,17 +59,19 @@ struct gateway_forget {
 
 // --- Batches ---
 
-static struct batch *batch_with_room(struct gateway_forget *self, struct shard_id shard,
-                                     uint32_t keyspace) {
+static struct batch *batch_with_room(struct gateway_forget *self, enum batch_kind kind,
+                                     struct shard_id shard, uint32_t keyspace) {
     for (struct batch *it = self->batches; it != NULL; it = it->next) {
         const bool is_sent = it == self->batches && self->is_calling;
-        if (shard_id_equal(it->shard, shard) && it->keyspace == keyspace &&
-            it->count < COMMAND_RESOLUTIONS_MAX && (!is_sent || shard.v == 0)) {
+        const bool has_room =
+            shard_id_equal(it->shard, shard) && it->count < COMMAND_RESOLUTIONS_MAX && !is_sent;
+        if (it->kind == kind && it->keyspace == keyspace && (kind == BATCH_WATERMARK || has_room)) {
             return it;
         }
     }
     if (self->batch_count == BATCHES_MAX) { return NULL; }
     struct batch *batch = mem_alloc(sizeof(*batch));
+    batch->kind = kind;
     batch->shard = shard;
     batch->keyspace = keyspace;
     LL_APPEND(self->batches, batch);
@@ -73,7 +80,7 @@ static struct batch *batch_with_room(struct gateway_forget *self, struct shard_i
 }
 
 // Returns NULL if the request must be dropped.
-static struct batch *batch_for(struct gateway *self, struct shard_id shard, bool for_all) {
+static struct batch *batch_for(struct gateway *self, struct shard_id shard, enum batch_kind kind) {
     const struct shard_descriptor *descriptor = shard_map_by_id(self->config.map, shard);
     const struct slice start = descriptor != NULL ? bytes_slice(descriptor->start) : SLICE_EMPTY;
     if (self->closing || start.size < SHARD_KEYSPACE_PREFIX_SIZE) { return NULL; }
@@ -81,17 +88,16 @@ static struct batch *batch_for(struct gateway *self, struct shard_id shard, bool
         self->forget = mem_alloc(sizeof(*self->forget));
         buf_init(&self->forget->payload, COMMAND_PAYLOAD_SIZE_MAX);
     }
-    return batch_with_room(self->forget, for_all ? (struct shard_id){0} : shard,
-                           shard_keyspace_of(start));
+    return batch_with_room(self->forget, kind, shard, shard_keyspace_of(start));
 }
 
 void gateway_raise_watermark(struct gateway *self, struct shard_id shard) {
-    (void)batch_for(self, shard, true);
+    (void)batch_for(self, shard, BATCH_WATERMARK);
 }
 
 void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id txn,
                     struct txn_attempt attempt, struct hlc_ts commit) {
-    struct batch *batch = batch_for(self, shard, false);
+    struct batch *batch = batch_for(self, shard, BATCH_FORGETS);
     if (batch == NULL) { return; }
     for (uint32_t i = 0; i < batch->count; i++) {
         if (txn_id_equal(batch->items[i].txn, txn)) { return; }
@@ -188,7 +194,7 @@ static void step(struct gateway *gateway) {
     struct gateway_forget *self = gateway->forget;
     const struct batch *batch = self->batches;
     if (self->keyspace != batch->keyspace) { begin_walk(self, batch->keyspace, HLC_ZERO); }
-    if (self->next_key == NULL && batch->shard.v == 0 && self->watermark.v == 0 &&
+    if (self->next_key == NULL && batch->kind == BATCH_WATERMARK && self->watermark.v == 0 &&
         self->resolved.v != 0) {
         begin_walk(self, batch->keyspace, self->resolved);
     }
@@ -196,7 +202,7 @@ static void step(struct gateway *gateway) {
         walk_on(gateway);
         return;
     }
-    if (batch->shard.v == 0) {
+    if (batch->kind == BATCH_WATERMARK) {
         self->keyspace = 0;
         drop_first(self);
         return;
