@@ -88,6 +88,15 @@ struct log_checkpoint {
     bool persists;            // needs CLUSTER_VERSION_LOG_REPAIR
 };
 
+// The entries [low, high) that a reader wants, up to about size_max bytes.
+struct log_load {
+    struct shard_id shard;
+    uint64_t low;
+    uint64_t high;
+    uint64_t size_max;
+    bool is_urgent;  // they are to be applied, which must not wait for a slow peer's catch-up
+};
+
 struct log_store {
     void *ctx;
     // Queues one group of writes of many shards; completions come later through the handler given
@@ -102,9 +111,9 @@ struct log_store {
     enum status (*read)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high,
                         uint32_t count_max, uint64_t size_max, struct log_entry *out,
                         uint32_t *out_count);
-    // Returns whether a read from `low` would not wait for the disk. If it would, the entries are
+    // Returns whether a read of the first entry would not wait for the disk. If it would, the entries are
     // fetched in the background, and `take_loaded` then names the shard. Both may be NULL.
-    bool (*load)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high, uint64_t size_max);
+    bool (*load)(void *ctx, const struct log_load *wanted);
     // Returns a shard whose readers should call `load` again, or false if there is none.
     bool (*take_loaded)(void *ctx, struct shard_id *out);
     // Bytes of the entries that are held after index. Needed only with a budget for the log.

@@ -95,7 +95,7 @@ bool raft__catchup_load(const struct raft_core *core, uint64_t index) {
         return true;
     }
     const struct raft_range range = raft_catchup_range(core, index);
-    return store->load(store->ctx, core->config.shard, range.low, range.high, range.size_max);
+    return store->load(store->ctx, &(struct log_load){core->config.shard, range.low, range.high, .size_max = range.size_max});
 }
 
 bool raft__catchup_fill(struct raft_core *core, uint64_t index) {

@@ -133,7 +133,7 @@ void replica__apply(struct replica *self, bool despite_debt) {
     const bool early = MUTANT(SEND_UNCOMMITTED) && raft_is_leader(self->raft);
     const uint64_t goal = early ? raft_last_index(self->raft) : raft_commit_index(self->raft);
     while (self->applied < goal && may_go_on(self, despite_debt) &&
- replica__load(self, self->applied + 1)) {
+           replica__load(self, self->applied + 1)) {
         const uint32_t count =
             (uint32_t)min_u64(goal - self->applied,
                               self->foreseen > self->applied ? RETRIED_MAX : REPLICA_COLLECT_MAX);

@@ -38,7 +38,7 @@ void replica__reschedule(struct replica *self) {
 bool replica__load(const struct replica *self, uint64_t index) {
     const struct log_store *log = self->table->config.log;
     return log->load == NULL || raft_entry(self->raft, index) != NULL ||
-           log->load(log->ctx, self->descriptor.id, index, index + REPLICA_COLLECT_MAX, UINT64_MAX);
+           log->load(log->ctx, &(struct log_load){self->descriptor.id, index, index + REPLICA_COLLECT_MAX, UINT64_MAX, .is_urgent = true});
 }
 
 void replica__resume_loaded(struct replica_table *table) {

@@ -134,7 +134,7 @@ struct raftlog_read {
 
 struct raftlog_loads {
     const struct jobs *jobs;  // may be NULL
-    struct raftlog_load *queued;
+    struct raftlog_load *queued[2];  // by urgency
     struct raftlog_load *started;  // the oldest first
     uint64_t size;                 // of those
     uint32_t running;
@@ -207,7 +207,7 @@ void raftlog__put_start(struct raftlog *self, const struct raftlog_shard *shard,
 
 // --- Reads in jobs (raftlog_load.c) ---
 
-bool raftlog__load(void *ctx, struct shard_id id, uint64_t low, uint64_t high, uint64_t size_max);
+bool raftlog__load(void *ctx, const struct log_load *wanted);
 bool raftlog__take_loaded(void *ctx, struct shard_id *out);
 // STATUS_NOT_CACHED unless a job has read the first entry, or has failed to.
 NODISCARD enum status raftlog__read_loaded(const struct raftlog_shard *shard,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads stored entries in jobs, and keeps them for the reader's retry.
 //
-// A result is not evicted before its reader has had time to return. While such results fill the
-// budget no job starts, so loads proceed at the pace at which they are used.
+// A result is not evicted until its reader has moved on, or has stayed away for a while. While such
+// results fill the budget no job starts, so loads proceed at the pace at which they are used.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -11,8 +11,9 @@
 #include <utlist.h>
 
 enum {
-    LOAD_SIZE = 1 << 20,  // unless its first entry is larger
-    LOADED_SIZE_MAX = 8 * LOAD_SIZE,
+    LOAD_SIZE = 1 << 20,              // unless its first entry is larger
+    LOAD_SIZE_MIN = LOAD_SIZE / 32,   // as charged, which limits their number
+    LOADED_SIZE_MAX = 8 * LOAD_SIZE,  // half of it is reserved for urgent loads
     RUNNING_MAX = 2,
     UNFINISHED_MAX = 8,  // per shard
     AWAITED_TICKS = 3,
@@ -26,6 +27,7 @@ struct raftlog_load {
     struct raftlog *log;
     enum load_state state;
     bool is_stale;  // the log has been cut since the job started
+    bool is_urgent;
     bool is_announced;
     bool is_awaited;
     uint32_t idle_ticks;
@@ -49,7 +51,8 @@ static void destroy(struct raftlog_load *self) {
 static void drop(struct raftlog_load *self) {
     struct raftlog_loads *loads = &self->log->loads;
     struct raftlog_shard *shard = raftlog__find(self->log, self->read.shard);
-    struct raftlog_load **list = self->state == LOAD_QUEUED ? &loads->queued : &loads->started;
+    struct raftlog_load **list =
+        self->state == LOAD_QUEUED ? &loads->queued[self->is_urgent] : &loads->started;
     ASSERT(shard != NULL && shard->loads != NULL);
     ASSERT(self != *list || self->prev == self || self->next != NULL);
     LL_DELETE2(shard->loads, self, sibling);
@@ -80,18 +83,25 @@ static void done(struct job *job) {
     self->state = LOAD_READY;
     self->is_awaited = !self->is_stale;
     self->log->loads.running--;
+    uint64_t size = LOAD_SIZE_MIN;
+    for (uint32_t i = 0; i < self->read.count; i++) {
+        size += sizeof(struct log_entry) + self->read.entries[i].record.size;
+    }
+    self->log->loads.size += size - self->size;
+    self->size = size;
     if (self->status != STATUS_OK && !self->is_stale) {
         raftlog__note_unreadable(self->log, self->read.shard, self->read.low + self->read.count);
     }
 }
 
-static bool make_room(struct raftlog_loads *loads, uint64_t size) {
+static bool make_room(struct raftlog_loads *loads, uint64_t size, bool is_urgent) {
+    const uint64_t size_max = is_urgent ? LOADED_SIZE_MAX : LOADED_SIZE_MAX / 2;
     for (struct raftlog_load *next, *it = loads->started;
-         it != NULL && loads->size + size > LOADED_SIZE_MAX; it = next) {
+         it != NULL && loads->size + size > size_max; it = next) {
         next = it->next;
         if (it->is_announced && (!it->is_awaited || it->idle_ticks >= AWAITED_TICKS)) { drop(it); }
     }
-    return loads->size == 0 || loads->size + size <= LOADED_SIZE_MAX;
+    return loads->size == 0 || loads->size + size <= size_max;
 }
 
 // The log may have changed while the load was queued. If it has nothing to read, it only wakes its
@@ -101,14 +111,14 @@ static bool start(struct raftlog *log, struct raftlog_load *self) {
     const struct raftlog_shard *shard = raftlog__find(log, read->shard);
     const uint64_t size = max_u64(LOAD_SIZE, raftlog__size_after(log, read->shard, read->low - 1) -
                                                  raftlog__size_after(log, read->shard, read->low));
-    if (!make_room(&log->loads, size)) { return false; }
+    if (!make_room(&log->loads, size, self->is_urgent)) { return false; }
     read->high = min_u64(read->high, raftlog__pending_first(shard));
     self->is_stale = read->low <= shard->bounds.trim_index || read->low >= read->high;
     if (self->is_stale) { read->high = read->low; }
     read->entries =
         mem_realloc(read->entries, (read->high - read->low + 1) * sizeof(*read->entries));
     if (jobs_submit(log->loads.jobs, &self->job) != STATUS_OK) { return false; }
-    DL_DELETE(log->loads.queued, self);
+    DL_DELETE(log->loads.queued[self->is_urgent], self);
     DL_APPEND(log->loads.started, self);
     self->state = LOAD_RUNNING;
     self->size = size;
@@ -119,7 +129,10 @@ static bool start(struct raftlog *log, struct raftlog_load *self) {
 
 void raftlog__loads_start(struct raftlog *self) {
     struct raftlog_loads *loads = &self->loads;
-    while (loads->queued != NULL && loads->running < RUNNING_MAX && start(self, loads->queued)) {}
+    while (loads->running < RUNNING_MAX) {
+        struct raftlog_load *first = loads->queued[loads->queued[true] != NULL];
+        if (first == NULL || !start(self, first)) { return; }
+    }
 }
 
 // --- Readers ---
@@ -140,27 +153,33 @@ static struct raftlog_load *find_ready(const struct raftlog_shard *shard, uint64
     return it;
 }
 
-bool raftlog__load(void *ctx, struct shard_id id, uint64_t low, uint64_t high, uint64_t size_max) {
+bool raftlog__load(void *ctx, const struct log_load *wanted) {
     struct raftlog *log = ctx;
-    struct raftlog_shard *shard = raftlog__find(log, id);
-    ASSERT(low < high);
+    struct raftlog_shard *shard = raftlog__find(log, wanted->shard);
+    const uint64_t low = wanted->low;
+    ASSERT(low < wanted->high);
     if (log->loads.jobs == NULL || shard == NULL || low <= shard->bounds.trim_index ||
         low >= raftlog__pending_first(shard) || find_ready(shard, low) != NULL) {
         return true;
     }
     uint32_t unfinished = 0;
-    for (const struct raftlog_load *it = shard->loads; it != NULL; it = it->sibling) {
-        if (it->state != LOAD_READY && (covers(it, low) || ++unfinished == UNFINISHED_MAX)) {
+    for (struct raftlog_load *it = shard->loads; it != NULL; it = it->sibling) {
+        if (it->is_urgent != wanted->is_urgent) { continue; }
+        if (it->state == LOAD_READY) {
+            it->is_awaited = it->is_awaited && it->read.low + it->read.count != low;
+        } else if (covers(it, low) || ++unfinished == UNFINISHED_MAX) {
             return false;
         }
     }
     struct raftlog_load *self = mem_alloc(sizeof(*self));
-    *self = (struct raftlog_load){.job = {.run = run, .done = done, .rank = JOB_URGENT},
-                                  .log = log,
-                                  .engine = log->config.engine,
-                                  .read = {id, low, high, min_u64(size_max, LOAD_SIZE)}};
+    *self = (struct raftlog_load){
+        .job = {.run = run, .done = done, .rank = JOB_URGENT},
+        .log = log,
+        .is_urgent = wanted->is_urgent,
+        .engine = log->config.engine,
+        .read = {wanted->shard, low, wanted->high, min_u64(wanted->size_max, LOAD_SIZE)}};
     LL_PREPEND2(shard->loads, self, sibling);
-    DL_APPEND(log->loads.queued, self);
+    DL_APPEND(log->loads.queued[self->is_urgent], self);
     return false;
 }
 
@@ -178,11 +197,11 @@ bool raftlog__take_loaded(void *ctx, struct shard_id *out) {
 enum status raftlog__read_loaded(const struct raftlog_shard *shard, struct raftlog_read *read) {
     struct raftlog_load *self = find_ready(shard, read->low);
     if (self == NULL) { return STATUS_NOT_CACHED; }
-    self->is_awaited = false;
     self->idle_ticks = 0;
     uint64_t at = read->low - self->read.low;
     if (at == self->read.count) {
         self->is_stale = true;  // the next read tries again
+        self->is_awaited = false;
         return self->status;
     }
     for (; at < self->read.count && raftlog__read_fits(read, self->read.entries[at].record.size);

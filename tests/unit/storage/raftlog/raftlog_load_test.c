@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-enum { LAST = 20, SHARDS = 20, RESULTS_MAX = 8 };
+enum { LAST = 20, SHARDS = 200 };
 
 static struct fake_jobs jobs;
 
@@ -36,7 +36,8 @@ static int teardown_jobs(void **state) {
 }
 
 static bool load(const struct fixture *f, struct shard_id shard, uint64_t low) {
-    return f->store->load(f->store->ctx, shard, low, LAST + 1, UINT64_MAX);
+    return f->store->load(f->store->ctx,
+                          &(struct log_load){shard, low, LAST + 1, .size_max = UINT64_MAX});
 }
 
 // Returns how many loads have finished when no further job starts.
@@ -109,15 +110,17 @@ static void test_a_read_gets_the_error_of_its_job(void **state) {
     assert_int_equal(read_status(f, A, 5, LAST), STATUS_CORRUPT);
 }
 
-static void test_unused_results_delay_other_loads_only_for_a_while(void **state) {
+static void test_unused_results_delay_no_urgent_load_and_others_only_for_a_while(void **state) {
     struct fixture *f = *state;
     for (uint64_t id = 1; id <= SHARDS; id++) {
         assert_false(load(f, (struct shard_id){id}, 1));
     }
-    assert_int_equal(finish_loads(f), RESULTS_MAX);
-    assert_entries(f, A, 1, LAST, 1);
+    uint32_t count = finish_loads(f);
+    assert_in_range(count, A.v, SHARDS / 2);
+    const struct log_load urgent = {{SHARDS}, 1, LAST, UINT64_MAX, .is_urgent = true};
+    assert_false(f->store->load(f->store->ctx, &urgent));
     assert_int_equal(finish_loads(f), 1);
-    uint32_t count = RESULTS_MAX + 1;
+    assert_entries(f, urgent.shard, 1, LAST - 1, 1);
     for (int ticks = 0; count < SHARDS; ticks++) {
         assert_in_range(ticks, 0, 10);
         raftlog_tick(f->log);
@@ -142,7 +145,7 @@ int main(void) {
         TEST(test_a_truncation_invalidates_results_and_running_jobs),
         TEST(test_entries_trimmed_under_a_job_are_not_called_unreadable),
         TEST(test_a_read_gets_the_error_of_its_job),
-        TEST(test_unused_results_delay_other_loads_only_for_a_while),
+        TEST(test_unused_results_delay_no_urgent_load_and_others_only_for_a_while),
         TEST(test_a_removed_shard_abandons_its_loads),
     };
     return cmocka_run_group_tests_name("raftlog_load", tests, NULL, NULL);
