@@ -312,6 +312,21 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
     return is_known;
 }
 
+// The commit of a prepared attempt needs only the receipts, unless the entry names its id again.
+// Its legacy record may be large, and matters only for duplicate commits.
+static void read_id(struct apply *self, const struct apply_shard *shard,
+                    const struct command_resolution *item) {
+    const struct lock_holder *holder = lock_table_find(shard->locks, item->txn);
+    struct apply_id *id = apply__id(self, shard, item->txn);
+    if (item->decision != COMMAND_DECIDE_COMMIT || holder == NULL || shard->has_rivals ||
+        !txn_attempt_equal(holder->attempt, item->attempt) || id->is_loaded[APPLY_ID_RECEIPTS]) {
+        apply__id_read(self, shard, item->txn);
+        return;
+    }
+    id->is_loaded[APPLY_ID_RECORD] |= holder->is_legacy;
+    (void)apply__id_get(self, shard, item->txn, APPLY_ID_RECEIPTS);
+}
+
 // Items see each other through `ids` and `merged`. That is enough, because transactions that
 // are prepared together share no keys but merged ones.
 bool apply__resolve_read(struct apply *self, const struct apply_shard *shard,
@@ -350,7 +365,7 @@ void apply__resolve(struct apply *self, struct apply_shard *shard, const struct 
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
-        apply__id_read(self, shard, items[i].txn);
+        read_id(self, shard, &items[i]);
     }
     if (!apply__resolve_read(self, shard, items, count)) {
         out->status = STATUS_NOT_CACHED;
