@@ -16,7 +16,8 @@
 #define CHANGES_KEPT_NS UINT64_C(90000000000)
 
 // The results of the last queue are written to the store, so it waits while that is behind.
-enum changes_queue { CHANGES_SHORT, CHANGES_LONG, CHANGES_WRITING, CHANGES_QUEUE_COUNT };
+enum changes_queue { CHANGES_SHORT, CHANGES_LONG, CHANGES_PREFETCH, CHANGES_WRITING, CHANGES_QUEUE_COUNT };
+enum { CHANGES_PREFETCHES = 4 };  // of a page, and at once on a node
 
 // Work that reads the disk. While it is busy, `job.run` owns what it reads and writes.
 struct changes_task {
@@ -103,6 +104,7 @@ struct changes_reader {
     uint64_t asked_ns;
     bool waits;
     bool is_one_key;                // its versions are stored by time, so it needs no index
+    bool is_cold;  // its last page had to read the disk
     bool has_yielded;               // it gets no further page in this turn
     bool scanning;                  // the last page said that it waits for the disk
     struct hlc_ts next_expiry;      // of the last page
@@ -224,6 +226,8 @@ struct changes_page {
     bool expirations;
     bool old_values;
     bool types;
+    uint32_t misses;
+    struct changes_task *prefetches[CHANGES_PREFETCHES];  // may be NULL
 };
 // Returns false when the reader's page is full.
 bool changes__page_add(struct changes_reader *reader, struct command_place place);

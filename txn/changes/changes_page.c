@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads what happened at each position of a page. The loop tries the cache, and after a miss a job
 // starts over. A page ends early when it is full, or has waited for the disk often enough.
+//
+// One job reads one block at a time. While a feed misses the cache, further jobs therefore read
+// interleaved parts of each page first, only to fill the block cache.
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -67,21 +70,32 @@ static enum status add_change(struct changes_page *page, struct mvcc_reader *sto
     return st;
 }
 
+static void put_place(struct codec_writer *places, struct command_place place) {
+    codec_put_u64(places, place.ts.v);
+    codec_put_slice(places, place.key);
+}
+
+static struct command_place next_place(struct codec_reader *places) {
+    const struct hlc_ts ts = {codec_get_u64(places)};
+    return (struct command_place){ts, codec_get_slice(places, SHARD_KEY_SIZE_MAX)};
+}
+
 // Without `disk`, a cache miss ends it with STATUS_NOT_CACHED.
 static enum status read_rows(struct changes_page *page, struct mvcc_reader *cache,
                              struct mvcc_reader *disk) {
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&page->places));
-    for (uint32_t misses = 0; codec_remaining(&r) > 0;) {
-        const struct hlc_ts ts = {codec_get_u64(&r)};
-        const struct command_place place = {ts, codec_get_slice(&r, SHARD_KEY_SIZE_MAX)};
+    while (codec_remaining(&r) > 0) {
+        const struct command_place place = next_place(&r);
         enum status st = add_change(page, cache, place);
         if (st == STATUS_NOT_CACHED && disk != NULL) {
-            misses++;
+            page->misses++;
             st = add_change(page, disk, place);
         }
         if (st != STATUS_OK) { return st; }
-        if (codec_remaining(&r) > 0 && (page->rows.size > page->size_max || misses == MISSES_MAX)) {
+        if (codec_remaining(&r) > 0 &&
+            (page->rows.size > page->size_max || page->misses == MISSES_MAX ||
+             job_is_abandoned(&page->task.job))) {
             changes_place_assign(&page->next, place);
             break;
         }
@@ -108,6 +122,7 @@ static void finish(struct changes_task *task) {
     struct changes_page *page = (struct changes_page *)task;
     struct changes_reader *reader = page->reader;
     const struct changes *self = task->changes;
+    reader->is_cold = page->misses > 0;
     changes__task_charge(task, page->places.size + page->rows.size);
     if (!reader->waits && self->tasks_size > self->config.limits.size_max + page->size_max) {
         changes__page_release(reader);
@@ -155,6 +170,28 @@ static struct changes_page *create(struct changes_reader *reader, struct slice k
     return page;
 }
 
+static void discard_rows(struct changes_task *task) {
+    buf_deinit(&((struct changes_page *)task)->rows);
+}
+
+// Part 0 is left to the page's own job, whose misses thus show whether the feed is still cold.
+static void prefetch(struct changes_page *page, uint32_t part) {
+    enum { PARTS = CHANGES_PREFETCHES + 1 };
+    struct changes_page *copy = create(page->reader, page->next->key);
+    struct codec_writer w = codec_rewrite(&copy->places);
+    struct codec_reader r;
+    codec_reader_init(&r, buf_slice(&page->places));
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct command_place place = next_place(&r);
+        if (i % PARTS == part) { put_place(&w, place); }
+    }
+    copy->size_max /= PARTS;
+    copy->task.finish = discard_rows;
+    page->prefetches[part - 1] = &copy->task;
+    changes__task_charge(&copy->task, copy->places.size);
+    if (w.status == STATUS_OK) { changes__task_start(&copy->task, CHANGES_PREFETCH); }
+}
+
 bool changes__page_add(struct changes_reader *reader, struct command_place place) {
     if (reader->page == NULL) { reader->page = create(reader, place.key); }
     struct changes_page *page = reader->page;
@@ -166,8 +203,7 @@ bool changes__page_add(struct changes_reader *reader, struct command_place place
     }
     struct codec_writer w;
     codec_writer_init(&w, &page->places);
-    codec_put_u64(&w, place.ts.v);
-    codec_put_slice(&w, place.key);
+    put_place(&w, place);
     if (w.status != STATUS_OK) { page->task.status = w.status; }
     page->count++;
     return true;
@@ -188,10 +224,18 @@ void changes__page_read(struct changes_reader *reader, struct command_place next
     MARK("changes.page_job");
     buf_deinit(&page->rows);  // the job starts over, so that no rows wait in a queue
     changes__task_charge(&page->task, page->places.size);
+    for (uint32_t i = 0; reader->is_cold && page->count > SHORT_COUNT_MAX && i < CHANGES_PREFETCHES;
+         i++) {
+        prefetch(page, i + 1);
+    }
     changes__task_start(&page->task, page->count <= SHORT_COUNT_MAX ? CHANGES_SHORT : CHANGES_LONG);
 }
 
 void changes__page_release(struct changes_reader *reader) {
-    if (reader->page != NULL) { changes__task_release(&reader->page->task); }
+    if (reader->page == NULL) { return; }
+    for (uint32_t i = 0; i < CHANGES_PREFETCHES; i++) {
+        changes__task_release(reader->page->prefetches[i]);
+    }
+    changes__task_release(&reader->page->task);
     reader->page = NULL;
 }

@@ -7,7 +7,8 @@
 enum { RETRY_NS = 10000000, INLINE_PAUSE_NS = 250000, DEBT_MAX = 1000 };
 
 // Short tasks get half of the default `read.threads`.
-static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {2, 4, 2};
+static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {2, 4, CHANGES_PREFETCHES, 2};
+static const enum job_rank RANKS[CHANGES_QUEUE_COUNT] = {JOB_SHORT, JOB_LONG, JOB_URGENT, JOB_LONG};
 
 static void schedule(struct changes *self) {
     const struct changes_config *config = &self->config;
@@ -36,7 +37,7 @@ void changes__task_start(struct changes_task *task, enum changes_queue queue) {
     ASSERT(!task->busy);
     task->busy = true;
     task->queue = queue;
-    task->job.rank = queue == CHANGES_SHORT ? JOB_SHORT : JOB_LONG;
+    task->job.rank = RANKS[queue];
     task->job.done = on_done;
     DL_APPEND(task->changes->queues[queue], task);
     schedule(task->changes);
