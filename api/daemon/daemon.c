@@ -175,7 +175,7 @@ static void on_ready(void *ctx) {
     struct node_core *core = node_core_get(self->node);
     (void)engine_forbid_blocking(getenv("LIGHTCONE_TEST_FORBID_BLOCKING") != NULL);
     publish_cluster(self);
-    if (self->shares_fairly) { node_core_share_fairly(core, REPLICA_QUANTUM); }
+    if (self->shares_fairly) { node_core_share_fairly(core, SHARD_QUANTUM); }
     data_set_node(self->data, node_core_gateway(core), node_core_hlc(core),
                   node_self(self->node)->id);
     diagnostics_set_node(self->diagnostics, node_self(self->node)->id.v);

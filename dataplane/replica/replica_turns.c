@@ -57,7 +57,7 @@ void replica_note_read(struct replica *self) {
 }
 
 bool replica_should_yield(const struct replica *self, uint64_t cost) {
-    if (cost < REPLICA_BULK_COST || !takes_turns(self)) { return false; }
+    if (cost < SHARD_BULK_COST || !takes_turns(self)) { return false; }
     const struct replica_tenant *tenant = tenant_of(self);
     return replica__now(self) < tenant->small_until_ns &&
            (tenant->spent[true] >= self->table->turns.quantum || self->unadmitted != NULL);
@@ -70,7 +70,7 @@ static bool spend(struct replica *self, const struct replica_proposal *proposal,
     if (proposal->cost == 0 || !takes_turns(self)) { return true; }
     const struct replica_turns *turns = &self->table->turns;
     struct replica_tenant *tenant = tenant_of(self);
-    const bool is_bulk = proposal->cost >= REPLICA_BULK_COST;
+    const bool is_bulk = proposal->cost >= SHARD_BULK_COST;
     const bool competes =
         now_ns < turns->others_until_ns || (is_bulk && now_ns < tenant->small_until_ns);
     if (!competes) { return true; }
@@ -80,7 +80,7 @@ static bool spend(struct replica *self, const struct replica_proposal *proposal,
 }
 
 void replica__ask_turn(struct replica *self, struct replica_proposal *proposal) {
-    if (proposal->cost >= REPLICA_BULK_COST) {
+    if (proposal->cost >= SHARD_BULK_COST) {
         replica__note_active(self);
     } else if (proposal->cost > 0) {
         replica_note_read(self);

@@ -9,18 +9,7 @@
 #pragma once
 
 #include "dataplane/replica/replica.h"
-
-// Work is measured in bytes.
-enum {
-    REPLICA_COMMIT_COST = 3 << 10,
-    REPLICA_ROW_COST = 512,
-    REPLICA_BULK_COST = 64 << 10,  // a commit of this cost has separate turns
-    REPLICA_QUANTUM = 192 << 10,   // on a fast disk
-};
-
-static inline uint64_t replica_commit_cost(size_t size, uint32_t mutation_count) {
-    return REPLICA_COMMIT_COST + size + (uint64_t)mutation_count * REPLICA_ROW_COST;
-}
+#include "dataplane/shard/shard_cost.h"
 
 // 0 turns fair sharing off, as it is at first.
 void replica_table_set_quantum(struct replica_table *self, uint64_t quantum);

@@ -20,12 +20,7 @@
 #define QUIET_KEY  SLICE_LITERAL("\0\0\0\2k")
 #define TIMEOUT_NS UINT64_C(5000000000)
 // A quantum admits TURN small commits. A burst is more than a replica hands to Raft at once.
-enum {
-    NODES = 3,
-    TURN = 4,
-    QUANTUM = TURN * (REPLICA_COMMIT_COST + REPLICA_ROW_COST),
-    BURST = 600
-};
+enum { NODES = 3, TURN = 4, QUANTUM = TURN * (SHARD_COMMIT_COST + SHARD_ROW_COST), BURST = 600 };
 enum { STEPS_MAX = 1000 };
 
 static struct fleet *fleet;
@@ -96,7 +91,7 @@ static void on_done(struct router_call *call, const struct router_result *result
 }
 
 static void start_puts(struct slice key, uint32_t count, size_t size) {
-    static const uint8_t value[REPLICA_BULK_COST];
+    static const uint8_t value[SHARD_BULK_COST];
     const struct command_mutation put = {COMMAND_PUT, key, .value = slice_make(value, size)};
     for (uint32_t i = 0; i < count; i++) {
         struct client *client = mem_alloc(sizeof(*client));
@@ -232,10 +227,10 @@ static void test_waiting_commits_go_to_the_next_leader(void **state) {
 
 static void test_bulk_commits_yield_to_smaller_ones_on_their_shard(void **state) {
     (void)state;
-    assert_int_equal(admitted(GREEDY_KEY, 10, REPLICA_BULK_COST), 10);
+    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 10);
     drain();
     read_from(SECOND_KEY);
-    assert_int_equal(admitted(GREEDY_KEY, 10, REPLICA_BULK_COST), 1);
+    assert_int_equal(admitted(GREEDY_KEY, 10, SHARD_BULK_COST), 1);
     assert_int_equal(admitted(GREEDY_KEY, 100, 0), 100);
 }
 

@@ -268,7 +268,7 @@ static bool propose_of(struct participant_exec *self, struct replica *replica,
 static uint64_t cost_of(struct slice commit) {
     struct command_commit_reader reader;
     return command_commit_open(&reader, commit) == STATUS_OK
-               ? replica_commit_cost(commit.size, reader.mutation_count)
+               ? shard_commit_cost(commit.size, reader.mutation_count)
                : 0;
 }
 

@@ -13,6 +13,7 @@ lightcone_cc_library(
         "//api/client",
         "//dataplane/base",
         "//dataplane/hlc",
+        "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
         "//deploy/bazel/sys:uthash",
     ],

@@ -13,6 +13,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_cost.h"
 
 #include <utlist.h>
 
@@ -23,8 +24,6 @@
 enum {
     COMMIT_ROWS_MAX = 1024,
     COMMIT_SIZE_MAX = 256 << 10,    // a commit ends with the row that reaches it
-    YIELDING_COST_MAX = 192 << 10,  // a leader's quantum, see replica_turns.h
-    ROW_COST = 512,
     COMMITS_A_WINDOW = 4,
     FLYING_SIZE_MAX = 4 << 20,
     HELD_SIZE_MAX = 32 << 20,
@@ -397,7 +396,7 @@ static bool is_complete(const struct pipeline *self, const struct commit *commit
     const struct batch *batch = &commit->batch;
     const bool small = self->options.yields && !batch->repeats;
     return batch->count >= self->commit_rows_max || batch->bytes.size >= COMMIT_SIZE_MAX ||
-           (small && batch->bytes.size + (size_t)batch->count * ROW_COST >= YIELDING_COST_MAX);
+           (small && shard_commit_cost(batch->bytes.size, batch->count) >= SHARD_QUANTUM);
 }
 
 static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
