@@ -6,6 +6,7 @@
 #include "dataplane/base/mutant.h"
 #include "tests/sim/html.h"
 #include "tests/sim/runner.h"
+#include "tests/sim/splits.h"
 
 #include <popt.h>
 
@@ -90,6 +91,9 @@ static void print_report(const struct sim_plan *plan, const struct sim_run_repor
     (void)printf("hash %016" PRIx64 ", entries compared %" PRIu64 ", digests compared %" PRIu64
                  "\n",
                  report->result.hash, report->result.applied, report->result.digests);
+    if (sim_splits_path_missed(report->split_paths) == NULL) {
+        (void)printf("seed %" PRIu64 " takes all rare paths of a split\n", plan->seed);
+    }
 }
 
 static void print_faults(uint64_t mask) {

@@ -482,6 +482,29 @@ static void test_values_that_miss_the_cache_are_read_by_jobs(void **state) {
     end_jobs();
 }
 
+// Regression: a feed read one value at a time, and could not catch up with a faster writer.
+static void test_a_feed_that_misses_the_cache_prefetches(void **state) {
+    (void)state;
+    const uint64_t last = write_filler();
+    world_run(world, 50);
+    restart_with((struct changes_limits){1 << 20, 100, 1000, 30000000, 600000000});
+    use_jobs();
+    open_at(1, 1);
+    uint32_t count = 0;
+    for (int ms = 0; watch_resolved(watch).v < last; ms++) {
+        assert_true(ms < 10000);
+        fake_jobs_finish(&jobs);
+        world_run(world, 1);
+        for (struct command_change change; watch_next(watch, &change);) {
+            count++;
+        }
+    }
+    assert_int_equal(count, FILLER_KEYS);
+    assert_true(jobs.accepted[JOB_URGENT] >= 4);
+    watch_close(watch);
+    end_jobs();
+}
+
 static void test_scans_and_the_index_are_read_by_jobs(void **state) {
     (void)state;
     const uint64_t after = write_filler();
@@ -687,6 +710,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_an_expiry_inside_the_page_of_its_write_is_not_skipped,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_values_that_miss_the_cache_are_read_by_jobs, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_feed_that_misses_the_cache_prefetches, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_scans_and_the_index_are_read_by_jobs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_page_from_below_a_new_gc_threshold_is_dropped, setup,
