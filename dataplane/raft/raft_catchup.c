@@ -95,7 +95,8 @@ bool raft__catchup_load(const struct raft_core *core, uint64_t index) {
         return true;
     }
     const struct raft_range range = raft_catchup_range(core, index);
-    return store->load(store->ctx, &(struct log_load){core->config.shard, range.low, range.high, .size_max = range.size_max});
+    return store->load(store->ctx, &(struct log_load){core->config.shard, range.low, range.high,
+                                                      .size_max = range.size_max});
 }
 
 bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
@@ -108,7 +109,8 @@ bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
         catchup->entries = mem_alloc_array(RAFT_CATCHUP_MAX, sizeof(*catchup->entries));
     }
     uint32_t count = 0;
-    enum status st = raft_store_read(core, raft_catchup_range(core, index), catchup->entries, &count);
+    enum status st =
+        raft_store_read(core, raft_catchup_range(core, index), catchup->entries, &count);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         raft_trimmed(core, index, raft__term_at(core, index));
     }

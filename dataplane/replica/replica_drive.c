@@ -38,7 +38,9 @@ void replica__reschedule(struct replica *self) {
 bool replica__load(const struct replica *self, uint64_t index) {
     const struct log_store *log = self->table->config.log;
     return log->load == NULL || raft_entry(self->raft, index) != NULL ||
-           log->load(log->ctx, &(struct log_load){self->descriptor.id, index, index + REPLICA_COLLECT_MAX, UINT64_MAX, .is_urgent = true});
+           log->load(log->ctx,
+                     &(struct log_load){self->descriptor.id, index, index + REPLICA_COLLECT_MAX,
+                                        UINT64_MAX, .is_urgent = true});
 }
 
 void replica__resume_loaded(struct replica_table *table) {
@@ -46,7 +48,8 @@ void replica__resume_loaded(struct replica_table *table) {
     for (struct shard_id id; log->take_loaded != NULL && log->take_loaded(log->ctx, &id);) {
         struct replica *replica = replica_table_find(table, id);
         if (replica == NULL) { continue; }
-        const enum status st = replica__step(replica, &(struct raft_event){.type = RAFT_EVENT_LOADED});
+        const enum status st =
+            replica__step(replica, &(struct raft_event){.type = RAFT_EVENT_LOADED});
         ASSERT(st == STATUS_OK);
         replica__mark_dirty(replica);
     }

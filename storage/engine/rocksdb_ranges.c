@@ -22,8 +22,8 @@
 #include <string.h>
 
 enum {
-    SETTLE_S = 5,         // removals of one moment go together
-    AGAIN_S_MAX = 300,    // after attempts that left some: a full disk, or an unreadable block
+    SETTLE_S = 5,       // removals of one moment go together
+    AGAIN_S_MAX = 300,  // after attempts that left some: a full disk, or an unreadable block
     LIST_SIZE_MAX = 8192,
     FORCE_OPTIMIZED = 3,  // BottommostLevelCompaction::kForceOptimized
 };

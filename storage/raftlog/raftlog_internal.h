@@ -133,10 +133,10 @@ struct raftlog_read {
 };
 
 struct raftlog_loads {
-    const struct jobs *jobs;  // may be NULL
+    const struct jobs *jobs;         // may be NULL
     struct raftlog_load *queued[2];  // by urgency
-    struct raftlog_load *started;  // the oldest first
-    uint64_t size;                 // of those
+    struct raftlog_load *started;    // the oldest first
+    uint64_t size;                   // of those
     uint32_t running;
 };
 

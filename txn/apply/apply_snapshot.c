@@ -47,7 +47,8 @@ const struct apply__span_kind apply__span_kinds[APPLY_SPAN_COUNT] = {
     [APPLY_SPAN_VERSIONS] = {.needs_range = true, .is_filtered = true, .name = STATE_SPAN_ROWS},
     [APPLY_SPAN_EFFECTS] = {.needs_range = true, .name = STATE_SPAN_OUTBOX},
     [APPLY_SPAN_JOURNAL] = {.name = STATE_SPAN_JOURNAL},
-    [APPLY_SPAN_RECEIPTS] = {APPLY_LOCAL_RECEIPTS, .is_filtered = true, .name = STATE_SPAN_OUTCOMES},
+    [APPLY_SPAN_RECEIPTS] = {APPLY_LOCAL_RECEIPTS, .is_filtered = true,
+                             .name = STATE_SPAN_OUTCOMES},
     [APPLY_SPAN_PREPARED] = {APPLY_LOCAL_PREPARED, .name = STATE_SPAN_TRANSACTIONS},
 };
 
@@ -63,9 +64,9 @@ static void spans_of(struct shard_id id, struct shard_id space, const struct sha
         const uint8_t kind = apply__span_kinds[i].kind;
         if (kind == 0) { continue; }
         memset(out->id_bounds[i], 0xFF, sizeof(out->id_bounds[i]));
-        out->items[i] = (struct snapshot_span){
-            ENGINE_LOCAL, apply__shard_key(kind, space, out->id_bounds[i]),
-            slice_make(out->id_bounds[i], sizeof(out->id_bounds[i]))};
+        out->items[i] =
+            (struct snapshot_span){ENGINE_LOCAL, apply__shard_key(kind, space, out->id_bounds[i]),
+                                   slice_make(out->id_bounds[i], sizeof(out->id_bounds[i]))};
     }
     out->items[APPLY_SPAN_JOURNAL] = (struct snapshot_span){
         .family = ENGINE_LOCAL,
@@ -181,7 +182,9 @@ void apply__drop(struct apply *self, struct apply_shard *shard) {
     // A shard that was removed before has no range record, so it seems to be in epoch 1 again.
     const bool inherited = !shard->ranged && apply__space_is_inherited(self, shard->id, 1);
     for (uint32_t i = 0; i < APPLY_SPAN_COUNT; i++) {
-        if (!apply__has_span(&spans, i) || (inherited && apply__span_kinds[i].kind != 0)) { continue; }
+        if (!apply__has_span(&spans, i) || (inherited && apply__span_kinds[i].kind != 0)) {
+            continue;
+        }
         const struct snapshot_span *span = &spans.items[i];
         engine_clear(self->engine, self->batch, span->family, span->start, span->end);
         // A page may also hold garbage that the store has dropped.
@@ -319,7 +322,9 @@ static enum status check_record(void *ctx, uint32_t span, struct slice key, stru
     struct hlc_ts latest;
     const enum status st = meta_decode(snapshot_ingest_meta(ingest->stream), &latest, NULL);
     if (st != STATUS_OK) { return st; }
-    if (apply__span_kinds[span].kind != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) { return STATUS_CORRUPT; }
+    if (apply__span_kinds[span].kind != 0 && key.size != APPLY_OUTCOME_KEY_SIZE) {
+        return STATUS_CORRUPT;
+    }
     switch (span) {
     case APPLY_SPAN_RECEIPTS:
         return check_receipts(value, latest);

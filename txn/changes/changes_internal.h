@@ -16,7 +16,13 @@
 #define CHANGES_KEPT_NS UINT64_C(90000000000)
 
 // The results of the last queue are written to the store, so it waits while that is behind.
-enum changes_queue { CHANGES_SHORT, CHANGES_LONG, CHANGES_PREFETCH, CHANGES_WRITING, CHANGES_QUEUE_COUNT };
+enum changes_queue {
+    CHANGES_SHORT,
+    CHANGES_LONG,
+    CHANGES_PREFETCH,
+    CHANGES_WRITING,
+    CHANGES_QUEUE_COUNT
+};
 enum { CHANGES_PREFETCHES = 4 };  // of a page, and at once on a node
 
 // Work that reads the disk. While it is busy, `job.run` owns what it reads and writes.
@@ -104,7 +110,7 @@ struct changes_reader {
     uint64_t asked_ns;
     bool waits;
     bool is_one_key;                // its versions are stored by time, so it needs no index
-    bool is_cold;  // its last page had to read the disk
+    bool is_cold;                   // its last page had to read the disk
     bool has_yielded;               // it gets no further page in this turn
     bool scanning;                  // the last page said that it waits for the disk
     struct hlc_ts next_expiry;      // of the last page

@@ -23,7 +23,7 @@
 
 enum {
     COMMIT_ROWS_MAX = 1024,
-    COMMIT_SIZE_MAX = 256 << 10,    // a commit ends with the row that reaches it
+    COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
     COMMITS_A_WINDOW = 4,
     FLYING_SIZE_MAX = 4 << 20,
     HELD_SIZE_MAX = 32 << 20,
