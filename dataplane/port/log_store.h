@@ -111,8 +111,8 @@ struct log_store {
     enum status (*read)(void *ctx, struct shard_id shard, uint64_t low, uint64_t high,
                         uint32_t count_max, uint64_t size_max, struct log_entry *out,
                         uint32_t *out_count);
-    // Returns whether a read of the first entry would not wait for the disk. If it would, the entries are
-    // fetched in the background, and `take_loaded` then names the shard. Both may be NULL.
+    // Returns whether a read of the first entry would not wait for the disk. Otherwise the entries
+    // are fetched in the background, and `take_loaded` then names the shard. Both may be NULL.
     bool (*load)(void *ctx, const struct log_load *wanted);
     // Returns a shard whose readers should call `load` again, or false if there is none.
     bool (*take_loaded)(void *ctx, struct shard_id *out);

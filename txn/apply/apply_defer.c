@@ -229,8 +229,8 @@ static void note_miss(struct apply_budget *budget) {
     budget->exceeded = true;
 }
 
-// The size of a request bounds its lookups, so they take nothing from the turn's budget. Returns the
-// view to restore.
+// The size of a request bounds its lookups, so they take nothing from the turn's budget. Returns
+// the view to restore.
 static struct engine_view lift_budget(struct apply_budget *budget) {
     const struct engine_view before = budget->view;
     budget->view.steps = budget->view.bytes = UINT64_MAX;
