@@ -43,11 +43,6 @@
 enum {
     CACHE_SIZE_DEFAULT = 8 << 20,
     WRITE_BUFFER_SIZE_DEFAULT = 64 << 20,
-    FILE_SIZE_DEFAULT = 64 << 20,
-    BASE_LEVEL_FILES = 4,
-    // A file is cut before it overlaps this many of the next level. Compacting a few keys moves
-    // whole files, so with RocksDB's default of 25 it rewrote up to 1.6 GB per level.
-    OVERLAP_FILES = 3,
     CACHE_SHARD_SIZE_MIN = 8 << 20,
     CACHE_SHARD_BITS_MAX = 6,
     BLOCK_SIZE = 8 << 10,
@@ -457,12 +452,6 @@ static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, 
     return st;
 }
 
-static void set_file_size(rocksdb_options_t *options, uint64_t size) {
-    rocksdb_options_set_target_file_size_base(options, size);
-    rocksdb_options_set_max_bytes_for_level_base(options, BASE_LEVEL_FILES * size);
-    rocksdb_options_set_max_compaction_bytes(options, OVERLAP_FILES * size);
-}
-
 enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
                                 struct engine **out_engine, struct err *err) {
     ASSERT(options->use < ROCKSDB_ENGINE_USE_COUNT);
@@ -484,8 +473,6 @@ enum status rocksdb_engine_open(const struct rocksdb_engine_options *options,
     st = make_options(self, err);
     if (st != STATUS_OK) { goto out; }
     rocksdb_options_set_disable_auto_compactions(self->options, options->manual_compaction);
-    const uint64_t file_size = options->file_size > 0 ? options->file_size : FILE_SIZE_DEFAULT;
-    if (self->use == ROCKSDB_ENGINE_DATA) { set_file_size(self->options, file_size); }
     st = open_db(self, options->create_if_missing, err);
     if (st != STATUS_OK) { goto out; }
     st = ensure_format(self, err);

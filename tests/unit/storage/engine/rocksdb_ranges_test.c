@@ -492,48 +492,6 @@ static void test_rocksdb_ranges_beside_damage_are_left(void **state) {
     engine_close(engine);
 }
 
-static uint64_t newest_file(struct engine *engine, uint64_t after, int *out_count, int *out_newer) {
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(((struct rocksdb_engine *)engine)->db);
-    uint64_t newest = 0;
-    *out_count = *out_newer = 0;
-    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
-        const uint64_t number = strtoull(rocksdb_livefiles_name(files, i) + 1, NULL, 10);
-        newest = number > newest ? number : newest;
-        if (rocksdb_livefiles_level(files, i) < ROCKSDB_LEVELS - 1) { continue; }
-        ++*out_count;
-        *out_newer += number > after;
-    }
-    rocksdb_livefiles_destroy(files);
-    return newest;
-}
-
-// Regression: after random overwrites, compacting one key rewrote the whole store.
-static void test_rocksdb_compacting_a_key_rewrites_few_files(void **state) {
-    struct fixture *f = *state;
-    struct engine *engine = NULL;
-    const struct rocksdb_engine_options options = {
-        ROCKSDB_ENGINE_DATA, f->path, .create_if_missing = true, .file_size = FILE_SIZE,
-        .manual_compaction = true};
-    assert_int_equal(rocksdb_engine_open(&options, &engine, NULL), STATUS_OK);
-    for (int round = 0; round < 2; round++) {  // a single file would only be moved
-        put_rows(engine, ENGINE_LOCAL, 0, 25 * ROWS);
-        assert_int_equal(engine_flush(engine), STATUS_OK);
-    }
-    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("a"), SLICE_LITERAL("z"));
-    for (int row = 0; row < 25 * ROWS; row += 100) {
-        put_rows(engine, ENGINE_LOCAL, row, row + 1);
-    }
-    assert_int_equal(engine_flush(engine), STATUS_OK);
-    int count = 0;
-    int rewritten = 0;
-    const uint64_t before = newest_file(engine, 0, &count, &rewritten);
-    assert_true(count >= 12);
-    engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("k00500"), SLICE_LITERAL("k00500"));
-    (void)newest_file(engine, before, &count, &rewritten);
-    assert_in_range(rewritten, 1, 4);
-    engine_close(engine);
-}
-
 // --- Cursors of a shorter reach ---
 
 static void assert_not_cached(struct engine *engine) {
@@ -729,7 +687,6 @@ int main(void) {
         TEST(test_rocksdb_cursor_on_the_cache_shows_no_removed_rows),
         TEST(test_rocksdb_cursor_on_the_cache_reads_no_index),
         TEST(test_rocksdb_cursor_on_the_cache_reads_beside_deleted_ranges),
-        TEST(test_rocksdb_compacting_a_key_rewrites_few_files),
         TEST(test_view_ends_with_its_allowance),
         TEST(test_rocksdb_stores_have_threads_and_count_files),
     };
