@@ -6,9 +6,9 @@
 enum { DEFAULT_THREADS = 4, DEFAULT_WAITING_MAX = 4096 };
 // A lookup costs about as much as the rest of a get, so one loop cannot keep more threads busy.
 enum { CACHE_THREADS = 2 };
-// For the miss cache's eight lookups and three scans, two log reads, four prefetches for watches
+// For the miss cache's eight lookups and three scans, four log reads, four prefetches for watches
 // and at least one deferred entry.
-enum { URGENT_THREADS = 18 };
+enum { URGENT_THREADS = 20 };
 
 // A long scan bypasses the cache, so its blocks say nothing about the size that the cache needs.
 static void run(void *ctx, struct job *job) {

@@ -133,10 +133,9 @@ struct raftlog_read {
 };
 
 struct raftlog_loads {
-    const struct jobs *jobs;         // may be NULL
-    struct raftlog_load *queued[2];  // by urgency
-    struct raftlog_load *started;    // the oldest first
-    uint64_t size;                   // of those
+    struct raftlog_load *queued;
+    struct raftlog_load *started;  // the oldest first
+    uint64_t size;                 // of those
     uint32_t running;
 };
 
@@ -145,7 +144,8 @@ struct raftlog {
     struct log_store store;
     struct raftlog_shard *shards;  // by id
     struct engine_cursor *cursor;  // during recovery
-    struct raftlog_loads loads;
+    const struct jobs *jobs;       // may be NULL
+    struct raftlog_loads loads[2];   // for peers, and urgent ones
     struct raftlog_group groups[2];  // one gathers while the other is written
     struct raftlog_group *gathering;
     struct raftlog_group *writing;  // NULL when the writer is idle

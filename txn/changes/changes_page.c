@@ -170,8 +170,14 @@ static struct changes_page *create(struct changes_reader *reader, struct slice k
     return page;
 }
 
-static void discard_rows(struct changes_task *task) {
-    buf_deinit(&((struct changes_page *)task)->rows);
+static void run_prefetch(struct job *job) {
+    run(job);
+    buf_deinit(&((struct changes_page *)job)->rows);
+    job->result_size = 0;
+}
+
+static void finish_prefetch(struct changes_task *task) {
+    (void)task;
 }
 
 // Part 0 is left to the page's own job, whose misses thus show whether the feed is still cold.
@@ -186,7 +192,8 @@ static void prefetch(struct changes_page *page, uint32_t part) {
         if (i % PARTS == part) { put_place(&w, place); }
     }
     copy->size_max /= PARTS;
-    copy->task.finish = discard_rows;
+    copy->task.job.run = run_prefetch;
+    copy->task.finish = finish_prefetch;
     page->prefetches[part - 1] = &copy->task;
     changes__task_charge(&copy->task, copy->places.size);
     if (w.status == STATUS_OK) { changes__task_start(&copy->task, CHANGES_PREFETCH); }

@@ -128,6 +128,18 @@ static void test_unused_results_delay_no_urgent_load_and_others_only_for_a_while
     }
 }
 
+static void test_results_that_were_read_make_room_at_once(void **state) {
+    struct fixture *f = *state;
+    for (uint64_t id = 1; id <= SHARDS; id++) {
+        assert_false(load(f, (struct shard_id){id}, 1));
+    }
+    for (uint64_t id = 1; id <= SHARDS; id++) {
+        (void)finish_loads(f);
+        assert_true(load(f, (struct shard_id){id}, 1));
+        assert_entries(f, (struct shard_id){id}, 1, LAST, 1);
+    }
+}
+
 static void test_a_removed_shard_abandons_its_loads(void **state) {
     struct fixture *f = *state;
     assert_false(load(f, A, 10));
@@ -146,6 +158,7 @@ int main(void) {
         TEST(test_entries_trimmed_under_a_job_are_not_called_unreadable),
         TEST(test_a_read_gets_the_error_of_its_job),
         TEST(test_unused_results_delay_no_urgent_load_and_others_only_for_a_while),
+        TEST(test_results_that_were_read_make_room_at_once),
         TEST(test_a_removed_shard_abandons_its_loads),
     };
     return cmocka_run_group_tests_name("raftlog_load", tests, NULL, NULL);
