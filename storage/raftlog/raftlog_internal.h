@@ -142,9 +142,9 @@ struct raftlog_loads {
 struct raftlog {
     struct raftlog_config config;
     struct log_store store;
-    struct raftlog_shard *shards;  // by id
-    struct engine_cursor *cursor;  // during recovery
-    const struct jobs *jobs;       // may be NULL
+    struct raftlog_shard *shards;    // by id
+    struct engine_cursor *cursor;    // during recovery
+    const struct jobs *jobs;         // may be NULL
     struct raftlog_loads loads[2];   // for peers, and urgent ones
     struct raftlog_group groups[2];  // one gathers while the other is written
     struct raftlog_group *gathering;
