@@ -107,6 +107,7 @@ struct replica {
     uint64_t split_flushing;   // that index when the flush under way began
     bool ceded;
     struct replica_absorbing absorbing;
+    struct replica_merge_search merge_search;
     uint64_t foreseen;  // the last entry that was reported as waiting behind a deferred one
     bool deferred;      // the next entry waits for a job of the state machine
 

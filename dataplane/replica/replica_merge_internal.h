@@ -18,6 +18,14 @@ struct replica_absorbing {
     struct replica *next;
 };
 
+// The entries that have been searched for a CEDE or an ABSORB, so that none is read twice.
+struct replica_merge_search {
+    uint64_t after;
+    uint64_t last;
+    uint64_t term;   // of entry `last`
+    uint64_t found;  // 0 = none
+};
+
 struct replica_retiring {
     struct shard_id shard;
     bool flushing;
@@ -35,7 +43,7 @@ void replica__absorb_forget(struct replica *self);
 void replica__follow_ceded(struct replica *self);
 // Whether voters are changing while a merge in the log is not applied. The replica then reports
 // itself incomplete, so that the leader does not remove the replicas that have the union.
-bool replica__may_lack_union(const struct replica *self);
+bool replica__may_lack_union(struct replica *self);
 
 // replica_retire.c
 void replica__retire(struct replica *self);

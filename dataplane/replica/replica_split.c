@@ -294,7 +294,9 @@ static void announce_splits(struct replica *self) {
         return;
     }
     struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
-    if (replica__has_ahead(self, shard_is_split)) { (void)!replica__step(self, &event); }
+    if (replica__find_last(self, self->applied, shard_is_split) != 0) {
+        (void)!replica__step(self, &event);
+    }
 }
 
 bool replica__may_go(struct replica *self) {

@@ -79,5 +79,6 @@ void replica__proofs_recall(struct replica *self);
 // Reads one entry from memory or else from the log store. The caller unrefs it.
 NODISCARD enum status replica__read_entry(const struct replica *self, uint64_t index,
                                           struct log_entry *out);
-// Returns whether an unapplied command matches, or may match because it is unreadable.
-bool replica__has_ahead(const struct replica *self, bool (*matches)(struct slice payload));
+// Returns the index of the last command after `after` that matches or is unreadable, or else 0.
+uint64_t replica__find_last(const struct replica *self, uint64_t after,
+                            bool (*matches)(struct slice payload));

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_split_internal.h"
 
 enum status replica__read_entry(const struct replica *self, uint64_t index, struct log_entry *out) {
@@ -13,13 +14,15 @@ enum status replica__read_entry(const struct replica *self, uint64_t index, stru
     return STATUS_OK;
 }
 
-bool replica__has_ahead(const struct replica *self, bool (*matches)(struct slice payload)) {
-    bool found = false;
-    for (uint64_t index = raft_last_index(self->raft); index > self->applied && !found; index--) {
+uint64_t replica__find_last(const struct replica *self, uint64_t after,
+                            bool (*matches)(struct slice payload)) {
+    after = max_u64(after, self->trim);
+    for (uint64_t index = raft_last_index(self->raft); index > after; index--) {
         struct log_entry entry = {0};
-        if (replica__read_entry(self, index, &entry) != STATUS_OK) { return index > self->trim; }
-        found = entry.kind == LOG_ENTRY_COMMAND && matches(entry.payload);
+        if (replica__read_entry(self, index, &entry) != STATUS_OK) { return index; }
+        const bool found = entry.kind == LOG_ENTRY_COMMAND && matches(entry.payload);
         log_entry_unref(&entry);
+        if (found) { return index; }
     }
-    return found;
+    return 0;
 }

@@ -199,6 +199,12 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "replica_tail_test",
+    srcs = ["replica_tail_test.c"],
+    deps = [":replica_world"],
+)
+
+lightcone_cc_test(
     name = "replica_trim_test",
     srcs = ["replica_trim_test.c"],
     deps = [":replica_world"],

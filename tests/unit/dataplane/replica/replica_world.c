@@ -128,6 +128,7 @@ static enum status log_read(void *ctx, struct shard_id shard, uint64_t low, uint
                             uint32_t *out_count) {
     const struct world_log_image *image = &((struct world_log *)ctx)->now;
     (void)shard;
+    ((struct world_log *)ctx)->reads++;
     if (low <= image->bounds.trim_index || low > image->bounds.last_index) {
         return STATUS_NOT_FOUND;
     }

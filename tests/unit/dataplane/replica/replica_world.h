@@ -46,6 +46,7 @@ struct world_log {
     uint64_t sequence_submitted;
     uint64_t sequence_durable;
     uint64_t resets;  // times that the log began anew
+    uint64_t reads;
 };
 
 struct world_state {
