@@ -19,7 +19,8 @@ class CommandCase(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(Cluster(1)).found()
+        # Commands warn of a slow disk, and these tests expect no warnings however busy the machine is.
+        cls.cluster = cls.enterClassContext(Cluster(1, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}")).found()
         cls.node = cls.cluster.nodes[0]
 
     def setUp(self) -> None:
