@@ -62,7 +62,8 @@ def rows_of(sync_ms: int, name: str, without: Phase, during: Phase) -> Iterator[
 
 
 class Bench:
-    def __init__(self, megabytes: int) -> None:
+    def __init__(self, megabytes: int, backups: str | None) -> None:
+        self.backups = backups
         self.megabytes, self.disk, self.cluster = megabytes, SlowDisk(), Cluster(3, http=True)
         self.large, self.other = Table(LARGE, 0.8 * megabytes), Table(OTHER, 0.2 * megabytes)
         self.gateway = self.cluster.nodes[0]
@@ -135,7 +136,7 @@ class Bench:
     def backup(self) -> Iterator[Step]:
         def step() -> None:
             self.command("backup", "create", LARGE, "--to", folder)
-        with tempfile.TemporaryDirectory(prefix="lightcone-backup-") as folder:
+        with tempfile.TemporaryDirectory(prefix="lightcone-backup-", dir=self.backups) as folder:
             yield step
 
     @contextlib.contextmanager
@@ -197,11 +198,12 @@ def main() -> None:
     parser.add_argument("--sync-ms", type=int, nargs="+", default=[5, 20], metavar="MS", help="default: 5 20")
     parser.add_argument("--seconds", type=int, default=15, help="the least time behind each p99 (default: 15)")
     parser.add_argument("--events", nargs="+", choices=EVENTS, default=list(EVENTS), help="default: all")
+    parser.add_argument("--backups", metavar="DIR", help="where the backups go (default: the nodes' disk)")
     options = parser.parse_args()
     if min(options.megabytes, options.seconds) < 1:
         parser.error("--megabytes and --seconds must be at least 1")
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # stops the nodes too
-    bench, start = Bench(options.megabytes), time.monotonic()
+    bench, start = Bench(options.megabytes, options.backups), time.monotonic()
     with bench.cluster:
         bench.load()
         bench.settle()
