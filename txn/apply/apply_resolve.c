@@ -244,8 +244,7 @@ static bool tell_rival(struct resolving *self) {
     return true;
 }
 
-static void resolve_one(struct resolving *self) {
-    look(self);
+static void decide(struct resolving *self) {
     if (tell_rival(self)) { return; }
     switch (self->item->decision) {
     case COMMAND_DECIDE_COMMIT:
@@ -267,6 +266,11 @@ static void resolve_one(struct resolving *self) {
         break;
     }
     ASSERT(false);  // the decoder lets no other decision pass
+}
+
+static void resolve_one(struct resolving *self) {
+    look(self);
+    decide(self);
 }
 
 // Returns an array that the caller frees, or NULL if any resolution is corrupt.
@@ -304,7 +308,7 @@ bool apply_preview_resolve(struct apply *self, struct shard_id shard, struct sli
             .apply = self, .shard = apply__shard(self, shard), .item = &items[i], .now = now};
         is_known = is_of_retry(&resolving);
         if (!is_known) { break; }
-        resolve_one(&resolving);
+        decide(&resolving);  // a second look could miss the cache, and find no record
         command_txn_answer_encode(w, &resolving.answer);
     }
     ASSERT(engine_batch_count(self->batch) == 0);

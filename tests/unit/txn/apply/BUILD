@@ -56,7 +56,10 @@ lightcone_cc_library(
         "absorb_fixture.h",
         name + ".c",
     ],
-    deps = [":apply_fixture"],
+    deps = [
+        ":apply_fixture",
+        "//tests/lib:fake_jobs",
+    ],
 ) for name in [
     "apply_absorb_test",
     "apply_flatten_test",

@@ -2,7 +2,10 @@
 // Receipts follow their keys through splits, merges and snapshots, and expire alike everywhere.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/prng.h"
+#include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
+#include "txn/apply/apply_preview.h"
+#include "txn/apply/apply_reads.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -318,6 +321,37 @@ static void test_replicas_agree_in_random_histories(void **state) {
     }
 }
 
+// Regression: a second lookup missed the cache, and the preview then wrote an abort record.
+static void test_a_preview_writes_nothing_when_lookups_miss(void **state) {
+    (void)state;
+    commit_part(2, 1, "an");
+    assert_int_equal(split('g'), STATUS_OK);  // so that a lookup reads two sets of receipts
+    commit_part(1, 1, "an");
+    assert_int_equal(resolve('a', 1, 2, COMMAND_DECIDE_PROBE), COMMAND_TXN_ABORTED);
+    struct fake_jobs jobs;
+    fake_jobs_init(&jobs);
+    apply_set_jobs(eager.apply, &jobs.port);
+    sim_engine_set_misses(eager.engine, 3);
+    struct buf answer;
+    buf_init(&answer, 1024);
+    uint32_t misses = 0;
+    for (int i = 0; i < 200; i++) {
+        struct codec_writer w = codec_rewrite(&answer);
+        apply_begin_turn(eager.apply, 100);
+        apply_lookups_begin(eager.apply);
+        const bool is_known =
+            apply_preview_resolve(eager.apply, shard_of('a'), buf_slice(&message), eager.clock, &w);
+        const bool missed = !apply_lookups_end(eager.apply);
+        assert_true(is_known || missed);
+        misses += missed;
+    }
+    assert_in_range(misses, 1, 199);
+    buf_deinit(&answer);
+    sim_engine_set_misses(eager.engine, 0);
+    fake_jobs_finish(&jobs);
+    apply_set_jobs(eager.apply, NULL);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_receipts, teardown)
 
 int main(void) {
@@ -335,6 +369,7 @@ int main(void) {
         TEST(test_a_watermark_leaves_an_idle_shard_idle),
         TEST(test_heirs_share_the_size_of_receipts),
         TEST(test_an_upgrade_keeps_outcomes_and_prepares),
+        TEST(test_a_preview_writes_nothing_when_lookups_miss),
         cmocka_unit_test(test_replicas_agree_in_random_histories),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
