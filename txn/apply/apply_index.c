@@ -174,7 +174,7 @@ bool apply_set_coverage(struct apply *self, struct shard_id id, struct apply_cov
     ASSERT(apply__is_written(self));
     struct apply_shard *shard = apply__shard(self, id);
     const struct apply_coverage before = shard->coverage;
-    if (shard->hollow || shard->removed) { return false; }
+    if (shard->hollow || shard->applied == 0) { return false; }
     apply__index_cover(self, shard, coverage);
     if (engine_batch_count(self->batch) == 0 || try_write_batch(self) == STATUS_OK) { return true; }
     shard->coverage = before;

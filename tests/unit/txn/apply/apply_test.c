@@ -4,6 +4,7 @@
 #include "dataplane/base/mem.h"
 #include "tests/unit/dataplane/base/death.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
+#include "txn/apply/apply_index.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -36,6 +37,16 @@ static void end(void) {
 
 static uint64_t applied(uint64_t shard) {
     return f.machine->applied(f.machine->ctx, (struct shard_id){shard});
+}
+
+// After a crash, cleanup finds a removed shard by its applied index. It would miss a lone coverage.
+static void test_apply_indexes_only_a_shard_that_has_state(void **state) {
+    (void)state;
+    const struct apply_coverage coverage = {.watched = {1}, .keyspace = 1};
+    assert_false(apply_set_coverage(f.apply, (struct shard_id){1}, coverage));
+    assert_int_equal(fixture_run(&f, 1, OPS(PUT("a", "1"))).status, STATUS_OK);
+    end();
+    assert_true(apply_set_coverage(f.apply, (struct shard_id){1}, coverage));
 }
 
 static void test_apply_an_entry_is_written_at_once(void **state) {
@@ -500,6 +511,7 @@ int main(void) {
         TEST(test_apply_empty_and_config_entries_move_the_index_only),
         TEST(test_apply_bytes_that_are_no_commit_are_refused),
         TEST(test_apply_remove_drops_the_shard_and_nothing_else),
+        TEST(test_apply_indexes_only_a_shard_that_has_state),
         TEST(test_apply_digest_depends_on_the_range_alone),
     };
     int failed = 0;
