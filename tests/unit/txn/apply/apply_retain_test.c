@@ -598,6 +598,30 @@ static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
     assert_int_equal(stretches_behind, 2);
 }
 
+static void report_large_store(struct engine *engine, struct engine_pressure *out) {
+    (void)engine;
+    *out = (struct engine_pressure){.files_size = UINT64_C(1) << 40};
+}
+
+// Regression: each sweep of a small keyspace with a short retention rewrote its large neighbors.
+static void test_a_large_store_is_compacted_only_for_more_garbage(void **state) {
+    (void)state;
+    const struct engine_ops *original = f.engine->ops;
+    struct engine_ops ops = *original;
+    ops.pressure = report_large_store;
+    f.engine->ops = &ops;
+    for (uint32_t round = 1; round <= 9; round++) {
+        for (int i = 0; i < 4100; i++) {
+            (void)run(&f, OPS(PUT("a", "1")));
+        }
+        (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
+        apply_sweep_set_full(f.apply, round == 9);
+        (void)sweep_all();
+        assert_int_equal(versions(&f) > 4100, round < 8);
+    }
+    f.engine->ops = original;
+}
+
 static void test_an_urgent_sweep_compacts_small_garbage_once(void **state) {
     (void)state;
     struct scratch_dir dir;
@@ -794,6 +818,7 @@ int main(void) {
         TEST(test_a_failed_sweep_is_retried_without_a_write),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
+        TEST(test_a_large_store_is_compacted_only_for_more_garbage),
         TEST(test_an_urgent_sweep_compacts_small_garbage_once),
         TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
