@@ -268,7 +268,7 @@ static void landed(struct rocksdb_cursor *self, enum direction direction) {
     }
     self->valid = rocksdb_iter_valid(shown(self)) != 0;
     if (self->valid && self->deleted != NULL &&
-        rocksdb_ranges__contain(self->deleted, key_of(self->plain))) {
+        rocksdb_ranges__overlap(self->deleted, key_of(self->plain), key_of(self->plain))) {
         self->valid = false;
         self->gave_up = true;
     }

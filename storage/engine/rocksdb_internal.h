@@ -116,7 +116,8 @@ struct engine_cursor *rocksdb_engine__point_cursor_create(struct engine *base,
 uint64_t rocksdb_ranges__clean(const struct rocksdb_ranges *self);
 // Returns a reference to their list, which a new deletion replaces. It may be NULL.
 struct bytes *rocksdb_ranges__list(struct rocksdb_ranges *self);
-bool rocksdb_ranges__contain(const struct bytes *list, struct slice stored_key);
+// Takes stored keys, and includes `last`.
+bool rocksdb_ranges__overlap(const struct bytes *list, struct slice first, struct slice last);
 // Around the write of each batch that holds some.
 void rocksdb_ranges__write_begins(struct rocksdb_engine *self, struct slice ranges);
 void rocksdb_ranges__write_ended(struct rocksdb_engine *self);

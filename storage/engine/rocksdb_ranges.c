@@ -60,14 +60,12 @@ struct bytes *rocksdb_ranges__list(struct rocksdb_ranges *self) {
     return list;
 }
 
-bool rocksdb_ranges__contain(const struct bytes *list, struct slice stored_key) {
+bool rocksdb_ranges__overlap(const struct bytes *list, struct slice first, struct slice last) {
     struct codec_reader r;
     for (codec_reader_init(&r, bytes_slice(list)); codec_remaining(&r) > 0;) {
         const struct slice low = codec_get_slice(&r, LIST_SIZE_MAX);
         const struct slice high = codec_get_slice(&r, LIST_SIZE_MAX);
-        if (slice_compare(low, stored_key) <= 0 && slice_compare(stored_key, high) < 0) {
-            return true;
-        }
+        if (slice_compare(low, last) <= 0 && slice_compare(first, high) < 0) { return true; }
     }
     return false;
 }
@@ -181,12 +179,16 @@ static void compact_level(struct rocksdb_engine *self, int level) {
     if (range_deletions_at(self, level) == 0) { return; }
     const rocksdb_livefiles_t *files = rocksdb_livefiles(self->db);
     const int count = rocksdb_livefiles_count(files);
+    struct bytes *list = rocksdb_ranges__list(&self->ranges);
     for (int i = 0; i < count && !atomic_load(&self->ranges.stopping); i++) {
+        const struct stretch file = stretch_of(files, i);
         if (rocksdb_livefiles_level(files, i) != level) { continue; }
-        if (rocksdb_livefiles_deletions(files, i) == 0) { continue; }
+        if (rocksdb_livefiles_deletions(files, i) == 0) { continue; }  // of single keys, too
+        if (list != NULL && !rocksdb_ranges__overlap(list, file.low, file.high)) { continue; }
         compact_file(self, files, i);
         if (range_deletions_at(self, level) == 0) { break; }
     }
+    bytes_unref(list);
     rocksdb_livefiles_destroy(files);
 }
 

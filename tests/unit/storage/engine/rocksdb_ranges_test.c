@@ -358,6 +358,32 @@ static void sink_level0(const char *path) {
     rocksdb_options_destroy(options);
 }
 
+// Regression: a range deletion compacted every earlier file of its level with a deleted key.
+static void test_rocksdb_sweep_leaves_files_outside_the_ranges(void **state) {
+    struct fixture *f = *state;
+    char key[16];
+    make_store(f, ROCKSDB_ENGINE_DATA);
+    struct bytes *list = NULL;
+    for (int turn = 0; turn < 2; turn++) {
+        struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+        struct engine_batch *batch = engine_batch_create(engine);
+        engine_remove(batch, ENGINE_LOCAL, key_at(3000 * turn, key));
+        assert_int_equal(engine_write(engine, batch, false), STATUS_OK);
+        engine_batch_destroy(batch);
+        if (turn == 1) { remove_rows(engine, ENGINE_LOCAL, 3000, 3500); }
+        assert_int_equal(engine_flush(engine), STATUS_OK);
+        list = rocksdb_ranges__list(&((struct rocksdb_engine *)(void *)engine)->ranges);
+        engine_close(engine);
+        sink_level0(f->path);
+    }
+    struct engine *engine = open_at(f->path, ROCKSDB_ENGINE_DATA);
+    ((struct rocksdb_engine *)(void *)engine)->ranges.list = list;  // as if it had stayed open
+    assert_true(sweep(engine));
+    assert_rows(engine, ENGINE_LOCAL, ROWS - 501);
+    engine_close(engine);
+    assert_int_equal(access(f->files[0], F_OK), 0);
+}
+
 // Goal: rows that were removed by range stay removed, before, while and after the range deletions
 // are compacted away, and in what a crash leaves in between.
 static void test_rocksdb_removed_ranges_do_not_come_back(void **state) {
@@ -678,6 +704,7 @@ int main(void) {
         TEST(test_rocksdb_clear_leaves_no_range_for_few_rows),
         TEST(test_rocksdb_clear_takes_a_range_for_large_rows),
         TEST(test_rocksdb_sweep_follows_deletions_that_overtake_it),
+        TEST(test_rocksdb_sweep_leaves_files_outside_the_ranges),
         TEST(test_rocksdb_removed_ranges_do_not_come_back),
         TEST(test_rocksdb_ranges_go_by_themselves),
         TEST(test_rocksdb_ranges_removed_by_another_program_are_seen),
