@@ -27,6 +27,7 @@ enum status node__reads_open(struct node *self, struct err *err) {
     const struct pool_config config = {
         .loop = self->loop,
         .threads = {[JOB_SHORT] = threads,
+                    [JOB_CHUNK] = threads,
                     [JOB_LONG] = (threads + 1) / 2,
                     [JOB_CACHED] = options->read_offload_min != 0 ? CACHE_THREADS : 0,
                     [JOB_URGENT] = URGENT_THREADS},
@@ -44,6 +45,7 @@ const struct jobs *node_jobs(struct node *self) {
 
 void node__reads_measure(struct node *self) {
     static const char *const names[] = {[JOB_SHORT] = "short",
+                                        [JOB_CHUNK] = "chunk",
                                         [JOB_LONG] = "long",
                                         [JOB_CACHED] = "cached",
                                         [JOB_URGENT] = "urgent"};

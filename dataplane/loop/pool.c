@@ -131,13 +131,15 @@ static void *thread_main(void *arg) {
     const struct pool_config *config = &self->pool->config;
     struct pool_queue *queue = &self->pool->queues[self->rank];
     static const char *const names[] = {[JOB_SHORT] = "reader",
+                                        [JOB_CHUNK] = "chunk-reader",
                                         [JOB_LONG] = "walker",
                                         [JOB_CACHED] = "cache-reader",
                                         [JOB_URGENT] = "shard-walker"};
     (void)pthread_setname_np(pthread_self(), names[self->rank]);
+    // A reader sleeps for each block. If it could not preempt, it would wait out a slice each time.
     if (self->rank == JOB_CACHED || self->rank == JOB_URGENT) {
         thread_never_preempts();
-    } else {
+    } else if (self->rank != JOB_SHORT) {
         thread_stands_back(self->rank == JOB_LONG ? THREAD_A_TENTH : THREAD_A_QUARTER);
     }
     for (struct job *job = NULL; (job = take(self, queue)) != NULL;) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The chunks of a snapshot on their way out. Where there are jobs, one reads the next chunk while
-// the one before is sent. It is a short job: a repair must continue however busy the node is.
+// the one before is sent. It is no long job: a repair must continue however busy the node is.
 #include "txn/apply/apply_export.h"
 
 #include "dataplane/base/mem.h"
@@ -51,7 +51,7 @@ struct state_export *apply__export_of(struct state_export *view) {
     struct apply_export *self = mem_alloc(sizeof(*self));
     self->job.run = run;
     self->job.done = done;
-    self->job.rank = JOB_SHORT;
+    self->job.rank = JOB_CHUNK;
     self->view = view;
     buf_init(&self->chunk, CHUNK_SIZE_MAX);
     buf_init(&self->brief, CHUNK_SIZE_MAX);

@@ -31,7 +31,7 @@ void apply__ingest_start(struct apply_shard *shard, const struct snapshot_range 
     struct apply_ingest *self = shard->ingest = mem_alloc(sizeof(*self));
     self->job.run = run;
     self->job.done = done;
-    self->job.rank = JOB_SHORT;
+    self->job.rank = JOB_CHUNK;
     self->stream = snapshot_ingest_create(range, check, self);
     buf_init(&self->seen.prepared_keys, SIZE_MAX / 2);
 }

@@ -170,7 +170,7 @@ struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_mid
     struct middle_job *job = mem_alloc(sizeof(*job));
     job->job.run = middle_run;
     job->job.done = middle_done;
-    job->job.rank = JOB_SHORT;
+    job->job.rank = JOB_CHUNK;
     job->apply = self;
     job->shard = id;
     job->life = apply_life(self, id);

@@ -8,7 +8,7 @@ enum { RETRY_NS = 10000000, INLINE_PAUSE_NS = 250000, DEBT_MAX = 1000 };
 
 // Short tasks get half of the default `read.threads`.
 static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {2, 4, CHANGES_PREFETCHES, 2};
-static const enum job_rank RANKS[CHANGES_QUEUE_COUNT] = {JOB_SHORT, JOB_LONG, JOB_URGENT, JOB_LONG};
+static const enum job_rank RANKS[CHANGES_QUEUE_COUNT] = {JOB_CHUNK, JOB_LONG, JOB_URGENT, JOB_LONG};
 
 static void schedule(struct changes *self) {
     const struct changes_config *config = &self->config;

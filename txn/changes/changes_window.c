@@ -195,7 +195,7 @@ void changes__window_release(struct changes_reader *reader) {
     reader->window = NULL;
     if (!task->busy && task->size > config->limits.size_max / SHARES && jobs != NULL) {
         changes__task_charge(task, 0);
-        task->job = (struct job){clear, free_window, .rank = JOB_SHORT};
+        task->job = (struct job){clear, free_window, .rank = JOB_CHUNK};
         if (jobs_submit(jobs, &task->job) == STATUS_OK) { return; }
     }
     changes__task_release(task);

@@ -81,9 +81,10 @@ class ColdTest(unittest.TestCase):
             with contextlib.suppress(OSError):  # gRPC's threads come and go
                 tasks[(task / "comm").read_text().strip()] = int(task.name)
         own = os.getpriority(os.PRIO_PROCESS, 0)
-        for name, more in (("shard", 0), ("rocksdb:high", 0), ("rocksdb:low", 5), ("reader", 5), ("walker", 10)):
+        for name, more in (("shard", 0), ("rocksdb:high", 0), ("rocksdb:low", 5), ("reader", 0), ("chunk-reader", 5), ("walker", 10)):
             self.assertEqual(os.getpriority(os.PRIO_PROCESS, tasks[name]), min(19, own + more), name)
         self.assertEqual(os.sched_getscheduler(tasks["rocksdb:high"]), os.SCHED_BATCH)
+        self.assertEqual(os.sched_getscheduler(tasks["reader"]), os.SCHED_OTHER)
 
     def test_a_scan_that_hangs_holds_up_nothing_else(self):
         with concurrent.futures.ThreadPoolExecutor() as threads:

@@ -67,11 +67,9 @@ static void open_pool(uint32_t threads, uint32_t waiting_max) {
     struct err err = {0};
     const struct loop_config config = {"jobs", 4, {.on_stop = on_stop}};
     assert_int_equal(loop_create(&config, &loop, &err), STATUS_OK);
-    assert_int_equal(
-        pool_create(
-            &(struct pool_config){loop, {threads, threads, threads}, .waiting_max = waiting_max},
-            &pool, &err),
-        STATUS_OK);
+    const struct pool_config sizes = {
+        loop, {threads, threads, threads, threads}, .waiting_max = waiting_max};
+    assert_int_equal(pool_create(&sizes, &pool, &err), STATUS_OK);
 }
 
 static enum status submit(struct counted *self, enum job_rank rank, void (*run)(struct job *)) {
@@ -88,7 +86,7 @@ static void test_each_job_comes_back_once(void **state) {
     awaited = JOBS;
     for (uint32_t i = 0; i < JOBS; i++) {
         jobs[i].rounds = ROUNDS;
-        assert_int_equal(submit(&jobs[i], i % 2 ? JOB_LONG : JOB_SHORT, run_counted), STATUS_OK);
+        assert_int_equal(submit(&jobs[i], i % 2 ? JOB_LONG : JOB_CHUNK, run_counted), STATUS_OK);
     }
     loop_run(loop);
     assert_int_equal(pool_stats(pool, JOB_LONG).jobs, JOBS / 2 * ROUNDS);

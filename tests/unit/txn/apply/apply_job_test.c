@@ -91,7 +91,7 @@ static void test_snapshot_of_jobs_has_the_same_bytes(void **state) {
     apply_set_jobs(f.apply, &jobs.port);
     export_all(&got);
     assert_true(slice_equal(buf_slice(&got), buf_slice(&expected)));
-    assert_true(jobs.accepted[JOB_SHORT] > 10);
+    assert_true(jobs.accepted[JOB_CHUNK] > 10);
     buf_deinit(&expected);
     buf_deinit(&got);
 }
