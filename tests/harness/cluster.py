@@ -25,6 +25,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 LIGHTCONED = os.environ.get("LIGHTCONED", str(ROOT / "bazel-bin/api/daemon/lightconed"))
 LIGHTCONE = os.environ.get("LIGHTCONE", str(ROOT / "bazel-bin/api/cli/lightcone"))
 OFFLOAD_READS = "read: {offload: true, offload_min: 1}"  # all point reads leave the loop, on any number of cores
+# Thresholds that no test reaches: however long a sync takes, the node neither warns, gives up leadership nor stops.
+TOLERATE_SLOW_DISK = "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}"
 # With its own retries on, grpcio 1.51 can leave a stream hanging past its deadline when the node stops.
 RECONNECT = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.min_reconnect_backoff_ms", 1000),
              ("grpc.max_reconnect_backoff_ms", 200), ("grpc.enable_retries", 0)]

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import LIGHTCONE, Cluster, Node
+from cluster import LIGHTCONE, TOLERATE_SLOW_DISK, Cluster, Node
 from stubs import pb
 
 NUMBERS = itertools.count()
@@ -20,7 +20,7 @@ class CommandCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         # Commands warn of a slow disk, and these tests expect no warnings however busy the machine is.
-        cls.cluster = cls.enterClassContext(Cluster(1, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}")).found()
+        cls.cluster = cls.enterClassContext(Cluster(1, TOLERATE_SLOW_DISK)).found()
         cls.node = cls.cluster.nodes[0]
 
     def setUp(self) -> None:

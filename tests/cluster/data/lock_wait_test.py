@@ -3,7 +3,7 @@
 import subprocess
 import unittest
 
-from cluster import ROOT, Cluster, put, transfer, wait
+from cluster import ROOT, TOLERATE_SLOW_DISK, Cluster, put, transfer, wait
 from command_case import CommandCase
 from grpc_proxy import Breakpoint
 from slow_sync import slow_sync_library
@@ -62,7 +62,7 @@ class LaggingReplicaTest(unittest.TestCase):
         def is_held_at_follower():
             request = pb.ReadRequest(keyspace="t", keys=[b"k"], consistency=pb.CONSISTENCY_ANY)
             return follower.data_service.Read(request, timeout=60).rows[0].found
-        cluster = Cluster(3, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}")
+        cluster = Cluster(3, TOLERATE_SLOW_DISK)
         leader, _, follower = cluster.nodes
         follower.environment = {"LD_PRELOAD": slow_sync_library(cluster.directory.name)}
         self.enterContext(cluster).found().create("t", shards=1)

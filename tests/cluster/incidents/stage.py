@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Iterator
 
 import netns
-from cluster import Cluster, Node, cli
+from cluster import TOLERATE_SLOW_DISK, Cluster, Node, cli
 from slow_sync import slow_sync_library
 
 os.environ["no_proxy"] = "*"  # the namespaces are no loopback, and a proxy does not reach them
@@ -44,7 +44,7 @@ def cut_off_node_3(net: netns.Net) -> None:
 
 def with_slow_disks(extra: str = "") -> Cluster:
     """Returns three nodes for hold_syncs(). No delay of a test reaches the thresholds at which they would act by themselves."""
-    cluster = Cluster(3, "disk: {slow_ms: 400000, sick_ms: 500000, stop_ms: 600000}\n" + extra)
+    cluster = Cluster(3, f"{TOLERATE_SLOW_DISK}\n{extra}")
     library = slow_sync_library(cluster.directory.name)
     for node in cluster.nodes:
         node.environment = {"LD_PRELOAD": library}
