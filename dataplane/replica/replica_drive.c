@@ -8,6 +8,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/shard/shard_keyspace.h"
@@ -53,6 +54,18 @@ void replica__resume_loaded(struct replica_table *table) {
         ASSERT(st == STATUS_OK);
         replica__mark_dirty(replica);
     }
+}
+
+enum status replica__read_entry(const struct replica *self, uint64_t index, struct log_entry *out) {
+    const struct log_store *log = self->table->config.log;
+    const struct log_entry *cached = raft_entry(self->raft, index);
+    uint32_t count = 0;
+    if (cached == NULL) {
+        return log->read(log->ctx, self->descriptor.id, index, index + 1, 1, UINT64_MAX, out,
+                         &count);
+    }
+    log_entry_ref(out, cached);
+    return STATUS_OK;
 }
 
 uint32_t replica__collect(struct replica *self, uint64_t first, uint32_t count) {
@@ -102,11 +115,15 @@ static void act_persist(struct replica *self, const struct raft_action *action) 
     uint32_t count = action->u.persist.entry_count;
     uint32_t got = replica__collect(self, action->u.persist.first_index, count);
     ASSERT(got == count);  // what is to be persisted is in the window
+    const bool anew = action->u.persist.base_index != 0;
+    if (anew) { self->merge_bound = 0; }
+    if (action->u.persist.truncate_from != 0) {
+        self->merge_bound = min_u64(self->merge_bound, action->u.persist.truncate_from - 1);
+    }
     for (uint32_t i = 0; i < count; i++) {
         replica__note_appended(self, &self->table->collect[i]);
     }
     struct log_base base;
-    bool anew = action->u.persist.base_index != 0;
     if (anew) { begin_anew(self, action, &base); }
     self->sequence_submitted = self->sequence_base + action->u.persist.sequence;
     struct log_write write = {

@@ -95,6 +95,9 @@ void replica__stamp(struct replica *self, struct log_entry *entry, bool is_track
 void replica__note_appended(struct replica *self, const struct log_entry *entry) {
     self->ceiling_log = hlc_larger(self->ceiling_log, entry->ceiling);
     self->timestamp_log = hlc_larger(self->timestamp_log, entry->timestamp);
+    if (entry->kind == LOG_ENTRY_COMMAND && shard_is_merge(entry->payload)) {
+        self->merge_bound = entry->index;
+    }
 }
 
 // Leader, for the side channel: nothing will commit at or below the result. Bounded by the

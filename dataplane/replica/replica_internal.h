@@ -107,9 +107,9 @@ struct replica {
     uint64_t split_flushing;   // that index when the flush under way began
     bool ceded;
     struct replica_absorbing absorbing;
-    struct replica_merge_search merge_search;
-    uint64_t foreseen;  // the last entry that was reported as waiting behind a deferred one
-    bool deferred;      // the next entry waits for a job of the state machine
+    uint64_t merge_bound;  // the log holds no CEDE or ABSORB above this index
+    uint64_t foreseen;     // the last entry that was reported as waiting behind a deferred one
+    bool deferred;         // the next entry waits for a job of the state machine
 
     // Digests.
     uint64_t written;             // index of the latest command applied
@@ -291,6 +291,9 @@ enum status replica__step(struct replica *self, struct raft_event *event);
 // replica__resume_loaded then marks the replica dirty.
 bool replica__load(const struct replica *self, uint64_t index);
 void replica__resume_loaded(struct replica_table *table);
+// Reads one entry from memory, or else from the log store, which may block. The caller unrefs it.
+NODISCARD enum status replica__read_entry(const struct replica *self, uint64_t index,
+                                          struct log_entry *out);
 // Fetches entries [first, first + count) into table->collect: from raft's window, or from the log
 // store. Returns how many. replica__collect_release drops their references.
 uint32_t replica__collect(struct replica *self, uint64_t first, uint32_t count);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Proposes the entries of a merge, and tracks whether a shard has ceded.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_internal.h"
@@ -26,31 +25,15 @@ void replica__follow_ceded(struct replica *self) {
     if (config->ceded != NULL) { config->ceded(config->ctx, self->descriptor.id); }
 }
 
-// By Raft's log matching, the entries are unchanged as long as the log ends in the same term.
-bool replica_has_merge_ahead(struct replica *self) {
-    struct replica_merge_search *search = &self->merge_search;
-    const uint64_t last = raft_last_index(self->raft);
-    const uint64_t term = raft_last_term(self->raft);
-    if (term != search->term || last < search->last || self->applied < search->after) {
-        *search = (struct replica_merge_search){.term = term};
-    }
-    const uint64_t after = max_u64(self->applied, search->last);
-    search->found = max_u64(search->found, replica__find_last(self, after, shard_is_merge));
-    search->after = self->applied;
-    search->last = last;
-    return search->found > self->applied;
+bool replica_has_merge_ahead(const struct replica *self) {
+    return self->applied < self->merge_bound;
 }
 
-bool replica__may_lack_union(struct replica *self) {
-    if (self->hollow || !raft_membership_is_joint(raft_members(self->raft)) ||
-        MUTANT(UNION_ASSUMED)) {
-        return false;
-    }
-    // The log is searched only if the range has changed in it.
-    const struct log_entry *last = raft_entry(self->raft, raft_last_index(self->raft));
-    return self->absorbing.index != 0 ||
-           ((last == NULL || last->shard_epoch > self->descriptor.epoch) &&
-            replica_has_merge_ahead(self));
+// A bound that is too high costs at most a snapshot. It stalls nothing: an incomplete replica still
+// acknowledges entries, so the entry at the bound is either applied or truncated.
+bool replica__may_lack_union(const struct replica *self) {
+    return !self->hollow && raft_membership_is_joint(raft_members(self->raft)) &&
+           replica_has_merge_ahead(self) && !MUTANT(UNION_ASSUMED);
 }
 
 static bool has_settled_members(const struct replica *self) {

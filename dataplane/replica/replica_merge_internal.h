@@ -18,14 +18,6 @@ struct replica_absorbing {
     struct replica *next;
 };
 
-// The entries that have been searched for a CEDE or an ABSORB, so that none is read twice.
-struct replica_merge_search {
-    uint64_t after;
-    uint64_t last;
-    uint64_t term;   // of entry `last`
-    uint64_t found;  // 0 = none
-};
-
 struct replica_retiring {
     struct shard_id shard;
     bool flushing;
@@ -41,9 +33,9 @@ void replica__absorb_forget(struct replica *self);
 // replica_merge.c
 // Reads from the state machine whether the shard has ceded.
 void replica__follow_ceded(struct replica *self);
-// Whether voters are changing while a merge in the log is not applied. The replica then reports
+// Whether voters are changing while the log may hold an unapplied merge. The replica then reports
 // itself incomplete, so that the leader does not remove the replicas that have the union.
-bool replica__may_lack_union(struct replica *self);
+bool replica__may_lack_union(const struct replica *self);
 
 // replica_retire.c
 void replica__retire(struct replica *self);

@@ -280,6 +280,12 @@ static enum status create_core(const struct recovery *self) {
     uint32_t config_count = 0;
     enum status st = recover_memberships(self, configs, &config_count);
     if (st != STATUS_OK) { return st; }
+    // Any stored entry may be a merge, but none is proposed in a joint configuration.
+    const struct raft_config_entry *latest = &configs[config_count - 1];
+    if (!shard_id_equal(replica->descriptor.id, SHARD_CATALOG)) {
+        replica->merge_bound =
+            raft_membership_is_joint(&latest->membership) ? latest->index : self->bounds.last_index;
+    }
     struct raft_config raft = {
         .shard = replica->descriptor.id,
         .self = config->self,

@@ -37,8 +37,9 @@ struct shard_origin replica_table_origin(const struct replica_table *table, stru
 
 // Whether this replica has applied a CEDE. Its group still elects leaders and changes members.
 bool replica_is_ceded(const struct replica *self);
-// Whether the log holds a CEDE or an ABSORB that is not applied, committed or not.
-bool replica_has_merge_ahead(struct replica *self);
+// Whether the log may hold an unapplied CEDE or ABSORB, committed or not. It reads nothing, so the
+// entries from before a restart count as such, and so do those below a truncated merge.
+bool replica_has_merge_ahead(const struct replica *self);
 // Whether both have the same voters, and neither has a membership change in its log.
 bool replica_has_voters_of(const struct replica *self, const struct replica *other);
 // Returns whether `right` leads, and a quorum of the voters of `left` has acknowledged all that it

@@ -286,17 +286,14 @@ void replica__open_halves(struct replica_table *table) {
 
 // Raft announces the commit index of its hard state with its first step, which a replica that was
 // opened only to be removed has not taken.
-static void announce_splits(struct replica *self) {
+static void announce_commit(struct replica *self) {
     const struct log_store *log = self->table->config.log;
     struct log_bounds bounds = {0};
     if (self->hollow || log->bounds(log->ctx, self->descriptor.id, &bounds) != STATUS_OK ||
         bounds.hard_state.commit <= raft_commit_index(self->raft)) {
         return;
     }
-    struct raft_event event = {.type = RAFT_EVENT_KEEP_COMMIT};
-    if (replica__find_last(self, self->applied, shard_is_split) != 0) {
-        (void)!replica__step(self, &event);
-    }
+    (void)!replica__step(self, &(struct raft_event){.type = RAFT_EVENT_KEEP_COMMIT});
 }
 
 bool replica__may_go(struct replica *self) {
@@ -306,7 +303,7 @@ bool replica__may_go(struct replica *self) {
         MUTANT(MEMBERS_BEFORE_EPOCH)) {
         return true;
     }
-    announce_splits(self);
+    announce_commit(self);
     replica__proofs_recall(self);
     replica__apply(self, true);
     replica__tell_outcomes(table);
@@ -333,7 +330,7 @@ bool replica__range_differs(const struct replica *self, uint64_t epoch) {
 
 bool replica__must_replay(struct replica *self) {
     if (self->hollow || self->absorbing.stuck || MUTANT(SNAPSHOT_SKIPS_SPLIT)) { return false; }
-    announce_splits(self);
+    announce_commit(self);
     replica_infer_commit(self);  // for the remnant
     return self->applied < raft_commit_index(self->raft);
 }

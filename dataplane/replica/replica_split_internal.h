@@ -71,14 +71,3 @@ bool replica__proofs_receive(struct replica *self, const struct shard_range *ran
                              const struct replica_proofs *proofs);
 // Commits the splits in this replica's log that the catalog proves.
 void replica__proofs_recall(struct replica *self);
-
-// --- Unapplied entries ---
-// Inspects the log entries that a replica has not applied yet.
-// Invariants: an entry that is still in memory is found even if its sector is unreadable.
-
-// Reads one entry from memory or else from the log store. The caller unrefs it.
-NODISCARD enum status replica__read_entry(const struct replica *self, uint64_t index,
-                                          struct log_entry *out);
-// Returns the index of the last command after `after` that matches or is unreadable, or else 0.
-uint64_t replica__find_last(const struct replica *self, uint64_t after,
-                            bool (*matches)(struct slice payload));

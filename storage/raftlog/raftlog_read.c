@@ -44,7 +44,7 @@ enum status raftlog__read_store(struct engine *engine, struct raftlog_read *read
 }
 
 static enum status read_single(struct raftlog *self, struct raftlog_read *read) {
-    ENGINE_MAY_BLOCK("when a replica opens, or searches its last entries for a split or merge");
+    ENGINE_MAY_BLOCK("when a replica opens, or searches its uncommitted entries for a split");
     return raftlog__read_store(self->config.engine, read);
 }
 

@@ -102,7 +102,7 @@ static bool outlives(const struct sim_world *world, const struct shard_descripto
     uint64_t last_terms[SIM_NODES_MAX] = {0};
     const struct replica_frontiers *newest = &all[0];
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
-        struct replica *replica =
+        const struct replica *replica =
             replica_table_find(node_core_table(world->nodes[i].core), shard->id);
         if (replica == NULL) { continue; }
         // Its node may lack committed entries of the absorbed shard (seed 2030).

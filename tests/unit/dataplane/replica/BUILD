@@ -3,6 +3,12 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 package(default_visibility = ["//tests/mutants:__pkg__"])
 
 lightcone_cc_test(
+    name = "replica_merge_test",
+    srcs = ["replica_merge_test.c"],
+    deps = [":replica_world"],
+)
+
+lightcone_cc_test(
     name = "replica_test",
     size = "small",
     srcs = ["replica_test.c"],
@@ -196,12 +202,6 @@ lightcone_cc_test(
         ":replica_cluster",
         "//dataplane/replica",
     ],
-)
-
-lightcone_cc_test(
-    name = "replica_tail_test",
-    srcs = ["replica_tail_test.c"],
-    deps = [":replica_world"],
 )
 
 lightcone_cc_test(
