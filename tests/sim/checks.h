@@ -43,6 +43,7 @@ struct sim_shard_record {
     uint64_t count;
     uint64_t capacity;
     uint64_t last_change;                      // index of the last applied entry that is no renewal
+    uint64_t awaited;                          // `count` when the wait for equal replicas began
     struct sim_leader leaders[SIM_TERMS_MAX];  // by term
     struct hlc_ts closed;                      // largest published by any replica
     struct hlc_ts timestamp;                   // largest in an applied entry

@@ -32,11 +32,12 @@ bool sim_checks_is_renewal(const struct sim_shard_record *record, const struct l
             retain.action == COMMAND_RETAIN_FRONTIER && retain.at.v == 0);
 }
 
-// Shards with a read policy renew their timestamps forever, so between regions there may be no
-// instant at which all of them have nothing in flight.
+// Shards with a read policy or a watcher renew their timestamps forever, so between regions there
+// may be no instant at which all of them have nothing in flight.
 static bool is_renewed(const struct sim_world *world, const struct sim_shard_record *record) {
     return record->keyspace == world->keyspace &&
-           (world->plan.read_regions || world->plan.read_age_ms != 0);
+           (world->plan.read_regions || world->plan.read_age_ms != 0 ||
+            (world->plan.streams && world->plan.far_ns_max > 0));
 }
 
 static bool lacks_only_renewals(const struct sim_shard_record *record,
@@ -45,7 +46,8 @@ static bool lacks_only_renewals(const struct sim_shard_record *record,
         const struct log_entry *entry = raft_entry(replica_raft(replica), index);
         if (entry == NULL || !sim_checks_is_renewal(record, entry)) { return false; }
     }
-    return record->last_change > 0 && f->applied >= record->last_change;
+    return record->last_change > 0 && f->applied >= record->last_change &&
+           f->applied >= record->awaited;
 }
 
 static void compare_applied(void *ctx, struct replica *replica) {

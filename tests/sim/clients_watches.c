@@ -9,7 +9,6 @@
 #include "txn/apply/apply_index.h"
 
 enum { MS = 1000000, IDLE_US = 2000000 };
-#define INTERVAL_NS UINT64_C(8000000000)
 
 static uint64_t hash_row(const struct command_row *row, uint64_t seed) {
     return hash64(row->value, hash64_u64(seed + row->found + row->expires.v) + row->version.v);
@@ -181,10 +180,10 @@ static void open_watch(struct sim_stream *stream) {
         self->expirations_after = hlc_smaller(self->expirations_after, self->resolved);
     }
     const bool expirations = !hlc_equal(self->expirations_after, HLC_MAX);
-    self->watch =
-        watch_open(node_core_watches(stream->node->core),
-                   &(struct watch_config){self->start, self->end, self->resolved, true, INTERVAL_NS,
-                                          wake, self, .expirations = expirations});
+    self->watch = watch_open(node_core_watches(stream->node->core),
+                             &(struct watch_config){self->start, self->end, self->resolved, true,
+                                                    stream->world->plan.watch_interval_ns, wake,
+                                                    self, .expirations = expirations});
 }
 
 static void close_watch(struct sim_stream *stream) {

@@ -164,6 +164,20 @@ static void test_a_cluster_without_a_quorum_stalls(void **state) {
     assert_non_null(strstr(report.result.failure, "no progress"));
 }
 
+// Regression: watchers kept some distant shard renewing at every instant, so the run never ended.
+static void test_renewals_for_distant_watchers_are_no_stall(void **state) {
+    (void)state;
+    struct sim_plan plan;
+    struct sim_run_report report;
+    sim_plan_draw(&plan, SIM_PLAN_CURRENT, 1, 0);
+    plan.streams = true;
+    plan.far_ns_min = plan.far_ns_max = SECOND / 4;
+    plan.watch_interval_ns = SECOND / 10;
+    sim_runner_run(&(struct sim_runner){.silent = true}, &plan, &report);
+    assert_string_equal(report.result.failure, "");
+    assert_true(report.passed);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_slow_progress_passes),
@@ -176,6 +190,7 @@ int main(void) {
         cmocka_unit_test(test_load_does_not_hide_a_stall),
         cmocka_unit_test(test_a_wait_in_steps_has_the_same_limits),
         cmocka_unit_test(test_a_cluster_without_a_quorum_stalls),
+        cmocka_unit_test(test_renewals_for_distant_watchers_are_no_stall),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

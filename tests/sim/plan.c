@@ -339,7 +339,7 @@ void sim_plan_draw(struct sim_plan *self, enum sim_plan_id id, uint64_t seed,
                    uint64_t faults_allowed) {
     struct prng prng;
     prng_init(&prng, seed);
-    *self = (struct sim_plan){.id = id, .seed = seed};
+    *self = (struct sim_plan){.id = id, .seed = seed, .watch_interval_ns = 8000 * MS};
     draw_cluster(self, &prng);
     draw_load(self, &prng);
     draw_faults(self, &prng);

@@ -172,6 +172,7 @@ struct sim_plan {
     // Clients.
     bool busy;  // as much as the clients can, for a shorter time
     uint64_t think_ns_max;
+    uint64_t watch_interval_ns;  // how often watchers resolve idle shards
     uint64_t deadline_ns_max;
     uint32_t read_percent;
     uint32_t condition_percent;  // of commits

@@ -528,7 +528,11 @@ static bool is_at_rest(struct sim_world *self) {
            sim_effects_are_resolved(self);
 }
 
+// Only renewals that commit during the wait may stay unapplied, so a stuck replica fails it.
 static bool await_rest(struct sim_world *self) {
+    for (uint32_t i = 0; i < self->checks.shard_count; i++) {
+        self->checks.shards[i].awaited = self->checks.shards[i].count;
+    }
     return sim_await(self, is_at_rest, "all replicas equal");
 }
 
