@@ -133,6 +133,15 @@ uint32_t operations_size_mib(const struct operations *self, struct shard_id shar
     return operations__shard(self, shard)->mib;
 }
 
+// Rises with each added member and each promotion.
+static uint32_t strength_of(const struct shard_descriptor *shard) {
+    uint32_t sum = 0;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        sum += shard->replicas[i].role == SHARD_VOTER ? 2 : 1;
+    }
+    return sum;
+}
+
 // A shard that has moved before this node first sees it may have been placed by hand a moment ago.
 // The exception is one that a split has just made.
 static struct operations_shard *keep_shard(struct operations *self,
@@ -144,10 +153,12 @@ static struct operations_shard *keep_shard(struct operations *self,
     memmove(&self->shards[at + 1], &self->shards[at],
             (self->shard_count++ - at) * sizeof(*self->shards));
     const bool split_off = shard->epoch > 1 && self->now_ns - self->started_ns > STARTING_NS;
-    self->shards[at] =
-        (struct operations_shard){.id = shard->id,
-                                  .config_epoch = split_off ? shard->config_epoch : 1,
-                                  .leader = shard->leader};
+    const uint64_t config_epoch = split_off ? shard->config_epoch : 1;
+    self->shards[at] = (struct operations_shard){
+        .id = shard->id,
+        .config_epoch = config_epoch,
+        .strength = shard->config_epoch == config_epoch ? strength_of(shard) : 0,
+        .leader = shard->leader};
     return &self->shards[at];
 }
 
@@ -171,6 +182,8 @@ static void observe_members(const struct operations *self, const struct shard_de
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         digest += member_digest(shard->replicas[i].node, shard->replicas[i].role);
     }
+    known->grew = strength_of(shard) > known->strength;
+    known->strength = strength_of(shard);
     known->config_epoch = shard->config_epoch;
     known->moved = true;
     known->moved_ns = self->now_ns;

@@ -114,11 +114,14 @@ static void desired_for_catalog(const struct operations_survey *survey,
 // --- Shards of keyspaces ------------------------------------------------------------------------
 
 // A move that this node did not order may be an operator's, so it overrides the policy for a while.
+// One that grew the shard may be a partial repair, so it does not excuse missing voters.
 static bool rests(const struct operations_survey *survey, const struct shard_descriptor *shard,
-                  const struct catalog_policy *policy) {
+                  const struct catalog_keyspace *keyspace) {
     const struct operations *self = survey->operations;
     const struct operations_shard *known = operations__shard(self, shard->id);
-    return known->ordered > policy->version &&
+    const bool lacks_voters =
+        operations__tally_now(survey, shard).voters < catalog_keyspace_voters(keyspace);
+    return known->ordered > keyspace->policy.version && !(known->grew && lacks_voters) &&
            self->now_ns - known->ordered_ns <
                operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) &&
            !operations__violates_goal(survey, shard);
@@ -144,7 +147,7 @@ void operations__desired(const struct operations_survey *survey,
     // A delta that was lost may leave a shard here without its keyspace.
     static const struct catalog_policy none;
     const struct catalog_policy *policy = keyspace != NULL ? &keyspace->policy : &none;
-    out->rests = keyspace == NULL || rests(survey, shard, policy);
+    out->rests = keyspace == NULL || rests(survey, shard, keyspace);
     out->voters = out->rests ? operations__tally_now(survey, shard).voters
                              : catalog_keyspace_voters(keyspace);
     out->pinned = keyspace == NULL || (out->rests && out->voters < OPERATIONS_DOMAINS_MIN);

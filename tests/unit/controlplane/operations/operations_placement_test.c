@@ -338,6 +338,30 @@ static void test_operations_auto_goal_counts_only_allowed_regions(void **state) 
     world_destroy(world);
 }
 
+// Regression: a new catalog leader took a partial repair for a manual move, and left it at that.
+static void test_operations_rest_keeps_extra_voters_but_not_too_few(void **state) {
+    (void)state;
+    struct world *world = world_create("a");
+    world_keyspace(world, 1, 1);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 5}), STATUS_OK);
+    world_join(world, "aa");
+    world_run(world, 60);
+    assert_int_equal(world_voters(world, FIRST), 0xe);
+    world->driver = 2;
+    world_join(world, "aa");
+    world_run(world, 10);
+    assert_int_equal(world_voters(world, FIRST), 0x3e);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.voters = 3}), STATUS_OK);
+    world_run(world, 10);
+    place_by_hand(world, 0x3e);
+    world->driver = 1;
+    world_run(world, 1780);
+    assert_int_equal(world_voters(world, FIRST), 0x3e);
+    world_run(world, 60);
+    assert_int_equal(count_of(world_voters(world, FIRST)), 3);
+    world_destroy(world);
+}
+
 // Regression: each repair restarted the cooldown.
 static void test_operations_repair_does_not_renew_a_rest(void **state) {
     (void)state;
@@ -503,6 +527,7 @@ int main(void) {
         cmocka_unit_test(test_operations_report_a_violation_on_every_node),
         cmocka_unit_test(test_operations_undo_only_manual_moves_that_violate_the_goal),
         cmocka_unit_test(test_operations_auto_goal_counts_only_allowed_regions),
+        cmocka_unit_test(test_operations_rest_keeps_extra_voters_but_not_too_few),
         cmocka_unit_test(test_operations_repair_does_not_renew_a_rest),
         cmocka_unit_test(test_operations_restore_survival_before_other_policy_moves),
         cmocka_unit_test(test_operations_repair_in_place_under_an_unknown_region),
