@@ -133,11 +133,10 @@ uint32_t operations_size_mib(const struct operations *self, struct shard_id shar
     return operations__shard(self, shard)->mib;
 }
 
-// Rises with each added member and each promotion.
-static uint32_t strength_of(const struct shard_descriptor *shard) {
+static uint32_t voters_of(const struct shard_descriptor *shard) {
     uint32_t sum = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
-        sum += shard->replicas[i].role == SHARD_VOTER ? 2 : 1;
+        sum += shard->replicas[i].role == SHARD_VOTER;
     }
     return sum;
 }
@@ -157,7 +156,7 @@ static struct operations_shard *keep_shard(struct operations *self,
     self->shards[at] = (struct operations_shard){
         .id = shard->id,
         .config_epoch = config_epoch,
-        .strength = shard->config_epoch == config_epoch ? strength_of(shard) : 0,
+        .voters = shard->config_epoch == config_epoch ? voters_of(shard) : 0,
         .leader = shard->leader};
     return &self->shards[at];
 }
@@ -182,15 +181,20 @@ static void observe_members(const struct operations *self, const struct shard_de
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         digest += member_digest(shard->replicas[i].node, shard->replicas[i].role);
     }
-    known->grew = strength_of(shard) > known->strength;
-    known->strength = strength_of(shard);
     known->config_epoch = shard->config_epoch;
     known->moved = true;
     known->moved_ns = self->now_ns;
     struct shard_recovery recovery;
+    const bool recovered = shard_recovery_of(shard, &recovery);
+    const uint32_t voters = voters_of(shard);
+    if (voters != known->voters) {
+        known->reduced = known->voters == 0 ? !recovered : voters < known->voters;
+        known->voters = voters;
+    }
     // Neither a recovery nor the learner that follows it is an operator's placement.
-    if (shard_recovery_of(shard, &recovery) && shard->config_epoch - recovery.epoch <= 1) {
+    if (recovered && shard->config_epoch - recovery.epoch <= 1) {
         known->ordered = 0;
+        known->reduced = false;
     } else if (digest != known->steered) {
         known->ordered = shard->map_version;
         known->ordered_ns = self->now_ns;

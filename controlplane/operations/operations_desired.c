@@ -114,14 +114,14 @@ static void desired_for_catalog(const struct operations_survey *survey,
 // --- Shards of keyspaces ------------------------------------------------------------------------
 
 // A move that this node did not order may be an operator's, so it overrides the policy for a while.
-// One that grew the shard may be a partial repair, so it does not excuse missing voters.
+// It may also be a partial repair, so only a reduction excuses missing voters.
 static bool rests(const struct operations_survey *survey, const struct shard_descriptor *shard,
                   const struct catalog_keyspace *keyspace) {
     const struct operations *self = survey->operations;
     const struct operations_shard *known = operations__shard(self, shard->id);
     const bool lacks_voters =
         operations__tally_now(survey, shard).voters < catalog_keyspace_voters(keyspace);
-    return known->ordered > keyspace->policy.version && !(known->grew && lacks_voters) &&
+    return known->ordered > keyspace->policy.version && (known->reduced || !lacks_voters) &&
            self->now_ns - known->ordered_ns <
                operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS) &&
            !operations__violates_goal(survey, shard);

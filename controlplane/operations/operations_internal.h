@@ -58,8 +58,8 @@ struct operations_shard {
     uint64_t data_mib;      // without receipts, as splits count it
     uint64_t config_epoch;  // of the latest members that it had without targets
     uint64_t steered;       // digest of the targets that this node's controller has ordered last
-    uint32_t strength;      // of those members; 0 = unknown
-    bool grew;              // with the latest move
+    uint32_t voters;        // among those members; 0 = unknown
+    bool reduced;           // the latest change of that number lowered it, or may have
     bool moved;
     int64_t moved_ns;
     uint64_t ordered;  // catalog version of a move that this controller did not order; 0 = none

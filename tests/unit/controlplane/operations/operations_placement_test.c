@@ -362,6 +362,19 @@ static void test_operations_rest_keeps_extra_voters_but_not_too_few(void **state
     world_destroy(world);
 }
 
+static void test_operations_reduction_rests_although_a_learner_is_added(void **state) {
+    (void)state;
+    struct world *world = world_with_policy("aaa", "", (struct catalog_policy){.voters = 3});
+    place_by_hand(world, 0x2);
+    const uint64_t epoch = catalog_shard(world->catalog, (struct shard_id){FIRST})->config_epoch;
+    const struct catalog_place_shard order = {
+        {FIRST}, epoch, 2, {{{1}, SHARD_VOTER}, {{2}, SHARD_LEARNER}}};
+    assert_int_equal(kit_place(world->catalog, &order).status, STATUS_OK);
+    world_run(world, 1700);
+    assert_int_equal(world_voters(world, FIRST), 0x2);
+    world_destroy(world);
+}
+
 // Regression: each repair restarted the cooldown.
 static void test_operations_repair_does_not_renew_a_rest(void **state) {
     (void)state;
@@ -528,6 +541,7 @@ int main(void) {
         cmocka_unit_test(test_operations_undo_only_manual_moves_that_violate_the_goal),
         cmocka_unit_test(test_operations_auto_goal_counts_only_allowed_regions),
         cmocka_unit_test(test_operations_rest_keeps_extra_voters_but_not_too_few),
+        cmocka_unit_test(test_operations_reduction_rests_although_a_learner_is_added),
         cmocka_unit_test(test_operations_repair_does_not_renew_a_rest),
         cmocka_unit_test(test_operations_restore_survival_before_other_policy_moves),
         cmocka_unit_test(test_operations_repair_in_place_under_an_unknown_region),
