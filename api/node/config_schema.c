@@ -111,11 +111,10 @@ const struct config__setting CONFIG__SETTINGS[] = {
      .help = "Size of one memtable of the data store. A node holds about five when flushes fall "
              "behind."},
     {NUMBER("read.threads", read_threads, 1, 256),
-     .help = "Threads for reads that miss the cache. Long scans get a separate, lower-priority "
-             "pool of half this size."},
+     .help = "Threads for reads that miss the cache. At a lower priority, snapshots and watches "
+             "get as many, and long scans half."},
     {NUMBER("read.waiting_max", read_waiting_max, 1, 1000000),
-     .help = "Queue capacity for short reads, and separately for long ones. Further reads fail "
-             "with `OVERLOADED`."},
+     .help = "Queue capacity of each pool of read threads. Further reads fail with `OVERLOADED`."},
     {SETTING(CONFIG__SWITCH, "read.offload", read_offload, 0, NODE_CONFIG_OFF),
      .help = "Runs batches of cached point reads on two extra threads instead of the event loop. "
              "`auto` enables this if CPU affinity and the cgroup allow more than two cores."},

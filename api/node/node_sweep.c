@@ -19,6 +19,7 @@ static void run(struct worker_job *job) {
     const uint64_t busy_ns = segment.is_behind ? worked_ns : 2 * worked_ns;
     if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
     self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
+    self->due_ns += segment.pause_s * UINT64_C(1000000000);
     if (segment.failed) { self->due_ns += RETRY_NS; }
 }
 

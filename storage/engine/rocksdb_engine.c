@@ -329,6 +329,7 @@ static void ops_pressure(struct engine *base, struct engine_pressure *out) {
         .files = files,
         .files_size = property(self, "rocksdb.live-sst-files-size"),
         .files_max = files_max(),
+        .requested_size = atomic_load(&self->ranges.read_size),
         .background_errors = property(self, "rocksdb.background-errors"),
         .stalled = property(self, "rocksdb.is-write-stopped") > 0 ||
                    (self->use == ROCKSDB_ENGINE_DATA && ops_debt(base) >= DEBT_STALL),

@@ -23,6 +23,7 @@ struct rocksdb_ranges {
     atomic_uint_fast64_t gone;       // begun, when the store was last found without any
     atomic_uint_fast64_t attempted;  // begun, at the last sweep
     atomic_uint_fast64_t attempts;   // sweeps since the backoff was reset
+    atomic_uint_fast64_t read_size;  // ahead of compactions
     atomic_bool stopping;
     bool running;  // constant while the store is open, as the thread
     pthread_t thread;

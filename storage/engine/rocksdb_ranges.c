@@ -10,8 +10,10 @@
 // `log` trims by range all the time and is read from end to end only at a start: its cursors always
 // merge and check. In `data` they are rare (a large replica that was removed) and reading is all:
 // the thread removes them, level by level, where the files say that there are some. Only files that
-// hold deletions are rewritten, with what lies below them.
+// hold deletions are rewritten, with what lies below them. While the deleted ranges are known, the
+// files must also overlap one.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
@@ -105,12 +107,17 @@ static bool is_readable(struct rocksdb_engine *self, struct slice low, struct sl
     rocksdb_readoptions_set_fill_cache(options, 0);
     rocksdb_iterator_t *it = rocksdb_create_iterator(self->db, options);
     rocksdb_iter_seek(it, (const char *)low.data, low.size);
+    uint64_t read_size = 0;
     while (rocksdb_iter_valid(it) && !atomic_load(&self->ranges.stopping)) {
         size_t size = 0;
         const char *key = rocksdb_iter_key(it, &size);
         if (slice_compare(slice_make(key, size), high) > 0) { break; }
+        read_size += size;
+        (void)rocksdb_iter_value(it, &size);
+        read_size += size;
         rocksdb_iter_next(it);
     }
+    atomic_fetch_add(&self->ranges.read_size, read_size);
     char *error = NULL;
     rocksdb_iter_get_error(it, &error);
     const bool readable = rocksdb_engine__read_status(self, error) == STATUS_OK;
@@ -301,6 +308,17 @@ static void wait_for_some(struct rocksdb_ranges *self) {
     check(pthread_mutex_unlock(&self->mu));
 }
 
+// The pause ends once the deletions are too many to list, because they then slow down every read.
+static void pause_after(struct rocksdb_engine *self, const struct engine_pressure *before) {
+    struct engine_pressure after;
+    engine_pressure(&self->base, &after);
+    uint32_t left = engine_compaction_pause_s(before, &after, 0);
+    for (struct bytes *list; left > 0 && (list = rocksdb_ranges__list(&self->ranges)); left--) {
+        bytes_unref(list);
+        sleep_up_to(&self->ranges, 1);
+    }
+}
+
 static void *run(void *arg) {
     struct rocksdb_engine *self = arg;
     struct rocksdb_ranges *ranges = &self->ranges;
@@ -310,10 +328,13 @@ static void *run(void *arg) {
         wait_for_some(ranges);
         sleep_up_to(ranges, pause_s);
         if (atomic_load(&ranges->stopping)) { break; }
+        struct engine_pressure before;
+        engine_pressure(&self->base, &before);
         // A sweep that new deletions have overtaken has not failed.
         const uint64_t ended = atomic_load(&ranges->ended);
         const bool failed = !rocksdb_ranges__sweep(self) && ended == atomic_load(&ranges->begun);
         pause_s = !failed ? SETTLE_S : 2 * pause_s < AGAIN_S_MAX ? 2 * pause_s : AGAIN_S_MAX;
+        if (!failed) { pause_after(self, &before); }
     }
     return NULL;
 }

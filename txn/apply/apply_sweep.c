@@ -9,7 +9,6 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/minmax.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "storage/spans/spans.h"
 #include "txn/apply/apply_home.h"
@@ -19,13 +18,10 @@
 enum {
     SWEEPS_PER_PERIOD = 4,
     SEGMENT_SIZE = 64 << 20,
-    // A compaction rewrites whole files, with the neighbors' rows in them. Less garbage waits for
-    // the store's own ones. Both minimums grow with the store, up to a full segment's share.
+    // A compaction rewrites whole files. Less garbage waits for the store's own ones.
     DEAD_COUNT_MIN = 4096,
     DEAD_SIZE_MIN = 1 << 20,
     DEAD_SHARE = 8,
-    STORE_SIZE_STEP = 64 << 20,
-    DEAD_FACTOR_MAX = SEGMENT_SIZE / DEAD_SHARE / DEAD_SIZE_MIN,
     URGENT_DEAD_SHARE = 100,
     BEHIND_SHARE = 2,
     UNFORGOTTEN_MAX = 16384,  // the next sweep finds the rest
@@ -244,7 +240,6 @@ struct segment {
     uint64_t size;
     uint64_t dead_size;
     uint64_t dead_count;
-    uint64_t factor;  // of the minimums
     bool has_delete;
     struct buf first;  // of the dead records
     struct buf last;
@@ -329,8 +324,7 @@ static void walk(struct apply_sweep *self, const struct snapshot_span *span, str
 }
 
 static bool is_dead(const struct segment *segment) {
-    return (segment->dead_count >= segment->factor * DEAD_COUNT_MIN ||
-            segment->dead_size >= segment->factor * DEAD_SIZE_MIN) &&
+    return (segment->dead_count >= DEAD_COUNT_MIN || segment->dead_size >= DEAD_SIZE_MIN) &&
            segment->dead_size >= segment->size / DEAD_SHARE;
 }
 
@@ -369,21 +363,23 @@ static bool examine(struct apply_sweep *self, const struct snapshot_span *span,
 struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
     ASSERT(!apply_sweep_is_over(sweep));
     const struct snapshot_span *span = &sweep->spans.items[sweep->span];
-    struct engine_pressure before = {0};
-    if (sweep->wanted[sweep->span]) { engine_pressure(sweep->engine, &before); }
-    const uint64_t steps = sweep->disk_is_full ? 0 : before.files_size / STORE_SIZE_STEP;
-    struct segment segment = {.factor = min_u64(1 + steps, DEAD_FACTOR_MAX)};
+    struct segment segment = {0};
     buf_init(&segment.first, MVCC_KEY_SIZE_MAX);
     buf_init(&segment.last, MVCC_KEY_SIZE_MAX);
     bool failed = false;
+    uint32_t pause_s = 0;
     if (sweep->wanted[sweep->span] && examine(sweep, span, &segment)) {
+        struct engine_pressure before;
         struct engine_pressure after;
+        engine_pressure(sweep->engine, &before);
         // Deletes go in a second pass, behind the versions that they hide.
         for (int pass = segment.has_delete ? 2 : 1; pass > 0; pass--) {
             engine_compact(sweep->engine, span->family, buf_slice(&segment.first),
                            buf_slice(&segment.last));
         }
         engine_pressure(sweep->engine, &after);
+        pause_s =
+            sweep->disk_is_full ? 0 : engine_compaction_pause_s(&before, &after, segment.size);
         // The errors may be those of other compactions, which keep failing on a full disk.
         const bool has_errors = after.background_errors != before.background_errors;
         sweep->failed |= has_errors;
@@ -396,6 +392,7 @@ struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
     buf_deinit(&segment.last);
     return (struct apply_sweep_segment){
         .size = segment.size,
+        .pause_s = pause_s,
         .failed = failed,
         .is_behind = is_dead(&segment) && segment.dead_size >= segment.size / BEHIND_SHARE,
     };

@@ -31,9 +31,10 @@ struct apply_unforgotten_sink {
 void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink);
 
 struct apply_sweep_segment {
-    uint64_t size;   // bytes that were walked
-    bool is_behind;  // so much of it was dead that sweeps are not keeping up
-    bool failed;     // to free any space; the shard will be swept again
+    uint64_t size;     // bytes that were walked
+    uint32_t pause_s;  // for the other rows that its compaction has rewritten
+    bool is_behind;    // so much of it was dead that sweeps are not keeping up
+    bool failed;       // to free any space; the shard will be swept again
 };
 
 // Makes the shard's next sweep compact even small garbage, and removed outbox messages. A keyspace

@@ -686,6 +686,9 @@ static void test_rocksdb_compact_replaces_the_files_on_both_sides_of_new_rows(vo
     put_rows(engine, ENGINE_LOCAL, ROWS / 2, ROWS / 2 + 1);
     engine_compact(engine, ENGINE_LOCAL, SLICE_LITERAL("a"), SLICE_LITERAL("z"));
     assert_rows(engine, ENGINE_LOCAL, ROWS);
+    struct engine_pressure pressure;
+    engine_pressure(engine, &pressure);
+    assert_in_range(pressure.requested_size, ROWS * 100, ROWS * 110);
     engine_close(engine);
     for (int i = 0; i < f->file_count; i++) {
         assert_int_not_equal(access(f->files[i], F_OK), 0);

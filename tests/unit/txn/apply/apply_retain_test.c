@@ -453,10 +453,11 @@ static void test_a_snapshot_behind_the_filters_does_not_rely_on_their_material(v
 // --- Sweeps
 
 static uint32_t stretches_behind;  // in the latest sweep_all
+static uint32_t paused_s;
 
 static uint64_t sweep_all(void) {
     uint64_t size = 0;
-    stretches_behind = 0;
+    stretches_behind = paused_s = 0;
     fixture_flush(&f);
     for (struct apply_sweep *sweep; (sweep = apply_sweep_begin(f.apply)) != NULL;
          apply_sweep_end(f.apply, sweep)) {
@@ -464,6 +465,7 @@ static uint64_t sweep_all(void) {
             const struct apply_sweep_segment segment = apply_sweep_step(sweep);
             size += segment.size;
             stretches_behind += segment.is_behind;
+            paused_s += segment.pause_s;
         }
     }
     return size;
@@ -598,26 +600,33 @@ static void test_a_failed_sweep_is_retried_without_a_write(void **state) {
     assert_int_equal(stretches_behind, 2);
 }
 
-static void report_large_store(struct engine *engine, struct engine_pressure *out) {
+static uint64_t freed_per_compaction;
+
+static void rewrite_256_mib(struct engine *engine, struct engine_pressure *out) {
     (void)engine;
-    *out = (struct engine_pressure){.files_size = UINT64_C(1) << 40};
+    const uint64_t calls = pressure_calls++;
+    *out = (struct engine_pressure){.files_size = UINT32_MAX - calls * freed_per_compaction,
+                                    .requested_size = calls << 28};
 }
 
-// Regression: each sweep of a small keyspace with a short retention rewrote its large neighbors.
-static void test_a_large_store_is_compacted_only_for_more_garbage(void **state) {
+// Regression: the sweeps of a small keyspace rewrote its large neighbors without a break.
+static void test_sweeps_pause_after_rewriting_much_for_little(void **state) {
     (void)state;
+    static struct engine_ops ops;
     const struct engine_ops *original = f.engine->ops;
-    struct engine_ops ops = *original;
-    ops.pressure = report_large_store;
+    ops = *original;
+    ops.pressure = rewrite_256_mib;
     f.engine->ops = &ops;
-    for (uint32_t round = 1; round <= 9; round++) {
+    for (int round = 0; round < 3; round++) {
         for (int i = 0; i < 4100; i++) {
             (void)run(&f, OPS(PUT("a", "1")));
         }
         (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
-        apply_sweep_set_full(f.apply, round == 9);
+        freed_per_compaction = round == 1 ? 16 << 20 : 0;
+        apply_sweep_set_full(f.apply, round == 2);
         (void)sweep_all();
-        assert_int_equal(versions(&f) > 4100, round < 8);
+        assert_true(versions(&f) < 4100);
+        assert_in_range(paused_s, round == 0 ? 40 : 0, round == 0 ? 48 : 0);
     }
     f.engine->ops = original;
 }
@@ -818,7 +827,7 @@ int main(void) {
         TEST(test_a_failed_sweep_is_retried_without_a_write),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
-        TEST(test_a_large_store_is_compacted_only_for_more_garbage),
+        TEST(test_sweeps_pause_after_rewriting_much_for_little),
         TEST(test_an_urgent_sweep_compacts_small_garbage_once),
         TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
