@@ -17,7 +17,7 @@
 
 enum job_rank {
     JOB_SHORT,   // a few blocks that a client waits for: it runs at the priority of the loop
-    JOB_CHUNK,   // a piece of a snapshot or of a watch: it yields to requests, but not to walks
+    JOB_CHUNK,   // for a snapshot, a watch or a split: it yields to requests, but not to walks
     JOB_LONG,    // a walk: it leaves the processor to all other work
     JOB_CACHED,  // never waits for the disk, and runs at the priority of the loop
     JOB_URGENT,  // a walk that a shard waits for: it runs at the priority of the loop

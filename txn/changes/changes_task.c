@@ -6,7 +6,7 @@
 
 enum { RETRY_NS = 10000000, INLINE_PAUSE_NS = 250000, DEBT_MAX = 1000 };
 
-// Short tasks get half of the default `read.threads`.
+// Short tasks get half of the default chunk readers.
 static const uint32_t SUBMITTED_MAX[CHANGES_QUEUE_COUNT] = {2, 4, CHANGES_PREFETCHES, 2};
 static const enum job_rank RANKS[CHANGES_QUEUE_COUNT] = {JOB_CHUNK, JOB_LONG, JOB_URGENT, JOB_LONG};
 
