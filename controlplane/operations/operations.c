@@ -169,9 +169,12 @@ void operations__steered(struct operations *self, const struct catalog_place_sha
     struct operations_shard *known = operations__find_shard(self, place->shard);
     if (known == NULL) { return; }
     known->steered = 0;
+    uint32_t voters = 0;
     for (uint32_t i = 0; i < place->target_count; i++) {
+        voters += place->targets[i].role == SHARD_VOTER;
         known->steered += member_digest(place->targets[i].node, place->targets[i].role);
     }
+    known->reduced &= voters <= known->voters;  // a repair has begun
 }
 
 static void observe_members(const struct operations *self, const struct shard_descriptor *shard,
@@ -188,7 +191,8 @@ static void observe_members(const struct operations *self, const struct shard_de
     const bool recovered = shard_recovery_of(shard, &recovery);
     const uint32_t voters = voters_of(shard);
     if (voters != known->voters) {
-        known->reduced = known->voters == 0 ? !recovered : voters < known->voters;
+        known->reduced = known->voters == 0 ? !recovered && voters < OPERATIONS_DOMAINS_MIN
+                                            : voters < known->voters;
         known->voters = voters;
     }
     // Neither a recovery nor the learner that follows it is an operator's placement.
