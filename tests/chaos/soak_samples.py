@@ -27,7 +27,7 @@ CALLS = 21
 FILLER_SIZES = (7900, 7900, 7900, 7900, Limits.VALUE_SIZE)  # half the bytes in ordinary 8 KiB blocks
 FILLER_PASSES = 8
 UNFLUSHED = 32 << 20  # Reads of a memtable do not fill the cache.
-METRICS = ("memory_", "txn_commits", "replicas")
+METRICS = ("memory_", "txn_commits", "replicas", "store_size_bytes")
 
 
 def use_defaults(cluster: Cluster) -> None:

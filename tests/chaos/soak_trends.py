@@ -5,7 +5,7 @@ The tolerances cover noise and do not depend on the run's length, so a longer ru
 """
 import itertools
 import statistics
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 MIB = 1 << 20
@@ -17,6 +17,7 @@ SEGMENTS, TABLES, EVENTS = "log/N.seg", "data/N.sst", "events/N.log"
 BOUNDS = {SEGMENTS: 48 * MIB, EVENTS: 32 * MIB, "log/ballast": 32 * MIB, "data/ballast": 128 * MIB}
 RESHARDED = "t"  # Its shards share inherited outcomes in ways that differ by node, so the commits are counted instead.
 OUTCOME_SIZE = 64  # in the tables of one replica; 40 to 58 were measured
+PIN_SAMPLES = 5  # A cursor keeps replaced tables on disk, but not for so many samples unless it has leaked.
 SHORT_RETENTION = ("tenant", "other")  # Their history has no reason to grow.
 
 
@@ -73,17 +74,28 @@ def _retained(sample: Any) -> float:
     return size / MIB
 
 
+def _lasting(samples: list[Any], measure: Callable[[Any], float]) -> list[float]:
+    """Sums each node's minimum over the latest samples."""
+    return [sum(min(map(measure, node)) for node in zip(*(it["nodes"] for it in samples[max(0, end - PIN_SAMPLES):end])))
+            for end in range(1, len(samples) + 1)]
+
+
+def _live_size(node: Any) -> float:
+    return _metric(node, "store_size_bytes").get("data", 0)
+
+
 def _of_cluster(samples: list[Any]) -> Iterator[Series]:
     """Sums over all nodes, because replicas and clients move between them."""
     def excess(sample: Any, kind: str | None) -> float:
         return float(sum(max(0, size - BOUNDS.get(name, 0)) for node in sample["nodes"] for name, size in node["sizes"].items()
                          if kind == (name if name in (SEGMENTS, TABLES) else None))) / MIB
     yield Series("open files", [sum(map(_open_files, it["nodes"])) for it in samples], 12)
-    yield Series("tables beyond retained data, MiB", [excess(it, TABLES) - _retained(it) for it in samples], 12)
+    replaced = _lasting(samples, lambda node: max(0, node["sizes"].get(TABLES, 0) - _live_size(node)))
+    yield Series("tables beyond retained data, MiB",
+                 [(sum(map(_live_size, it["nodes"])) + size) / MIB - _retained(it) for it, size in zip(samples, replaced)], 12)
     yield Series("Raft logs, MiB", [excess(it, SEGMENTS) for it in samples], 32)
     yield Series("other files, MiB", [excess(it, None) for it in samples], 4)
-    yield Series("number of files", [sum(count for node in it["nodes"] for name, count in node["files"].items() if name != EVENTS)
-                                     for it in samples], 24)
+    yield Series("number of files", _lasting(samples, lambda node: sum(count for name, count in node["files"].items() if name != EVENTS)), 24)
     mapped = [sum(shard["replicas"] for shards in it["shards"].values() for shard in shards) for it in samples]
     running = [sum(sum(_metric(node, "replicas").values()) for node in it["nodes"]) for it in samples]
     yield Series("replicas beyond the shard map", [count - wanted for count, wanted in zip(running, mapped)], 24)

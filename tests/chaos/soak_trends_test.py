@@ -6,6 +6,8 @@ import unittest
 
 from soak_trends import EXECUTOR, MIB, OUTCOME_SIZE, Series, check
 
+LIVE_SIZE = 'store_size_bytes{store="data"}'
+
 
 def rises(shape, count, seed):
     """`shape` maps the time, from 0 to 1, to multiples of the tolerance."""
@@ -66,7 +68,7 @@ class SamplesTest(unittest.TestCase):
     def test_only_retained_data_explains_tables(self):
         def growing(keyspace, kind):
             def change(t, sample, node):
-                node["sizes"]["data/N.sst"] = 200 * MIB * t
+                node["sizes"]["data/N.sst"] = node["metrics"][LIVE_SIZE] = 200 * MIB * t
                 sample["shards"][keyspace] = 2 * [{"replicas": 1, "history": 0, "outcomes": 0, kind: 100 * MIB * t}]
             return change
         self.expect(growing("t", "history"))
@@ -77,11 +79,15 @@ class SamplesTest(unittest.TestCase):
         self.expect(growing("other", "history"), "tables beyond retained data, MiB")
         self.expect(growing("t", "outcomes"), "tables beyond retained data, MiB")
 
+    def test_replaced_tables_count_once_they_stay(self):
+        self.expect(lambda t, sample, node: node.update(sizes={"data/N.sst": 500 * MIB * t * (round(24 * t) % 5 > 0)}))
+        self.expect(lambda t, sample, node: node.update(sizes={"data/N.sst": 40 * MIB * t}), "tables beyond retained data, MiB")
+
     def test_the_commits_explain_one_outcome_per_participant_and_replica(self):
         def growing(copies):
             def change(t, sample, node):
                 sample.update(participants=10**6 * t, shards={"t": 2 * [{"replicas": 3, "history": 0, "outcomes": 0}]})
-                node["sizes"]["data/N.sst"] = copies * OUTCOME_SIZE * sample["participants"]
+                node["sizes"]["data/N.sst"] = node["metrics"][LIVE_SIZE] = copies * OUTCOME_SIZE * sample["participants"]
             return change
         self.expect(growing(3))
         self.expect(growing(4), "tables beyond retained data, MiB")
