@@ -131,6 +131,7 @@ struct node_sweep_job {
     struct node *node;
     struct apply_sweep *sweep;  // NULL = none is under way
     uint64_t due_ns;
+    uint64_t pause_end_ns;  // for compacting small ranges
     bool running;
 };
 

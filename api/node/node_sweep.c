@@ -3,6 +3,7 @@
 // the thread rests as long as it has worked, unless sweeps are behind. It also keeps to its rate.
 #include "api/node/node_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/loop/thread.h"
 
 #define RETRY_NS UINT64_C(10000000000)
@@ -19,7 +20,8 @@ static void run(struct worker_job *job) {
     const uint64_t busy_ns = segment.is_behind ? worked_ns : 2 * worked_ns;
     if (self->due_ns < begin_ns) { self->due_ns = begin_ns; }
     self->due_ns += paced_ns > busy_ns ? paced_ns : busy_ns;
-    self->due_ns += segment.pause_s * UINT64_C(1000000000);
+    self->pause_end_ns =
+        max_u64(self->pause_end_ns, begin_ns + worked_ns + segment.pause_s * UINT64_C(1000000000));
     if (segment.failed) { self->due_ns += RETRY_NS; }
 }
 
@@ -42,6 +44,7 @@ void node__sweep_on_time(struct node *self, uint64_t now_ns) {
     if (self->core == NULL || self->stopping || job->running || now_ns + SLACK_NS < job->due_ns) {
         return;
     }
+    apply_sweep_set_pause(node_core_apply(self->core), now_ns < job->pause_end_ns);
     if (job->sweep == NULL) { job->sweep = apply_sweep_begin(node_core_apply(self->core)); }
     if (job->sweep == NULL) { return; }
     job->node = self;

@@ -33,11 +33,11 @@ struct engine_cursor *engine_cursor_create_limited(struct engine *engine, enum e
 }
 
 uint32_t engine_compaction_pause_s(const struct engine_pressure *before,
-                                   const struct engine_pressure *after, uint64_t size) {
+                                   const struct engine_pressure *after) {
     enum { TABLE_SIZE = 64 << 20, FACTOR = 16, BYTES_PER_S = 4 << 20, PAUSE_S_MAX = 120 };
     const uint64_t freed = before->files_size - min_u64(before->files_size, after->files_size);
     const uint64_t rewritten = after->requested_size - before->requested_size;
-    const uint64_t allowed = min_u64(rewritten, TABLE_SIZE + FACTOR * max_u64(size, freed));
+    const uint64_t allowed = min_u64(rewritten, TABLE_SIZE + FACTOR * freed);
     return (uint32_t)min_u64((rewritten - allowed) / BYTES_PER_S, PAUSE_S_MAX);
 }
 

@@ -60,7 +60,7 @@ struct engine_pressure {
     uint64_t files;                    // tables of the store: each stays open
     uint64_t files_size;               // their bytes
     uint64_t files_max;                // that the process may have open, sockets among them
-    uint64_t requested_size;           // bytes in the files of all requested compactions so far
+    uint64_t requested_size;           // uncompressed bytes that requested compactions covered
     uint64_t background_errors;        // failed flushes and compactions since the store was opened
     bool stalled;                      // writers wait at this moment
 };
@@ -237,10 +237,11 @@ static inline void engine_compact(struct engine *e, enum engine_family f, struct
                                   struct slice last) {
     e->ops->compact(e, f, first, last);
 }
-// Those files also hold other rows. Returns how long to pause after compacting a range of `size`
-// bytes, so that small ranges cannot keep the disk busy with rewriting their neighbors.
+// Those files also hold other rows, so a small range can keep the disk busy with its neighbors.
+// Returns how long small ranges have to wait after the compactions between the two readings.
+enum { ENGINE_SMALL_RANGE_SIZE = 16 << 20 };
 uint32_t engine_compaction_pause_s(const struct engine_pressure *before,
-                                   const struct engine_pressure *after, uint64_t size);
+                                   const struct engine_pressure *after);
 
 // --- Batches ---
 

@@ -222,23 +222,28 @@ static enum status ops_write(struct engine *base, struct engine_batch *batch, bo
     return ops_flush(base);
 }
 
-static uint64_t ops_approximate_size(struct engine *base, enum engine_family family,
-                                     struct slice start, struct slice end) {
-    struct rocksdb_engine *self = self_of(base);
-    engine_assert_may_block();
-    struct rocksdb_scratch low_scratch = {NULL, 0};
-    struct rocksdb_scratch high_scratch = {NULL, 0};
-    const struct slice low = rocksdb_scratch__key(&low_scratch, family, start);
-    const struct slice high = rocksdb_scratch__key(&high_scratch, family, end);
+uint64_t rocksdb_engine__size(struct rocksdb_engine *self, struct slice low, struct slice high) {
     const char *low_key = (const char *)low.data;
     const char *high_key = (const char *)high.data;
     uint64_t size = 0;
     char *error = NULL;
     rocksdb_approximate_sizes(self->db, 1, &low_key, &low.size, &high_key, &high.size, &size,
                               &error);
+    return rocksdb_engine__status(error, NULL, "size") == STATUS_OK ? size : 0;
+}
+
+static uint64_t ops_approximate_size(struct engine *base, enum engine_family family,
+                                     struct slice start, struct slice end) {
+    struct rocksdb_engine *self = self_of(base);
+    engine_assert_may_block();
+    struct rocksdb_scratch low_scratch = {NULL, 0};
+    struct rocksdb_scratch high_scratch = {NULL, 0};
+    const uint64_t size =
+        rocksdb_engine__size(self, rocksdb_scratch__key(&low_scratch, family, start),
+                             rocksdb_scratch__key(&high_scratch, family, end));
     rocksdb_scratch__deinit(&low_scratch);
     rocksdb_scratch__deinit(&high_scratch);
-    return rocksdb_engine__status(error, NULL, "size") == STATUS_OK ? size : 0;
+    return size;
 }
 
 // The number of files of a level is a property in text form only.

@@ -107,6 +107,8 @@ struct engine_batch *rocksdb_engine__batch_create(struct engine *base);
 rocksdb_writebatch_t *rocksdb_engine__batch(const struct engine_batch *base);
 // Its range deletions, each as two slices of stored keys.
 struct slice rocksdb_engine__batch_ranges(const struct engine_batch *base);
+// Estimates the bytes that the tables hold between two stored keys.
+uint64_t rocksdb_engine__size(struct rocksdb_engine *self, struct slice low, struct slice high);
 void rocksdb_engine__set_reach(rocksdb_readoptions_t *options, enum engine_reach reach);
 struct engine_cursor *rocksdb_engine__cursor_create(struct engine *base, enum engine_family family);
 struct engine_cursor *rocksdb_engine__point_cursor_create(struct engine *base,

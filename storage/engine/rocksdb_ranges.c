@@ -13,7 +13,6 @@
 // hold deletions are rewritten, with what lies below them. While the deleted ranges are known, the
 // files must also overlap one.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
 #include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
@@ -308,13 +307,25 @@ static void wait_for_some(struct rocksdb_ranges *self) {
     check(pthread_mutex_unlock(&self->mu));
 }
 
-// The pause ends once the deletions are too many to list, because they then slow down every read.
+// Deletions that are too many to list slow down every read, so they do not count as small.
+static bool deletions_are_small(struct rocksdb_engine *self) {
+    struct bytes *list = rocksdb_ranges__list(&self->ranges);
+    if (list == NULL) { return false; }
+    uint64_t size = 0;
+    struct codec_reader r;
+    for (codec_reader_init(&r, bytes_slice(list)); codec_remaining(&r) > 0;) {
+        const struct slice low = codec_get_slice(&r, LIST_SIZE_MAX);
+        size += rocksdb_engine__size(self, low, codec_get_slice(&r, LIST_SIZE_MAX));
+    }
+    bytes_unref(list);
+    return size < ENGINE_SMALL_RANGE_SIZE;
+}
+
 static void pause_after(struct rocksdb_engine *self, const struct engine_pressure *before) {
     struct engine_pressure after;
     engine_pressure(&self->base, &after);
-    uint32_t left = engine_compaction_pause_s(before, &after, 0);
-    for (struct bytes *list; left > 0 && (list = rocksdb_ranges__list(&self->ranges)); left--) {
-        bytes_unref(list);
+    uint32_t left = engine_compaction_pause_s(before, &after);
+    for (; left > 0 && deletions_are_small(self); left--) {
         sleep_up_to(&self->ranges, 1);
     }
 }

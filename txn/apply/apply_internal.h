@@ -92,6 +92,8 @@ struct apply {
     struct apply_filters *filters;  // that the store has; may be NULL
     struct shard_id *unswept;       // shards that wait for a sweep
     uint32_t unswept_count;
+    uint32_t sweep_rounds;
+    bool sweeps_pause;
     bool flushed_since;  // they were listed
     bool is_flushing;
     bool disk_is_full;

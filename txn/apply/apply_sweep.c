@@ -8,6 +8,7 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "storage/mvcc/mvcc_gc.h"
 #include "storage/spans/spans.h"
@@ -43,7 +44,8 @@ struct apply_sweep {
     struct hlc_ts expiry_bound;  // of all versions; HLC_MAX after a read error
     bool has_shares;
     bool is_urgent;
-    bool disk_is_full;
+    bool defers_small;
+    bool has_deferred;
     bool failed;    // a compaction, usually for lack of space
     uint64_t life;  // of the shard; 0 = it had no state
     struct command_census census;
@@ -93,6 +95,11 @@ void apply_sweep_set_full(struct apply *self, bool is_full) {
     self->disk_is_full = is_full;
 }
 
+void apply_sweep_set_pause(struct apply *self, bool pauses) {
+    self->flushed_since |= self->sweeps_pause && !pauses;
+    self->sweeps_pause = pauses;
+}
+
 bool apply_sweep_needs_flush(struct apply *self) {
     for (const struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (effects_are_due(self, it)) { return true; }
@@ -114,6 +121,7 @@ static void list_due(struct apply *self) {
         self->unswept = mem_realloc(self->unswept, (self->unswept_count + 1) * sizeof(it->id));
         self->unswept[self->unswept_count++] = it->id;
     }
+    self->sweep_rounds++;
 }
 
 static struct hlc_ts next_due(const struct apply_garbage *garbage, struct hlc_ts horizon) {
@@ -153,7 +161,7 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
     sweep->wanted[APPLY_SPAN_EFFECTS] = effects_are_due(self, shard);
     garbage->effects_swept |= sweep->wanted[APPLY_SPAN_EFFECTS];
     sweep->is_urgent = garbage->is_urgent;
-    sweep->disk_is_full = self->disk_is_full;
+    sweep->defers_small = self->sweeps_pause && !self->disk_is_full;
     garbage->effects_compacted |= garbage->is_urgent;
     garbage->is_urgent = false;
     return sweep;
@@ -161,7 +169,11 @@ static struct apply_sweep *sweep_of(struct apply *self, struct apply_shard *shar
 
 struct apply_sweep *apply_sweep_begin(struct apply *self) {
     for (list_due(self); self->unswept_count > 0; list_due(self)) {
-        struct apply_shard *shard = apply__shard(self, self->unswept[--self->unswept_count]);
+        // The order varies, because the first small compaction may defer all the others.
+        struct shard_id *next =
+            &self->unswept[hash64_u64(self->sweep_rounds) % self->unswept_count];
+        struct apply_shard *shard = apply__shard(self, *next);
+        *next = self->unswept[--self->unswept_count];
         if (is_due(self, shard)) { return sweep_of(self, shard); }
     }
     return NULL;
@@ -200,7 +212,7 @@ static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
     if (sweep->wanted[APPLY_SPAN_EFFECTS]) {
         garbage->effects_swept = garbage->effects_compacted = false;
     }
-    self->flushed_since = true;
+    self->flushed_since |= sweep->failed || !self->sweeps_pause || self->disk_is_full;
 }
 
 void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink) {
@@ -209,7 +221,7 @@ void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink
 
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
-    if (sweep->failed) { schedule_retry(self, sweep, &shard->garbage); }
+    if (sweep->failed || sweep->has_deferred) { schedule_retry(self, sweep, &shard->garbage); }
     const bool complete = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
     if (complete && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
@@ -368,7 +380,10 @@ struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
     buf_init(&segment.last, MVCC_KEY_SIZE_MAX);
     bool failed = false;
     uint32_t pause_s = 0;
-    if (sweep->wanted[sweep->span] && examine(sweep, span, &segment)) {
+    const bool is_worth = sweep->wanted[sweep->span] && examine(sweep, span, &segment);
+    const bool defers = is_worth && sweep->defers_small && segment.size < ENGINE_SMALL_RANGE_SIZE;
+    sweep->has_deferred |= defers;
+    if (is_worth && !defers) {
         struct engine_pressure before;
         struct engine_pressure after;
         engine_pressure(sweep->engine, &before);
@@ -378,8 +393,7 @@ struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
                            buf_slice(&segment.last));
         }
         engine_pressure(sweep->engine, &after);
-        pause_s =
-            sweep->disk_is_full ? 0 : engine_compaction_pause_s(&before, &after, segment.size);
+        pause_s = engine_compaction_pause_s(&before, &after);
         // The errors may be those of other compactions, which keep failing on a full disk.
         const bool has_errors = after.background_errors != before.background_errors;
         sweep->failed |= has_errors;

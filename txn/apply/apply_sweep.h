@@ -32,7 +32,7 @@ void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink
 
 struct apply_sweep_segment {
     uint64_t size;     // bytes that were walked
-    uint32_t pause_s;  // for the other rows that its compaction has rewritten
+    uint32_t pause_s;  // see engine_compaction_pause_s
     bool is_behind;    // so much of it was dead that sweeps are not keeping up
     bool failed;       // to free any space; the shard will be swept again
 };
@@ -43,6 +43,8 @@ void apply_sweep_urge(struct apply *self, struct shard_id id);
 // While the disk is full, sweeps also compact outboxes that are mostly removed messages, because
 // the store has no space for its own compactions.
 void apply_sweep_set_full(struct apply *self, bool is_full);
+// During a pause, small segments are compacted only on a full disk. Their shards stay due.
+void apply_sweep_set_pause(struct apply *self, bool pauses);
 // Returns whether a flush would let a sweep drop more versions or messages.
 bool apply_sweep_needs_flush(struct apply *self);
 // Returns NULL when no shard waits for one.

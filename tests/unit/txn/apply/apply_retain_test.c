@@ -609,25 +609,43 @@ static void rewrite_256_mib(struct engine *engine, struct engine_pressure *out) 
                                     .requested_size = calls << 28};
 }
 
+// Returns whether a sweep has removed the garbage.
+static bool collects_new_garbage(void) {
+    for (int i = 0; i < 4100; i++) {
+        (void)run(&f, OPS(PUT("a", "1")));
+    }
+    (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
+    (void)sweep_all();
+    return versions(&f) < 4100;
+}
+
 // Regression: the sweeps of a small keyspace rewrote its large neighbors without a break.
-static void test_sweeps_pause_after_rewriting_much_for_little(void **state) {
+static void test_small_compactions_pause_after_rewriting_much_for_little(void **state) {
     (void)state;
     static struct engine_ops ops;
     const struct engine_ops *original = f.engine->ops;
     ops = *original;
     ops.pressure = rewrite_256_mib;
     f.engine->ops = &ops;
-    for (int round = 0; round < 3; round++) {
-        for (int i = 0; i < 4100; i++) {
-            (void)run(&f, OPS(PUT("a", "1")));
-        }
-        (void)frontier(&f, run(&f, OPS(PUT("a", "2"))));
-        freed_per_compaction = round == 1 ? 16 << 20 : 0;
-        apply_sweep_set_full(f.apply, round == 2);
-        (void)sweep_all();
-        assert_true(versions(&f) < 4100);
-        assert_in_range(paused_s, round == 0 ? 40 : 0, round == 0 ? 48 : 0);
+    assert_true(collects_new_garbage());
+    assert_int_equal(paused_s, 48);
+    freed_per_compaction = 12 << 20;
+    assert_true(collects_new_garbage());
+    assert_int_equal(paused_s, 0);
+
+    apply_sweep_set_pause(f.apply, true);
+    assert_false(collects_new_garbage());
+    apply_sweep_set_pause(f.apply, false);
+    struct apply_sweep *retry = apply_sweep_begin(f.apply);  // without a write or a flush
+    while (!apply_sweep_is_over(retry)) {
+        (void)apply_sweep_step(retry);
     }
+    apply_sweep_end(f.apply, retry);
+    assert_true(versions(&f) < 4100);
+
+    apply_sweep_set_pause(f.apply, true);
+    apply_sweep_set_full(f.apply, true);
+    assert_true(collects_new_garbage());
     f.engine->ops = original;
 }
 
@@ -827,7 +845,7 @@ int main(void) {
         TEST(test_a_failed_sweep_is_retried_without_a_write),
         TEST(test_a_snapshot_has_expiries_but_nothing_that_has_expired),
         TEST(test_keys_that_only_expire_leave_rocksdb_without_a_write),
-        TEST(test_sweeps_pause_after_rewriting_much_for_little),
+        TEST(test_small_compactions_pause_after_rewriting_much_for_little),
         TEST(test_an_urgent_sweep_compacts_small_garbage_once),
         TEST(test_sweeps_are_behind_when_half_is_dead),
         TEST(test_sweeps_leave_what_is_alive_in_rocksdb),
