@@ -19,6 +19,7 @@ from power_cut import PageCache
 from resharding import shard_at
 from secure import SecureCluster
 from soak_features import OPTIONS, Limits, persist
+from soak_trends import TABLES
 from stubs import pb
 
 PROBE = "probe"
@@ -27,6 +28,7 @@ CALLS = 21
 FILLER_SIZES = (7900, 7900, 7900, 7900, Limits.VALUE_SIZE)  # half the bytes in ordinary 8 KiB blocks
 FILLER_PASSES = 8
 UNFLUSHED = 32 << 20  # Reads of a memtable do not fill the cache.
+PIN_S = 300  # longer than any cursor should live
 METRICS = ("memory_", "txn_commits", "replicas", "store_size_bytes")
 
 
@@ -118,13 +120,15 @@ def _resources(node: Node) -> dict[str, Any]:
             descriptors[re.sub(r"\d+", "N", name)] += 1
             files["deleted"] += path.stat().st_size if name.endswith("(deleted)") else 0
     counts: collections.Counter[str] = collections.Counter()
+    old_size = 0
     for path in (pathlib.Path(folder, name) for folder, _, names in os.walk(node.data) for name in names):
         with contextlib.suppress(FileNotFoundError):
             name = re.sub(r"\d[\da-f]*", "N", str(path.relative_to(node.data)))
-            files[name] += path.stat().st_size
+            files[name] += (stat := path.stat()).st_size
+            old_size += stat.st_size if name == TABLES and stat.st_mtime < time.time() - PIN_S else 0
             counts[name] += 1
     return {"pid": node.process.pid, "memory": (status["RssAnon"] + status["VmSwap"]) << 10, "threads": threads, "cpus": os.cpu_count(),
-            "descriptors": descriptors, "sizes": files, "files": counts, "metrics": metrics}
+            "descriptors": descriptors, "sizes": files, "files": counts, "old tables": old_size, "metrics": metrics}
 
 
 def _shards(node: Node) -> dict[str, list[dict[str, int]]]:
@@ -135,7 +139,7 @@ def _shards(node: Node) -> dict[str, list[dict[str, int]]]:
             call = node.admin.ShardRetain.future(pb.ShardRetainRequest(keyspace_id=keyspace.id, key=shard.start[4:]), TIMEOUT)
             space = pb.ShardRetainResponse() if call.exception() else call.result()  # It may just have been deleted.
             shards[keyspace.name].append({"replicas": len(shard.replicas), "history": space.versions_size + space.effects_size,
-                                          "outcomes": space.outcomes_size})
+                                          "outcomes": space.outcomes_size, "copies": min(len(shard.replicas), len(shard.targets or shard.replicas))})
     return shards
 
 

@@ -63,14 +63,14 @@ def _open_files(node: Any) -> int:
 
 
 def _retained(sample: Any) -> float:
-    """Returns the MiB of history and outcomes on all replicas."""
+    """Returns the MiB of history and outcomes on all replicas, but for those that a move is still filling."""
     size = 0
     for name, shards in sample["shards"].items():
-        size += sum(it["replicas"] * it["history"] for it in shards if name not in SHORT_RETENTION)
+        size += sum(it["copies"] * it["history"] for it in shards if name not in SHORT_RETENTION)
         if name == RESHARDED:
-            size += min(it["replicas"] for it in shards) * OUTCOME_SIZE * sample["participants"]
+            size += min(it["copies"] for it in shards) * OUTCOME_SIZE * sample["participants"]
         else:
-            size += sum(it["replicas"] * it["outcomes"] for it in shards)
+            size += sum(it["copies"] * it["outcomes"] for it in shards)
     return size / MIB
 
 
@@ -90,7 +90,7 @@ def _of_cluster(samples: list[Any]) -> Iterator[Series]:
         return float(sum(max(0, size - BOUNDS.get(name, 0)) for node in sample["nodes"] for name, size in node["sizes"].items()
                          if kind == (name if name in (SEGMENTS, TABLES) else None))) / MIB
     yield Series("open files", [sum(map(_open_files, it["nodes"])) for it in samples], 12)
-    replaced = _lasting(samples, lambda node: max(0, node["sizes"].get(TABLES, 0) - _live_size(node)))
+    replaced = _lasting(samples, lambda node: min(node["old tables"], max(0, node["sizes"].get(TABLES, 0) - _live_size(node))))
     yield Series("tables beyond retained data, MiB",
                  [(sum(map(_live_size, it["nodes"])) + size) / MIB - _retained(it) for it, size in zip(samples, replaced)], 12)
     yield Series("Raft logs, MiB", [excess(it, SEGMENTS) for it in samples], 32)

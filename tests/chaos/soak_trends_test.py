@@ -18,7 +18,8 @@ def rises(shape, count, seed):
 def samples(change, count=24):
     """`change` gets the time, a sample and its first node."""
     made = [{"shards": {}, "participants": 0, "latencies": {"put": {"soak": [900], "control": [800]}},
-             "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": {}, "cpus": 2, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {}}]}
+             "nodes": [{"pid": 1, "memory": 50 * MIB, "threads": {}, "cpus": 2, "descriptors": {}, "sizes": {}, "files": {}, "metrics": {},
+                        "old tables": math.inf}]}
             for _ in range(count)]
     for at, sample in enumerate(made):
         change(at / count, sample, sample["nodes"][0])
@@ -69,7 +70,7 @@ class SamplesTest(unittest.TestCase):
         def growing(keyspace, kind):
             def change(t, sample, node):
                 node["sizes"]["data/N.sst"] = node["metrics"][LIVE_SIZE] = 200 * MIB * t
-                sample["shards"][keyspace] = 2 * [{"replicas": 1, "history": 0, "outcomes": 0, kind: 100 * MIB * t}]
+                sample["shards"][keyspace] = 2 * [{"replicas": 1, "copies": 1, "history": 0, "outcomes": 0, kind: 100 * MIB * t}]
             return change
         self.expect(growing("t", "history"))
         self.expect(growing("tenant", "outcomes"))
@@ -81,12 +82,13 @@ class SamplesTest(unittest.TestCase):
 
     def test_replaced_tables_count_once_they_stay(self):
         self.expect(lambda t, sample, node: node.update(sizes={"data/N.sst": 500 * MIB * t * (round(24 * t) % 5 > 0)}))
+        self.expect(lambda t, sample, node: node.update({"old tables": 0}, sizes={"data/N.sst": 500 * MIB * t}))
         self.expect(lambda t, sample, node: node.update(sizes={"data/N.sst": 40 * MIB * t}), "tables beyond retained data, MiB")
 
     def test_the_commits_explain_one_outcome_per_participant_and_replica(self):
         def growing(copies):
             def change(t, sample, node):
-                sample.update(participants=10**6 * t, shards={"t": 2 * [{"replicas": 3, "history": 0, "outcomes": 0}]})
+                sample.update(participants=10**6 * t, shards={"t": 2 * [{"replicas": 3, "copies": 3, "history": 0, "outcomes": 0}]})
                 node["sizes"]["data/N.sst"] = node["metrics"][LIVE_SIZE] = copies * OUTCOME_SIZE * sample["participants"]
             return change
         self.expect(growing(3))
