@@ -626,6 +626,7 @@ static void test_small_compactions_pause_after_rewriting_much_for_little(void **
     const struct engine_ops *original = f.engine->ops;
     ops = *original;
     ops.pressure = rewrite_256_mib;
+    freed_per_compaction = 0;
     f.engine->ops = &ops;
     assert_true(collects_new_garbage());
     assert_int_equal(paused_s, 48);
