@@ -245,7 +245,10 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
     if (self->flattening.next_name == 0) { recover(self); }
     if (self->flattening.copy == NULL) { start_next(self, has_room); }
     struct apply_copy *copy = self->flattening.copy;
-    if (copy == NULL) { return APPLY_FLATTEN_IDLE; }
+    if (copy == NULL) {
+        return has_room && apply__receipts_fold(self, count_max) ? APPLY_FLATTEN_MORE
+                                                                 : APPLY_FLATTEN_IDLE;
+    }
     if (copy->is_early && !has_room) {
         discard(self);
         apply__write_batch(self);

@@ -60,6 +60,7 @@ struct apply_flattening {
     struct apply_copy *copy;  // under way; may be NULL
     uint64_t next_name;       // of a copy; 0 = not known yet
     uint32_t position;        // of the shard that started the last one
+    uint32_t fold_position;   // of the shard whose receipts have their turn
 };
 // Drops the spaces and lineages that are no longer needed.
 void apply__flatten_before_flush(struct apply *self);

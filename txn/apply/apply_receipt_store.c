@@ -5,7 +5,8 @@
 //
 // A shard writes to the space of its current epoch. A split or merge closes that space, and the
 // resulting shards inherit it, so neither copies anything. A snapshot has only the receipts that
-// count for its shard, and puts them all into the open space.
+// count for its shard, and puts them all into the open space. A long list is shortened in the same
+// way, in the background.
 //
 // Rejected: storing a receipt under its first key. A lookup by id would then need a second record,
 // and ids that begin with the time would no longer be appended in order.
@@ -15,12 +16,13 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
 
 // Watermarks per lifetime of a receipt, and requests per watermark while none arrives.
-enum { WATERMARKS = 4, REQUESTS = 16 };
+enum { WATERMARKS = 4, REQUESTS = 16, INHERITED_MAX = 4 };
 
 static bool is_above(struct txn_id txn, struct txn_id other) {
     return memcmp(txn.v, other.v, sizeof(txn.v)) > 0;
@@ -182,7 +184,9 @@ static bool includes(const struct apply_inherited *self, const struct apply_inhe
 static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
     bytes_unref(spaces->inherited[at].start);
     bytes_unref(spaces->inherited[at].end);
-    spaces->inherited[at] = spaces->inherited[--spaces->count];
+    memmove(&spaces->inherited[at], &spaces->inherited[at + 1],
+            (--spaces->count - at) * sizeof(*spaces->inherited));
+    spaces->folding = 0;
 }
 
 // A union may have several ranges of one space, none of which includes another.
@@ -327,4 +331,89 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
             drop(self, shard, i);
         }
     }
+}
+
+// --- Folding ---
+// Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
+// other shards. Only spaces without another heir are folded, so the store never grows by it.
+
+// Takes the oldest one, so that a receipt is copied at most once in INHERITED_MAX epochs.
+static bool is_folding(const struct apply *self, struct apply_shard *shard) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    // A stage holds the differences from the open space.
+    if (shard->staged || shard->hollow || shard_is_remnant(shard->id)) { return false; }
+    for (uint32_t i = 0; spaces->folding == 0 && i + INHERITED_MAX < spaces->count; i++) {
+        if (apply__receipts_heirs(self, spaces->inherited[i].name, shard->id) > 0) { continue; }
+        spaces->folding = i + 1;
+        spaces->folded = (struct txn_id){0};
+    }
+    return spaces->folding != 0;
+}
+
+static void fold_one(struct apply *self, struct apply_shard *shard, struct txn_id txn,
+                     struct slice stored, const struct apply__age *age) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    struct buf set;
+    buf_init(&set, APPLY_RECEIPTS_SIZE_MAX);
+    merge(shard, &set, stored, age);
+    if (set.size > 0 && spaces->has_own) {
+        const struct apply_inherited own = {shard->space, .largest = spaces->largest};
+        read_space(self, shard, &own, txn, &set);
+    }
+    if (set.size > 0 && !apply_lookups_missed(self)) {
+        uint8_t key[APPLY_OUTCOME_KEY_SIZE];
+        engine_put(self->batch, ENGINE_LOCAL,
+                   apply__space_key(APPLY_LOCAL_RECEIPTS, shard->space, txn, key), buf_slice(&set));
+        spaces->has_own = true;
+        if (is_above(txn, spaces->largest)) { spaces->largest = txn; }
+    }
+    buf_deinit(&set);
+}
+
+// Returns false after a read error.
+static bool fold_some(struct apply *self, struct apply_shard *shard, uint32_t count) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    const struct apply_inherited *space = &spaces->inherited[spaces->folding - 1];
+    const struct apply__age age = apply__age_within(
+        apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp)), space);
+    uint8_t first[APPLY_OUTCOME_KEY_SIZE];
+    uint8_t high[APPLY_SHARD_KEY_SIZE];
+    const struct slice end =
+        apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){space->name + 1}, high);
+    struct engine_cursor *cursor =
+        engine_cursor_create_below(apply_loop_store(self), ENGINE_LOCAL, end);
+    engine_cursor_seek(cursor,
+                       apply__space_key(APPLY_LOCAL_RECEIPTS, space->name, spaces->folded, first));
+    apply_lookups_begin(self);
+    bool has_more = false;
+    for (; engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
+         engine_cursor_next(cursor)) {
+        ASSERT(engine_cursor_key(cursor).size == APPLY_OUTCOME_KEY_SIZE);
+        struct txn_id txn;
+        memcpy(txn.v, engine_cursor_key(cursor).data + APPLY_SHARD_KEY_SIZE, sizeof(txn.v));
+        // After a miss, the rest of the slice only starts its own lookups.
+        if (!apply_lookups_missed(self)) { spaces->folded = txn; }
+        has_more = count-- == 0;
+        if (has_more) { break; }
+        fold_one(self, shard, txn, engine_cursor_value(cursor), &age);
+    }
+    const enum status st = engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    if (apply_lookups_end(self) && !has_more && st == STATUS_OK) {
+        MARK("apply.inherited_space_folded");
+        drop(self, shard, spaces->folding - 1);
+    }
+    apply__write_batch(self);
+    return st == STATUS_OK || st == STATUS_NOT_CACHED;
+}
+
+bool apply__receipts_fold(struct apply *self, uint32_t count_max) {
+    uint32_t *position = &self->flattening.fold_position;
+    for (uint32_t i = 0; i < self->ranged_count; i++) {
+        struct apply_shard *shard = self->ranged[*position % self->ranged_count];
+        if (is_folding(self, shard) && fold_some(self, shard, count_max)) { return true; }
+        ++*position;
+        if (shard->receipts.count > INHERITED_MAX) { break; }  // counting the heirs takes time
+    }
+    return false;
 }

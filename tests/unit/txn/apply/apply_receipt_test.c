@@ -4,6 +4,7 @@
 #include "dataplane/base/prng.h"
 #include "tests/lib/fake_jobs.h"
 #include "tests/unit/txn/apply/absorb_fixture.h"
+#include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_preview.h"
 #include "txn/apply/apply_reads.h"
 
@@ -74,6 +75,28 @@ static void test_snapshots_of_descendants_have_each_receipt_once(void **state) {
     assert_int_equal(stored(RECEIPTS), 40);
     for (uint64_t txn = 0; txn < 40; txn++) {
         assert_int_equal(outcome_of(keys[txn % 4][0], txn), STATUS_OK);
+    }
+}
+
+// Regression: each move between a split and a merge left another copy, and another space to search.
+static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
+    (void)state;
+    enum { COUNT = 40, ROUNDS = 20 };
+    for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "k", "1"))).status, STATUS_OK);
+        if (txn < COUNT) { continue; }
+        assert_int_equal(split('f'), STATUS_OK);
+        send_snapshot('k');
+        merge('f');
+        (void)apply_flatten(eager.apply, 3, true);
+        if (txn % 3 == 0) { restart(); }
+        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {
+            expect_equal_stores(shard_of('a'));
+        }
+    }
+    assert_in_range(stored(RECEIPTS), COUNT + ROUNDS, 3 * (COUNT + ROUNDS));
+    for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
+        assert_int_equal(outcome_of('a', txn), STATUS_OK);
     }
 }
 
@@ -358,6 +381,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_a_cross_shard_commit_leaves_one_record),
         TEST(test_snapshots_of_descendants_have_each_receipt_once),
+        TEST(test_moves_and_merges_do_not_multiply_receipts),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
         TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
