@@ -189,7 +189,8 @@ static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
     spaces->folding = 0;
 }
 
-// A union may have several ranges of one space, none of which includes another.
+// Keeps the list in the order of names, and thus of epochs. A union may have several ranges of one
+// space, none of which includes another.
 static void add(struct apply_receipt_spaces *spaces, struct apply_inherited space) {
     for (uint32_t i = spaces->count; i-- > 0;) {
         if (includes(&spaces->inherited[i], &space)) { return; }
@@ -198,7 +199,12 @@ static void add(struct apply_receipt_spaces *spaces, struct apply_inherited spac
     (void)bytes_ref(space.start);
     (void)bytes_ref(space.end);
     spaces->inherited = mem_realloc(spaces->inherited, (spaces->count + 1) * sizeof(space));
-    spaces->inherited[spaces->count++] = space;
+    uint32_t at = spaces->count++;
+    for (; at > 0 && spaces->inherited[at - 1].name > space.name; at--) {
+        spaces->inherited[at] = spaces->inherited[at - 1];
+    }
+    spaces->inherited[at] = space;
+    spaces->folding = 0;
 }
 
 void apply__receipts_unload(struct apply_shard *shard) {
@@ -337,7 +343,7 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 // Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
 // other shards. Only spaces without another heir are folded, so the store never grows by it.
 
-// Takes the oldest one, so that a receipt is copied at most once in INHERITED_MAX epochs.
+// Spares the newest spaces, one of which has what was folded before.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     // A stage holds the differences from the open space.
