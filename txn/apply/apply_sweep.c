@@ -45,9 +45,8 @@ struct apply_sweep {
     bool has_shares;
     bool is_urgent;
     bool defers_small;
-    bool has_deferred;
-    bool failed;    // a compaction, usually for lack of space
-    uint64_t life;  // of the shard; 0 = it had no state
+    bool again[APPLY_SPAN_COUNT];  // its compaction has failed, or was deferred
+    uint64_t life;                 // of the shard; 0 = it had no state
     struct command_census census;
     struct apply_unforgotten *unforgotten;
     uint32_t unforgotten_count;
@@ -207,12 +206,16 @@ static void share_expiries(struct apply *self, const struct apply_sweep *sweep) 
 static void schedule_retry(struct apply *self, const struct apply_sweep *sweep,
                            struct apply_garbage *garbage) {
     const struct hlc_ts overdue = {1};
-    if (sweep->wanted[APPLY_SPAN_VERSIONS]) { garbage->versions_due = overdue; }
-    if (sweep->wanted[APPLY_SPAN_OUTCOMES]) { garbage->outcomes_due = overdue; }
-    if (sweep->wanted[APPLY_SPAN_EFFECTS]) {
-        garbage->effects_swept = garbage->effects_compacted = false;
+    for (uint32_t span = 0; span < APPLY_SPAN_COUNT; span++) {
+        if (!sweep->again[span]) { continue; }
+        if (span == APPLY_SPAN_EFFECTS) {
+            garbage->effects_swept = garbage->effects_compacted = false;
+        } else {
+            *(span == APPLY_SPAN_VERSIONS ? &garbage->versions_due : &garbage->outcomes_due) =
+                overdue;
+        }
+        self->flushed_since |= !self->sweeps_pause || self->disk_is_full;
     }
-    self->flushed_since |= sweep->failed || !self->sweeps_pause || self->disk_is_full;
 }
 
 void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink) {
@@ -221,7 +224,7 @@ void apply_on_unforgotten(struct apply *self, struct apply_unforgotten_sink sink
 
 void apply_sweep_end(struct apply *self, struct apply_sweep *sweep) {
     struct apply_shard *shard = apply__shard(self, sweep->shard);
-    if (sweep->failed || sweep->has_deferred) { schedule_retry(self, sweep, &shard->garbage); }
+    schedule_retry(self, sweep, &shard->garbage);
     const bool complete = apply_sweep_is_over(sweep) && sweep->census.gc.v != 0;
     if (complete && shard->range_end == sweep->age.end) {
         shard->garbage.census = sweep->census;
@@ -380,9 +383,12 @@ struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
     buf_init(&segment.last, MVCC_KEY_SIZE_MAX);
     bool failed = false;
     uint32_t pause_s = 0;
+    const bool is_first = sweep->next == NULL;
     const bool is_worth = sweep->wanted[sweep->span] && examine(sweep, span, &segment);
-    const bool defers = is_worth && sweep->defers_small && segment.size < ENGINE_SMALL_RANGE_SIZE;
-    sweep->has_deferred |= defers;
+    // Only a small span starts a pause, so larger ones cannot prolong it forever.
+    const bool is_small = is_first && segment.size < ENGINE_SMALL_RANGE_SIZE;
+    const bool defers = is_worth && is_small && sweep->defers_small;
+    sweep->again[sweep->span] |= defers;
     if (is_worth && !defers) {
         struct engine_pressure before;
         struct engine_pressure after;
@@ -393,10 +399,10 @@ struct apply_sweep_segment apply_sweep_step(struct apply_sweep *sweep) {
                            buf_slice(&segment.last));
         }
         engine_pressure(sweep->engine, &after);
-        pause_s = engine_compaction_pause_s(&before, &after);
+        pause_s = is_small ? engine_compaction_pause_s(&before, &after) : 0;
         // The errors may be those of other compactions, which keep failing on a full disk.
         const bool has_errors = after.background_errors != before.background_errors;
-        sweep->failed |= has_errors;
+        sweep->again[sweep->span] |= has_errors;
         failed = has_errors && after.files_size >= before.files_size;
     } else if (span->family == ENGINE_VERSION) {
         sweep->census.dead += segment.dead_size;
