@@ -181,6 +181,15 @@ static bool includes(const struct apply_inherited *self, const struct apply_inhe
            ends_by(other->end, self->end);
 }
 
+static bool reaches(const struct apply_inherited *self, const struct apply_inherited *other) {
+    return self->end->size == 0 || starts_by(other->start, self->end);
+}
+
+// A receipt then overlaps the joined range only if it overlaps one of them. Neither may be crossed.
+static bool touches(const struct apply_inherited *a, const struct apply_inherited *b) {
+    return a->name == b->name && reaches(a, a) && reaches(b, b) && reaches(a, b) && reaches(b, a);
+}
+
 static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
     bytes_unref(spaces->inherited[at].start);
     bytes_unref(spaces->inherited[at].end);
@@ -190,14 +199,20 @@ static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
 }
 
 // Keeps the list in the order of names, and thus of epochs. A union may have several ranges of one
-// space, none of which includes another.
+// space, none of which includes or touches another.
 static void add(struct apply_receipt_spaces *spaces, struct apply_inherited space) {
-    for (uint32_t i = spaces->count; i-- > 0;) {
-        if (includes(&spaces->inherited[i], &space)) { return; }
-        if (includes(&space, &spaces->inherited[i])) { remove_at(spaces, i); }
+    for (uint32_t i = 0; i < spaces->count; i++) {
+        const struct apply_inherited *other = &spaces->inherited[i];
+        if (includes(other, &space)) { return; }
+        if (!touches(other, &space)) { continue; }
+        if (starts_by(other->start, space.start)) { space.start = other->start; }
+        if (ends_by(space.end, other->end)) { space.end = other->end; }
     }
     (void)bytes_ref(space.start);
     (void)bytes_ref(space.end);
+    for (uint32_t i = spaces->count; i-- > 0;) {
+        if (includes(&space, &spaces->inherited[i])) { remove_at(spaces, i); }
+    }
     spaces->inherited = mem_realloc(spaces->inherited, (spaces->count + 1) * sizeof(space));
     uint32_t at = spaces->count++;
     for (; at > 0 && spaces->inherited[at - 1].name > space.name; at--) {
@@ -341,9 +356,9 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 
 // --- Folding ---
 // Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
-// other shards. Only spaces without another heir are folded, so the store never grows by it.
+// other shards. Only spaces without another heir are folded, since no others can be released.
 
-// Spares the newest spaces, one of which has what was folded before.
+// Spares the newest spaces, so that a receipt is not copied again in every epoch.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     // A stage holds the differences from the open space.

@@ -43,7 +43,7 @@ void apply_sweep_urge(struct apply *self, struct shard_id id);
 // While the disk is full, sweeps also compact outboxes that are mostly removed messages, because
 // the store has no space for its own compactions.
 void apply_sweep_set_full(struct apply *self, bool is_full);
-// During a pause, small segments are compacted only on a full disk. Their shards stay due.
+// During a pause, small spans are compacted only on a full disk. Their shards stay due.
 void apply_sweep_set_pause(struct apply *self, bool pauses);
 // Returns whether a flush would let a sweep drop more versions or messages.
 bool apply_sweep_needs_flush(struct apply *self);

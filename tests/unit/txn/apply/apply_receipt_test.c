@@ -100,6 +100,26 @@ static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
     }
 }
 
+// Regression: a union listed its ancestor's space once for each piece, and folded some of those.
+static void test_pieces_that_merge_again_list_their_space_once(void **state) {
+    (void)state;
+    const char *keys[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    for (uint64_t txn = 0; txn < 8; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT(keys[txn], "1"))).status, STATUS_OK);
+    }
+    for (int i = 1; i < 8; i++) {
+        assert_int_equal(split(keys[i][0]), STATUS_OK);
+    }
+    for (int i = 0; i < 7; i++) {
+        merge("cegbfdh"[i]);
+    }
+    while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {}
+    assert_int_equal(stored(RECEIPTS), 8);
+    for (uint64_t txn = 0; txn < 8; txn++) {
+        assert_int_equal(outcome_of('a', txn), STATUS_OK);
+    }
+}
+
 static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
     (void)state;
     assert_int_equal(commit(1, OPS(ABSENT("k"), PUT("b", "1"))).status, STATUS_OK);
@@ -382,6 +402,7 @@ int main(void) {
         TEST(test_a_cross_shard_commit_leaves_one_record),
         TEST(test_snapshots_of_descendants_have_each_receipt_once),
         TEST(test_moves_and_merges_do_not_multiply_receipts),
+        TEST(test_pieces_that_merge_again_list_their_space_once),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
         TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
