@@ -29,8 +29,8 @@ bool replica_has_merge_ahead(const struct replica *self) {
     return self->applied < self->merge_bound;
 }
 
-// A bound that is too high costs a snapshot, which a full disk installs in place. It stalls nothing:
-// an incomplete replica still acknowledges entries, so the one at the bound is applied or truncated.
+// A bound that is too high costs a snapshot, which a full disk installs in place, but no stall. An
+// incomplete replica still acknowledges entries, so the one at the bound is applied or truncated.
 bool replica__may_lack_union(const struct replica *self) {
     return !self->hollow && raft_membership_is_joint(raft_members(self->raft)) &&
            replica_has_merge_ahead(self) && !MUTANT(UNION_ASSUMED);

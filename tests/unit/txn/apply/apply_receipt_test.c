@@ -82,6 +82,7 @@ static void test_snapshots_of_descendants_have_each_receipt_once(void **state) {
 static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
     (void)state;
     enum { COUNT = 40, ROUNDS = 20 };
+    const uint64_t folded = mark_count("apply.inherited_space_folded");
     for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
         assert_int_equal(commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "k", "1"))).status, STATUS_OK);
         if (txn < COUNT) { continue; }
@@ -94,6 +95,7 @@ static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
             expect_equal_stores(shard_of('a'));
         }
     }
+    assert_true(mark_count("apply.inherited_space_folded") > folded);
     assert_in_range(stored(RECEIPTS), COUNT + ROUNDS, 3 * (COUNT + ROUNDS));
     for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
         assert_int_equal(outcome_of('a', txn), STATUS_OK);
