@@ -63,8 +63,8 @@ struct apply_receipt_spaces {
     uint32_t count;
     bool has_own;           // in its open space
     struct txn_id largest;  // of those
-    uint32_t folding;       // 1 + the index of the space that is being copied there; 0 = none
-    struct txn_id folded;   // all ids below this one
+    bool is_folding;        // the inherited spaces are being copied there
+    struct txn_id folded;   // of the first one, all ids below this
 };
 
 // Adds the id's receipts from all the shard's spaces to a set. Returns whether there are any.
@@ -90,7 +90,7 @@ void apply__receipts_inherit(struct apply *self, const struct apply_shard *from,
 void apply__receipts_leave(struct apply *self, struct apply_shard *shard);
 // Drops the inherited spaces whose receipts have all expired.
 void apply__receipts_expire(struct apply *self, struct apply_shard *shard);
-// Copies up to `count_max` ids from an inherited space to its only heir. Returns false when idle.
+// Copies up to `count_max` ids from an inherited space to an open one. Returns false when idle.
 bool apply__receipts_fold(struct apply *self, uint32_t count_max);
 void apply__receipts_load(struct apply *self, struct apply_shard *shard);
 void apply__receipts_unload(struct apply_shard *shard);

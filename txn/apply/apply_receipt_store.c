@@ -22,7 +22,7 @@
 #include <string.h>
 
 // Watermarks per lifetime of a receipt, and requests per watermark while none arrives.
-enum { WATERMARKS = 4, REQUESTS = 16, INHERITED_MAX = 4 };
+enum { WATERMARKS = 4, REQUESTS = 16, INHERITED_MAX = 3 };
 
 static bool is_above(struct txn_id txn, struct txn_id other) {
     return memcmp(txn.v, other.v, sizeof(txn.v)) > 0;
@@ -195,7 +195,8 @@ static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
     bytes_unref(spaces->inherited[at].end);
     memmove(&spaces->inherited[at], &spaces->inherited[at + 1],
             (--spaces->count - at) * sizeof(*spaces->inherited));
-    spaces->folding = 0;
+    spaces->is_folding &= spaces->count > 0;
+    spaces->folded = (struct txn_id){0};
 }
 
 // Keeps the list in the order of names, and thus of epochs. A union may have several ranges of one
@@ -219,7 +220,7 @@ static void add(struct apply_receipt_spaces *spaces, struct apply_inherited spac
         spaces->inherited[at] = spaces->inherited[at - 1];
     }
     spaces->inherited[at] = space;
-    spaces->folding = 0;
+    spaces->folded = (struct txn_id){0};
 }
 
 void apply__receipts_unload(struct apply_shard *shard) {
@@ -356,19 +357,19 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 
 // --- Folding ---
 // Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
-// other shards. Only spaces without another heir are folded, since no others can be released.
+// other shards. It then copies its own receipts out of all of them, as a snapshot would.
 
-// Spares the newest spaces, so that a receipt is not copied again in every epoch.
+// A shared space stays until its last heir has copied it, so each heir allows one more entry. That
+// also exempts what splits alone produce, since each of them adds an heir.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     // A stage holds the differences from the open space.
     if (shard->staged || shard->hollow || shard_is_remnant(shard->id)) { return false; }
-    for (uint32_t i = 0; spaces->folding == 0 && i + INHERITED_MAX < spaces->count; i++) {
-        if (apply__receipts_heirs(self, spaces->inherited[i].name, shard->id) > 0) { continue; }
-        spaces->folding = i + 1;
-        spaces->folded = (struct txn_id){0};
+    if (!spaces->is_folding && spaces->count > INHERITED_MAX) {
+        const uint32_t heirs = apply__receipts_heirs(self, spaces->inherited[0].name, shard->id);
+        spaces->is_folding = spaces->count > INHERITED_MAX + heirs;
     }
-    return spaces->folding != 0;
+    return spaces->is_folding;
 }
 
 static void fold_one(struct apply *self, struct apply_shard *shard, struct txn_id txn,
@@ -394,7 +395,7 @@ static void fold_one(struct apply *self, struct apply_shard *shard, struct txn_i
 // Returns false after a read error.
 static bool fold_some(struct apply *self, struct apply_shard *shard, uint32_t count) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
-    const struct apply_inherited *space = &spaces->inherited[spaces->folding - 1];
+    const struct apply_inherited *space = &spaces->inherited[0];
     const struct apply__age age = apply__age_within(
         apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp)), space);
     uint8_t first[APPLY_OUTCOME_KEY_SIZE];
@@ -422,7 +423,7 @@ static bool fold_some(struct apply *self, struct apply_shard *shard, uint32_t co
     engine_cursor_destroy(cursor);
     if (apply_lookups_end(self) && !has_more && st == STATUS_OK) {
         MARK("apply.inherited_space_folded");
-        drop(self, shard, spaces->folding - 1);
+        drop(self, shard, 0);
     }
     apply__write_batch(self);
     return st == STATUS_OK || st == STATUS_NOT_CACHED;

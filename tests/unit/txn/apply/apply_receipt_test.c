@@ -102,10 +102,47 @@ static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
     }
 }
 
-// Regression: a union listed its ancestor's space once for each piece, and folded some of those.
-static void test_pieces_that_merge_again_list_their_space_once(void **state) {
+// Regression: only a space with one heir was folded, but merges spread each space to the neighbors.
+static void test_shared_spaces_do_not_multiply_receipts(void **state) {
+    (void)state;
+    enum { COUNT = 40, ROUNDS = 20 };
+    assert_int_equal(split('d'), STATUS_OK);
+    assert_int_equal(split('h'), STATUS_OK);
+    for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT("f", "1"))).status, STATUS_OK);
+        if (txn < COUNT) { continue; }
+        send_snapshot('f');
+        for (const char *at = "dh"; *at != '\0'; at++) {
+            merge(*at);
+            assert_int_equal(split(*at), STATUS_OK);
+        }
+        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {
+            expect_equal_stores(shard_of('f'));
+        }
+        assert_in_range(stored(RECEIPTS), txn + 1, 6 * (txn + 1));
+    }
+    for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
+        assert_int_equal(outcome_of('f', txn), STATUS_OK);
+    }
+}
+
+static void test_a_chain_of_splits_copies_no_receipt(void **state) {
     (void)state;
     const char *keys[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    const uint64_t folded = mark_count("apply.inherited_space_folded");
+    for (uint64_t txn = 0; txn < 7; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT(keys[txn], "1"), PUT("h", "1"))).status, STATUS_OK);
+        assert_int_equal(split(keys[txn + 1][0]), STATUS_OK);
+        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {}
+    }
+    assert_int_equal(mark_count("apply.inherited_space_folded"), folded);
+}
+
+// Regression: a union listed its ancestor's space once for each piece.
+static void test_merging_back_copies_no_receipt(void **state) {
+    (void)state;
+    const char *keys[] = {"a", "b", "c", "d", "e", "f", "g", "h"};
+    const uint64_t folded = mark_count("apply.inherited_space_folded");
     for (uint64_t txn = 0; txn < 8; txn++) {
         assert_int_equal(commit(txn, OPS(PUT(keys[txn], "1"))).status, STATUS_OK);
     }
@@ -116,6 +153,7 @@ static void test_pieces_that_merge_again_list_their_space_once(void **state) {
         merge("cegbfdh"[i]);
     }
     while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {}
+    assert_int_equal(mark_count("apply.inherited_space_folded"), folded);
     assert_int_equal(stored(RECEIPTS), 8);
     for (uint64_t txn = 0; txn < 8; txn++) {
         assert_int_equal(outcome_of('a', txn), STATUS_OK);
@@ -404,7 +442,9 @@ int main(void) {
         TEST(test_a_cross_shard_commit_leaves_one_record),
         TEST(test_snapshots_of_descendants_have_each_receipt_once),
         TEST(test_moves_and_merges_do_not_multiply_receipts),
-        TEST(test_pieces_that_merge_again_list_their_space_once),
+        TEST(test_shared_spaces_do_not_multiply_receipts),
+        TEST(test_a_chain_of_splits_copies_no_receipt),
+        TEST(test_merging_back_copies_no_receipt),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
         TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
