@@ -187,7 +187,8 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
     if (MUTANT(OUTCOMES_UNFLUSHED)) { horizon.aging = horizon.timestamp = shard->timestamp; }
     struct apply__age age = apply__age_of(self, shard, horizon.aging);
     age.watermark = horizon.watermark;
-    for (uint32_t i = 0; i < shard->receipts.count; i++) {
+    // A crash would bring back the heir that has dropped a space, perhaps with an older horizon.
+    for (uint32_t i = 0; i < shard->receipts.count && !self->has_dropped_space; i++) {
         add_space(&table->local, APPLY_LOCAL_RECEIPTS, shard->receipts.inherited[i].name, age);
     }
     if (shard->held.receipts.are_used && horizon.timestamp.v != 0) {
@@ -225,6 +226,7 @@ static void publish(struct apply *self, struct apply_filters *table) {
 void apply_flush_begin(struct apply *self) {
     apply__flatten_before_flush(self);
     self->is_flushing = true;
+    self->has_dropped_space = false;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
             it->garbage.flushing = (struct apply_horizon){

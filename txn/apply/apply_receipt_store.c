@@ -22,7 +22,7 @@
 #include <string.h>
 
 // Watermarks per lifetime of a receipt, and requests per watermark while none arrives.
-enum { WATERMARKS = 4, REQUESTS = 16, INHERITED_MAX = 3 };
+enum { WATERMARKS = 4, REQUESTS = 16, INHERITED_MAX = 2 };
 
 static bool is_above(struct txn_id txn, struct txn_id other) {
     return memcmp(txn.v, other.v, sizeof(txn.v)) > 0;
@@ -332,6 +332,7 @@ static void drop(struct apply *self, struct apply_shard *shard, uint32_t at) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     const uint64_t name = spaces->inherited[at].name;
     remove_at(spaces, at);
+    self->has_dropped_space = true;
     apply__receipts_release(self, name);
     store(self, shard);
 }
@@ -359,15 +360,18 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 // Moves and merges leave a shard with ever more spaces, full of duplicates and of the receipts of
 // other shards. It then copies its own receipts out of all of them, as a snapshot would.
 
-// A shared space stays until its last heir has copied it, so each heir allows one more entry. That
-// also exempts what splits alone produce, since each of them adds an heir.
+// A space stays until its last heir has copied it, so each heir counts only its share. A balanced
+// tree of splits thus stays below one space per shard.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
+    enum { WHOLE = 1 << 16 };
     struct apply_receipt_spaces *spaces = &shard->receipts;
     // A stage holds the differences from the open space.
     if (shard->staged || shard->hollow || shard_is_remnant(shard->id)) { return false; }
-    if (!spaces->is_folding && spaces->count > INHERITED_MAX) {
-        const uint32_t heirs = apply__receipts_heirs(self, spaces->inherited[0].name, shard->id);
-        spaces->is_folding = spaces->count > INHERITED_MAX + heirs;
+    if (spaces->count <= INHERITED_MAX) { return spaces->is_folding; }
+    uint32_t shares = 0;
+    for (uint32_t i = 0; !spaces->is_folding && i < spaces->count; i++) {
+        shares += WHOLE / (1 + apply__receipts_heirs(self, spaces->inherited[i].name, shard->id));
+        spaces->is_folding = shares > INHERITED_MAX * WHOLE;
     }
     return spaces->is_folding;
 }

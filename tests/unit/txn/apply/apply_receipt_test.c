@@ -78,25 +78,35 @@ static void test_snapshots_of_descendants_have_each_receipt_once(void **state) {
     }
 }
 
+// An idle step may only have passed over another shard.
+static void fold(char checked) {
+    for (int idle = 0; idle < 16;) {
+        idle = apply_flatten(eager.apply, 7, true) == APPLY_FLATTEN_IDLE ? idle + 1 : 0;
+        if (idle == 0) { expect_equal_stores(shard_of(checked)); }
+    }
+}
+
 // Regression: each move between a split and a merge left another copy, and another space to search.
 static void test_moves_and_merges_do_not_multiply_receipts(void **state) {
     (void)state;
     enum { COUNT = 40, ROUNDS = 20 };
     const uint64_t folded = mark_count("apply.inherited_space_folded");
-    for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
-        assert_int_equal(commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "k", "1"))).status, STATUS_OK);
+    assert_int_equal(commit(0, OPS(PUT("a", "1"))).status, STATUS_OK);
+    for (const char *idle = "ghijkl"; *idle != '\0'; idle++) {
+        assert_int_equal(split(*idle), STATUS_OK);
+    }
+    for (uint64_t txn = 1; txn < COUNT + ROUNDS; txn++) {
+        assert_int_equal(commit(txn, OPS(PUT(txn % 2 == 0 ? "a" : "f", "1"))).status, STATUS_OK);
         if (txn < COUNT) { continue; }
         assert_int_equal(split('f'), STATUS_OK);
-        send_snapshot('k');
+        send_snapshot('f');
         merge('f');
         (void)apply_flatten(eager.apply, 3, true);
         if (txn % 3 == 0) { restart(); }
-        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {
-            expect_equal_stores(shard_of('a'));
-        }
+        fold('a');
+        assert_in_range(stored(RECEIPTS), txn + 1, 2 * (txn + 1));
     }
     assert_true(mark_count("apply.inherited_space_folded") > folded);
-    assert_in_range(stored(RECEIPTS), COUNT + ROUNDS, 3 * (COUNT + ROUNDS));
     for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
         assert_int_equal(outcome_of('a', txn), STATUS_OK);
     }
@@ -116,9 +126,7 @@ static void test_shared_spaces_do_not_multiply_receipts(void **state) {
             merge(*at);
             assert_int_equal(split(*at), STATUS_OK);
         }
-        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {
-            expect_equal_stores(shard_of('f'));
-        }
+        fold('f');
         assert_in_range(stored(RECEIPTS), txn + 1, 6 * (txn + 1));
     }
     for (uint64_t txn = 0; txn < COUNT + ROUNDS; txn++) {
@@ -133,7 +141,7 @@ static void test_a_chain_of_splits_copies_no_receipt(void **state) {
     for (uint64_t txn = 0; txn < 7; txn++) {
         assert_int_equal(commit(txn, OPS(PUT(keys[txn], "1"), PUT("h", "1"))).status, STATUS_OK);
         assert_int_equal(split(keys[txn + 1][0]), STATUS_OK);
-        while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {}
+        fold('a');
     }
     assert_int_equal(mark_count("apply.inherited_space_folded"), folded);
 }
@@ -152,12 +160,35 @@ static void test_merging_back_copies_no_receipt(void **state) {
     for (int i = 0; i < 7; i++) {
         merge("cegbfdh"[i]);
     }
-    while (apply_flatten(eager.apply, 7, true) != APPLY_FLATTEN_IDLE) {}
+    fold('a');
     assert_int_equal(mark_count("apply.inherited_space_folded"), folded);
     assert_int_equal(stored(RECEIPTS), 8);
     for (uint64_t txn = 0; txn < 8; txn++) {
         assert_int_equal(outcome_of('a', txn), STATUS_OK);
     }
+}
+
+// Regression: the other heir's horizon governed the space, though a crash brought this one back.
+static void test_a_space_dropped_during_a_flush_survives_a_crash(void **state) {
+    (void)state;
+    assert_int_equal(commit(1, OPS(PUT("a", "1"))).status, STATUS_OK);
+    pass_hours('a', 10);
+    assert_int_equal(split('f'), STATUS_OK);
+    pass_hours('f', 20);
+    apply_flush_begin(eager.apply);
+    assert_int_equal(engine_flush(eager.engine), STATUS_OK);
+    const uint64_t flushed = sim_engine_sequence(eager.engine);
+    const uint64_t expired = mark_count("apply.inherited_space_expired");
+    pass_hours('a', 20);
+    (void)apply_collect(eager.apply, 1);
+    assert_int_equal(mark_count("apply.inherited_space_expired"), expired + 1);
+    apply_flush_done(eager.apply, true);
+    (void)fixture_compact(&eager);
+    fixture_close(&eager);
+    sim_engine_crash_at(eager.engine, flushed);
+    open_store(&eager, eager.engine);
+    struct command_outcome outcome;
+    assert_int_equal(apply_outcome(eager.apply, shard_of('a'), fixture_id(1), &outcome), STATUS_OK);
 }
 
 static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
@@ -445,6 +476,7 @@ int main(void) {
         TEST(test_shared_spaces_do_not_multiply_receipts),
         TEST(test_a_chain_of_splits_copies_no_receipt),
         TEST(test_merging_back_copies_no_receipt),
+        TEST(test_a_space_dropped_during_a_flush_survives_a_crash),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
         TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
