@@ -199,7 +199,7 @@ static void add_shard(struct apply_filters *table, const struct apply *self,
         !apply__is_old(self->kept_us, shard->held.merged, age.now)) {
         age.now = HLC_ZERO;
     }
-    for (uint32_t i = 0; i < shard->closed_count; i++) {
+    for (uint32_t i = 0; i < shard->closed_count && !self->has_dropped_space; i++) {
         add_space(&table->local, APPLY_LOCAL_OUTCOME, shard->closed[i].name, age);
     }
     if (horizon.timestamp.v == 0) { return; }

@@ -96,7 +96,7 @@ struct apply {
     bool sweeps_pause;
     bool flushed_since;  // they were listed
     bool is_flushing;
-    bool has_dropped_space;  // an inherited one of receipts, since the latest flush began
+    bool has_dropped_space;  // from the list of a shard, since the latest flush began
     bool disk_is_full;
     bool is_mid_turn;  // only for the mutant APPLY_LOCAL
     struct apply_flattening flattening;

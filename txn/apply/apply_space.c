@@ -212,6 +212,7 @@ void apply__space_clear(struct apply *self, uint64_t name) {
 }
 
 void apply__space_release(struct apply *self, uint64_t name) {
+    self->has_dropped_space = true;
     if (!is_listed(self, name)) { apply__space_clear(self, name); }
 }
 

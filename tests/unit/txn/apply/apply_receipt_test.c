@@ -173,15 +173,14 @@ static void test_a_space_dropped_during_a_flush_survives_a_crash(void **state) {
     (void)state;
     assert_int_equal(commit(1, OPS(PUT("a", "1"))).status, STATUS_OK);
     pass_hours('a', 10);
+    assert_int_equal(commit(2, OPS(PUT("k", "1"))).status, STATUS_OK);
     assert_int_equal(split('f'), STATUS_OK);
     pass_hours('f', 20);
     apply_flush_begin(eager.apply);
     assert_int_equal(engine_flush(eager.engine), STATUS_OK);
     const uint64_t flushed = sim_engine_sequence(eager.engine);
-    const uint64_t expired = mark_count("apply.inherited_space_expired");
     pass_hours('a', 20);
-    (void)apply_collect(eager.apply, 1);
-    assert_int_equal(mark_count("apply.inherited_space_expired"), expired + 1);
+    (void)apply_collect(eager.apply, 100);
     apply_flush_done(eager.apply, true);
     (void)fixture_compact(&eager);
     fixture_close(&eager);
@@ -189,6 +188,11 @@ static void test_a_space_dropped_during_a_flush_survives_a_crash(void **state) {
     open_store(&eager, eager.engine);
     struct command_outcome outcome;
     assert_int_equal(apply_outcome(eager.apply, shard_of('a'), fixture_id(1), &outcome), STATUS_OK);
+}
+
+static void test_a_legacy_space_dropped_during_a_flush_survives_a_crash(void **state) {
+    fixture_version = CLUSTER_VERSION_RECEIPTS - 1;
+    test_a_space_dropped_during_a_flush_survives_a_crash(state);
 }
 
 static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
@@ -477,6 +481,7 @@ int main(void) {
         TEST(test_a_chain_of_splits_copies_no_receipt),
         TEST(test_merging_back_copies_no_receipt),
         TEST(test_a_space_dropped_during_a_flush_survives_a_crash),
+        TEST(test_a_legacy_space_dropped_during_a_flush_survives_a_crash),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
         TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
