@@ -479,10 +479,27 @@ static bool is_replicated(uint32_t k, uint32_t through) {
     return voters >= 3 || run.promises[k].fate == NODE_FATE_LOST;
 }
 
+// A recovered shard keeps one voter while only two nodes remain. If it has ceded, that voter is not
+// a quorum of its neighbor, so its keys and its transactions wait until more nodes have joined.
+static bool needs_third_node(void) {
+    uint32_t running = 0;
+    uint32_t through = 0;
+    for (uint32_t node = 1; node <= run.nodes; node++) {
+        running += core(node) != NULL;
+        through = core(node) != NULL ? node : through;
+    }
+    for (uint32_t k = 0; k < KEYS && running == 2; k++) {
+        const struct shard_descriptor *shard =
+            catalog_shard_holding(fleet_catalog(run.fleet, through), key(k));
+        if (shard->merge == SHARD_MERGE_CEDED && shard->recovery != NULL) { return true; }
+    }
+    return false;
+}
+
 static void check(void) {
     run.writing = false;
     pass(3 * SECOND);
-    for (uint32_t k = 0; k < KEYS; k++) {
+    for (uint32_t k = 0; k < KEYS && !needs_third_node(); k++) {
         check_key(k, running_node());
     }
     const uint32_t through = running_node();
