@@ -74,14 +74,25 @@ def _retained(sample: Any) -> float:
     return size / MIB
 
 
-def _lasting(samples: list[Any], measure: Callable[[Any], float]) -> list[float]:
-    """Sums each node's minimum over the latest samples."""
-    return [sum(min(map(measure, node)) for node in zip(*(it["nodes"] for it in samples[max(0, end - PIN_SAMPLES):end])))
+def _lasting(samples: list[Any], measure: Callable[[tuple[Any, ...]], float]) -> list[float]:
+    """Sums a measure of each node's latest samples."""
+    return [sum(map(measure, zip(*(it["nodes"] for it in samples[max(0, end - PIN_SAMPLES):end]))))
             for end in range(1, len(samples) + 1)]
 
 
 def _live_size(node: Any) -> float:
     return _metric(node, "store_size_bytes").get("data", 0)
+
+
+def _pinned_size(latest: tuple[Any, ...]) -> float:
+    """Returns an upper bound, since the old tables may be live and the replaced ones new. No cursor outlives its process."""
+    if latest[0]["pid"] != latest[-1]["pid"]:
+        return 0
+    return float(min(min(node["old tables"], max(0, node["sizes"].get(TABLES, 0) - _live_size(node))) for node in latest))
+
+
+def _file_count(latest: tuple[Any, ...]) -> float:
+    return float(min(sum(count for name, count in node["files"].items() if name != EVENTS) for node in latest))
 
 
 def _of_cluster(samples: list[Any]) -> Iterator[Series]:
@@ -90,12 +101,12 @@ def _of_cluster(samples: list[Any]) -> Iterator[Series]:
         return float(sum(max(0, size - BOUNDS.get(name, 0)) for node in sample["nodes"] for name, size in node["sizes"].items()
                          if kind == (name if name in (SEGMENTS, TABLES) else None))) / MIB
     yield Series("open files", [sum(map(_open_files, it["nodes"])) for it in samples], 12)
-    replaced = _lasting(samples, lambda node: min(node["old tables"], max(0, node["sizes"].get(TABLES, 0) - _live_size(node))))
+    replaced = _lasting(samples, _pinned_size)
     yield Series("tables beyond retained data, MiB",
                  [(sum(map(_live_size, it["nodes"])) + size) / MIB - _retained(it) for it, size in zip(samples, replaced)], 12)
     yield Series("Raft logs, MiB", [excess(it, SEGMENTS) for it in samples], 32)
     yield Series("other files, MiB", [excess(it, None) for it in samples], 4)
-    yield Series("number of files", _lasting(samples, lambda node: sum(count for name, count in node["files"].items() if name != EVENTS)), 24)
+    yield Series("number of files", _lasting(samples, _file_count), 24)
     mapped = [sum(shard["replicas"] for shards in it["shards"].values() for shard in shards) for it in samples]
     running = [sum(sum(_metric(node, "replicas").values()) for node in it["nodes"]) for it in samples]
     yield Series("replicas beyond the shard map", [count - wanted for count, wanted in zip(running, mapped)], 24)

@@ -85,6 +85,11 @@ class SamplesTest(unittest.TestCase):
         self.expect(lambda t, sample, node: node.update({"old tables": 0}, sizes={"data/N.sst": 500 * MIB * t}))
         self.expect(lambda t, sample, node: node.update(sizes={"data/N.sst": 40 * MIB * t}), "tables beyond retained data, MiB")
 
+    def test_a_restarted_node_has_no_lasting_pins(self):
+        self.expect(lambda t, sample, node: sample["nodes"].append({**node, "pid": t, "sizes": {"data/N.sst": 40 * MIB * t}}))
+        self.expect(lambda t, sample, node: sample["nodes"].append({**node, "sizes": {"data/N.sst": 40 * MIB * t}}),
+                    "tables beyond retained data, MiB")
+
     def test_the_commits_explain_one_outcome_per_participant_and_replica(self):
         def growing(copies):
             def change(t, sample, node):
