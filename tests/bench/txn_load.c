@@ -18,6 +18,8 @@ static const struct txn_plan plans[] = {
     {.name = "put1", .key_count = 1, .write_count = 1},
     {.name = "put2", .key_count = 2, .write_count = 2},
     {.name = "transfer", .key_count = 2, .read_count = 2, .write_count = 2},
+    {.name = "transfer-gets", .key_count = 2, .read_count = 2, .write_count = 2, .separate = true},
+    {.name = "transfer-hot", .key_count = 2, .read_count = 2, .write_count = 2, .zipf = true},
     {.name = "zipf", .key_count = 4, .read_count = 2, .write_count = 2, .zipf = true},
     {.name = "merge", .key_count = 1, .write_count = 1, .hot = true, .merge = true},
     {.name = "merge2", .key_count = 2, .write_count = 2, .hot = true, .merge = true},
@@ -94,11 +96,14 @@ static void run(struct txn_load *load) {
 static const char usage[] =
     "usage: txn_load --address HOST:PORT[,HOST:PORT...] [options]\n"
     "  --target lightcone|etcd    what listens there (lightcone)\n"
-    "  --op put1|put2|transfer|zipf|merge|merge2|increment|read|read2   (transfer)\n"
-    "  --library                  use lc_txn_run, one thread each; not for read or read2\n"
+    "  --op put1|put2|transfer|transfer-gets|transfer-hot|zipf|merge|merge2|increment|read|read2\n"
+    "                             (transfer)\n"
+    "  --library                  use lc_txn_run, one thread each; not for read, read2 or\n"
+    "                             transfer-gets\n"
     "  --outstanding N            transactions in flight (64)\n"
     "  --keys N  --shards N       keys, and into how many equal shards they are split (10000, 8)\n"
     "  --first-key N              number of the first key (0)\n"
+    "  --key-step N               difference between the numbers of adjacent keys (1)\n"
     "  --random-ids               transaction ids do not begin with the time\n"
     "  --only BITS                of read: the shards it reads, as a number of bits (0 = all)\n"
     "  --consistency N            of reads, as in lightcone.proto (0 = strong)\n"
@@ -136,6 +141,8 @@ static bool option_of(struct txn_config *config, int option, char *value) {
         return program_number(value, 8, 100000000, &config->key_count);
     case 'f':
         return program_number(value, 0, 4000000000, &config->first_key);
+    case 'e':
+        return program_number(value, 1, 1000, &config->key_step);
     case 'r':
         config->random_ids = true;
         return true;
@@ -176,6 +183,7 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
                                             {"outstanding", required_argument, NULL, 'n'},
                                             {"keys", required_argument, NULL, 'k'},
                                             {"first-key", required_argument, NULL, 'f'},
+                                            {"key-step", required_argument, NULL, 'e'},
                                             {"random-ids", no_argument, NULL, 'r'},
                                             {"library", no_argument, NULL, 'i'},
                                             {"shards", required_argument, NULL, 's'},
@@ -194,7 +202,8 @@ static bool arguments(int argc, char **argv, struct txn_config *config) {
         if (!option_of(config, option, optarg)) { return false; }
     }
     const bool is_ours = config->target == TXN_LIGHTCONE;
-    if (config->library && (!is_ours || config->plan->read_only || config->random_ids)) {
+    if (config->library &&
+        (!is_ours || config->plan->read_only || config->plan->separate || config->random_ids)) {
         return false;
     }
     return optind == argc && config->address_count > 0 && (is_ours || !config->plan->merge);
@@ -222,6 +231,7 @@ int main(int argc, char **argv) {
     load->config = (struct txn_config){.plan = &plans[2],
                                        .keyspace = "bench",
                                        .outstanding = 64,
+                                       .key_step = 1,
                                        .key_count = 10000,
                                        .shards = 8,
                                        .window_ms = 5000,

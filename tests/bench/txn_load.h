@@ -37,6 +37,7 @@ struct txn_plan {
     bool hot;        // always the same keys
     bool zipf;       // keys by rank, 0.99; otherwise uniform, of two shards
     bool merge;      // the write is a counter's merge
+    bool separate;   // each key is read by its own request, after the previous one
 };
 
 struct txn_config {
@@ -47,6 +48,7 @@ struct txn_config {
     uint32_t address_count;
     uint32_t outstanding;
     uint32_t first_key;
+    uint32_t key_step;  // between the numbers of adjacent keys
     uint32_t key_count;
     uint32_t shards;  // equal parts of the keys
     uint32_t only;    // bits: reads of one key stay in these shards; 0 = all
@@ -85,6 +87,7 @@ struct txn_slot {
     uint8_t id[TXN_ID_SIZE];
     uint32_t keys[TXN_KEYS_MAX];
     struct txn_read_result read;
+    uint32_t keys_read;  // so far in this attempt
     uint64_t started_ns;
     bool committing;
 };
@@ -123,10 +126,12 @@ struct txn_load {
 void txn_encode_read(struct txn_load *load, const struct txn_slot *slot);
 void txn_encode_commit(struct txn_load *load, const struct txn_slot *slot);
 void txn_encode_preload(struct txn_load *load, uint32_t first, uint32_t count);
+// Appends the rows to `out`.
 void txn_decode_read(struct txn_load *load, struct slice response, struct txn_read_result *out);
 // Whether it committed; etcd says no in an ordinary answer.
 bool txn_decode_commit(struct txn_load *load, struct slice response);
 struct slice txn_key(struct txn_key *out, uint32_t key);
+uint32_t txn_keys_per_read(const struct txn_plan *plan);
 int64_t txn_number_of(struct slice text);
 int64_t txn_write_value(const struct txn_load *load, const struct txn_slot *slot, uint32_t i);
 

@@ -48,7 +48,8 @@ void txn_ops_choose(struct txn_load *load, struct txn_slot *slot) {
     uint32_t shard = choose_shard(load);
     for (uint32_t i = 0; i < load->config.plan->key_count; i++) {
         do {
-            slot->keys[i] = load->config.first_key + choose_key(load, i, shard);
+            slot->keys[i] =
+                load->config.first_key + load->config.key_step * choose_key(load, i, shard);
         } while (is_taken(slot, i, slot->keys[i]));
         if (shards > 1) {
             shard = (shard + 1 + (uint32_t)prng_below(&load->prng, shards - 1)) % shards;
@@ -80,6 +81,8 @@ static void send_step(struct txn_load *load, struct txn_slot *slot, bool commit)
 }
 
 static void begin(struct txn_load *load, struct txn_slot *slot) {
+    slot->read = (struct txn_read_result){0};
+    slot->keys_read = 0;
     send_step(load, slot, load->config.plan->read_count == 0);
 }
 
@@ -92,7 +95,7 @@ static void preload_next(struct txn_load *load, struct txn_slot *slot) {
     const uint32_t left = load->config.key_count - first;
     const uint32_t count = left < TXN_PRELOAD_KEYS ? left : TXN_PRELOAD_KEYS;
     load->preload_next += count;
-    txn_encode_preload(load, load->config.first_key + first, count);
+    txn_encode_preload(load, load->config.first_key + load->config.key_step * first, count);
     slot->committing = true;
     calls_start(load->calls, slot->number, slot->number, TXN_METHOD_COMMIT,
                 buf_slice(&load->request));
@@ -141,6 +144,11 @@ void txn_ops_failed(struct txn_load *load, int code, struct slice message) {
 
 static void on_read(struct txn_load *load, struct txn_slot *slot, struct slice response) {
     txn_decode_read(load, response, &slot->read);
+    slot->keys_read += txn_keys_per_read(load->config.plan);
+    if (slot->keys_read < load->config.plan->read_count) {
+        send_step(load, slot, false);
+        return;
+    }
     if (slot->read.found != load->config.plan->read_count) { load->missing++; }
     if (!load->config.plan->read_only) {
         send_step(load, slot, true);

@@ -18,6 +18,10 @@ struct slice txn_key(struct txn_key *out, uint32_t key) {
     return slice_make(out->text, TXN_KEY_SIZE);
 }
 
+uint32_t txn_keys_per_read(const struct txn_plan *plan) {
+    return plan->separate ? 1 : plan->read_count;
+}
+
 static void put_pair(struct proto_writer *w, uint32_t key, int64_t value) {
     struct txn_key text;
     char number[TXN_VALUE_MAX];
@@ -71,12 +75,13 @@ static void ours_begin(struct txn_load *load, const uint8_t *id, struct proto_wr
 static void ours_read(struct txn_load *load, const struct txn_slot *slot, struct proto_writer *w) {
     const struct txn_config *config = &load->config;
     proto_put_bytes(w, 1, slice_from_string(config->keyspace));
-    for (uint32_t i = 0; i < config->plan->read_count; i++) {
+    for (uint32_t i = 0; i < txn_keys_per_read(config->plan); i++) {
         struct txn_key text;
-        proto_put_bytes(w, 3, txn_key(&text, slot->keys[i]));
+        proto_put_bytes(w, 3, txn_key(&text, slot->keys[slot->keys_read + i]));
     }
     proto_put_uint(w, 4, config->consistency);
     proto_put_fixed64(w, 6, load->hlc);
+    if (slot->keys_read > 0) { proto_put_fixed64(w, 7, slot->read.snapshot); }
     proto_put_uint(w, 8, (uint64_t)config->staleness_ms * 1000);
 }
 
@@ -172,12 +177,14 @@ static bool ours_take_commit(struct slice response, struct txn_read_result *out)
 // --- etcd ---
 
 // TxnRequest: compare = 1, success = 2; RequestOp: request_range = 1, request_put = 2.
+// Only the first read is linearizable, as in etcd's own STM client: RangeRequest.serializable = 7.
 static void etcd_read(struct txn_load *load, const struct txn_slot *slot, struct proto_writer *w) {
-    for (uint32_t i = 0; i < load->config.plan->read_count; i++) {
+    for (uint32_t i = 0; i < txn_keys_per_read(load->config.plan); i++) {
         struct txn_key text;
         size_t op = proto_open(w, 2, HINT);
         size_t range = proto_open(w, 1, HINT);
-        proto_put_bytes(w, 1, txn_key(&text, slot->keys[i]));
+        proto_put_bytes(w, 1, txn_key(&text, slot->keys[slot->keys_read + i]));
+        if (slot->keys_read > 0) { proto_put_uint(w, 7, 1); }
         proto_close(w, range);
         proto_close(w, op);
     }
@@ -272,12 +279,13 @@ void txn_encode_preload(struct txn_load *load, uint32_t first, uint32_t count) {
     lc_txn_id_make(id);
     if (!is_etcd(load)) { ours_begin(load, id, &w); }
     for (uint32_t i = 0; i < count; i++) {
+        const uint32_t key = first + load->config.key_step * i;
         if (is_etcd(load)) {
-            etcd_put(&w, first + i, START_BALANCE);
+            etcd_put(&w, key, START_BALANCE);
         } else if (load->config.plan->merge) {
-            ours_merge(&w, first + i, START_BALANCE);
+            ours_merge(&w, key, START_BALANCE);
         } else {
-            ours_put(&w, first + i, START_BALANCE);
+            ours_put(&w, key, START_BALANCE);
         }
     }
     ASSERT(w.status == STATUS_OK);
@@ -288,7 +296,6 @@ static void note_hlc(struct txn_load *load, const struct txn_read_result *result
 }
 
 void txn_decode_read(struct txn_load *load, struct slice response, struct txn_read_result *out) {
-    *out = (struct txn_read_result){0};
     is_etcd(load) ? etcd_take_read(response, out) : ours_take_read(response, out);
     note_hlc(load, out);
 }
