@@ -5,6 +5,7 @@ import collections
 import dataclasses
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -71,6 +72,34 @@ class CompareTest(unittest.TestCase):
         self.assertIn("goals missed: 2", text)
 
 
+class LayoutsTest(unittest.TestCase):
+    def compare(self, *words):
+        done = subprocess.run([HERE / "compare", *words], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def test_each_layout_is_measured_and_labeled(self):
+        path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "results.json")
+        text = self.compare("--layouts", "--no-build", f"--keys={KEYS}", "--rounds=1", "--settle=1", "--sync-ms=5",
+                            "--loads=transfer-gets,put2,get", "--baseline", LIGHTCONED, "--json", path)
+        rows = json.loads(path.read_text())
+        self.assertEqual([(row["layout"], row["load"], row["shards"]) for row in rows if row["target"] == "lightcone"],
+                         [("default", "transfer-gets", 1), ("default", "put2", 1), ("8", "transfer-gets", 8), ("8", "put2", 8), ("new", "get", 8)])
+        for row in rows:
+            self.assertIn("slow_disk", row["rounds"][0]["thread_cpu_s"], row["target"])
+        self.assertIn("comparing with etcd 3.5.", text)
+        self.assertRegex(text, r"\ndefault keyspace after 1 s of load, 5 ms syncs .*\n  Separate gets +unary .* 1 shard led on 1 node\n")
+
+        for row in rows:
+            row["rounds"][0].update(ops_s={"lightcone": 300, "baseline": 400, "etcd": 100}[row["target"]], peak_mib=100)
+        path.write_text(json.dumps(rows + [row | {"sync_ms": 0} for row in rows]))
+        text = self.compare("--from-json", path)
+        self.assertEqual(re.findall(r"(etcd|baseline) +(\S+) .* >= (\S+) +(met|MISSED)", text), 2 * [
+            ("etcd", "3.00", "5", "MISSED"), ("etcd", "3.00", "2", "met"), ("etcd", "3.00", "5", "MISSED"), ("baseline", "0.75", "1", "MISSED")])
+        self.assertIn("\n8 new shards, real disk", text)
+        self.assertIn("goals missed: 6", text)
+
+
 class GoalsTest(unittest.TestCase):
     def compare(self, counts, seconds):
         """`counts` has the number of goals of each part to run."""
@@ -88,7 +117,7 @@ class GoalsTest(unittest.TestCase):
         self.assertRegex(self.compare({"languages": 8, "bulk": 4, "queue": 4}, 0.05), r"PostgreSQL \d+")
 
     def test_parts_with_a_fixed_window(self):
-        self.assertRegex(self.compare({"go": 2, "lone": 10, "etcd": 5, "nodes": 2, "yield": 6}, SECONDS), r"transfer, library .* etcd 3\.5\.")
+        self.assertIn("12 nodes, calculated", self.compare({"go": 2, "lone": 10, "nodes": 2, "yield": 6}, SECONDS))
 
     def test_tenants(self):
         self.assertIn("no fair sharing", self.compare({"tenants": 4}, 0.5))
@@ -168,6 +197,14 @@ class WrongResultTest(unittest.TestCase):
         numbers = [int(row.key[4:]) for row in rows if row.version == newest]
         self.assertEqual(len(numbers), 10)
         self.assertGreater(numbers[-1] - numbers[0], 100)
+
+    def test_shared_accounts_are_spread_over_the_plain_keys(self):
+        accounts = BANK.share()
+        accounts.create(self.peer, KEYS)
+        self.assertEqual(accounts.bounds(KEYS), PLAIN.bounds(KEYS))
+        self.run_slice("transfer-hot", dataset=accounts)
+        self.assertEqual([int(key[4:]) for key, _ in accounts.rows(self.peer, KEYS)], list(range(0, KEYS, 10)))
+        accounts.verify(self.peer, KEYS, [])
 
     def test_lost_money_is_noticed(self):
         BANK.create(self.peer, KEYS)

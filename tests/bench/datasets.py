@@ -9,6 +9,7 @@ from peers import BIN, SHARDS, Ours
 
 BALANCE = 1000  # as in txn_wire.c
 PRELOAD_S = 3600
+SHARED = "shared"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -18,24 +19,40 @@ class Dataset:
     first: int
     value_size: int | None
     preload: str  # the program and its options
+    shared: bool = False  # see `share`
+
+    @property
+    def keyspace(self) -> str:
+        return SHARED if self.shared else self.name
+
+    @property
+    def step(self) -> int:
+        return self.divisor if self.shared else 1
+
+    def share(self) -> "Dataset":
+        """Returns this dataset spread over the keys of PLAIN, in a common keyspace. Filling it overwrites the other shared datasets."""
+        return dataclasses.replace(self, first=0, shared=True)
 
     def size(self, keys: int) -> int:
         return max(100, keys // self.divisor)
 
     def bounds(self, keys: int) -> list[bytes]:
         """Returns the start, the split keys and the end."""
-        return [b"key-%012d" % (self.first + self.size(keys) * i // SHARDS) for i in range(SHARDS + 1)]
+        return [b"key-%012d" % (self.first + self.step * self.size(keys) * i // SHARDS) for i in range(SHARDS + 1)]
 
     def command(self, peer: Any, keys: int, words: str) -> list[str]:
         program, *options = words.split()
         options += [f"--first-key={self.first}"] if self.first else []
+        options += [f"--key-step={self.step}"] if self.step > 1 else []
         options += [f"--value-size={self.value_size}"] if self.value_size else []
-        return [str(BIN / "tests/bench" / program), f"--target={peer.name}", f"--address={peer.address}", f"--keyspace={self.name}",
+        return [str(BIN / "tests/bench" / program), f"--target={peer.name}", f"--address={peer.address}", f"--keyspace={self.keyspace}",
                 f"--keys={self.size(keys)}", *options]
 
-    def create(self, peer: Any, keys: int) -> None:
-        if isinstance(peer, Ours):
-            peer.cluster.create(self.name, shards=SHARDS, splits=self.bounds(keys)[1:-1])
+    def create(self, peer: Any, keys: int, presplit: bool = True) -> None:
+        if isinstance(peer, Ours) and presplit:
+            peer.cluster.create(self.keyspace, shards=SHARDS, splits=self.bounds(keys)[1:-1])
+        elif isinstance(peer, Ours):
+            peer.cluster.create(self.keyspace, shards=0, replicas=0)  # 0 leaves an option unset
         self.fill(peer, keys)
 
     def fill(self, peer: Any, keys: int) -> None:
@@ -44,7 +61,7 @@ class Dataset:
 
     def rows(self, peer: Any, keys: int) -> list[tuple[bytes, bytes]]:
         start, *_, end = self.bounds(keys)
-        return list(peer.rows(self.name, start, end))
+        return list(peer.rows(self.keyspace, start, end))
 
     def verify(self, peer: Any, keys: int, results: list[Result]) -> None:
         """Checks the invariants, if the dataset has any. `results` are those of all slices since it was created."""

@@ -29,6 +29,13 @@ class Goal(NamedTuple):
     bound: float  # of Lightcone's ratio: a minimum for throughput, otherwise a maximum
 
 
+class Layout(NamedTuple):
+    title: str
+    presplit: bool
+    settles: bool  # the workloads share one keyspace, which first runs SETTLING_LOAD
+    goals: dict[str, float | None]  # its workloads, and their minimum throughput relative to etcd
+
+
 WRITE = "load --random-values"
 BACKGROUND = f"{WRITE} --op=put --mode=unary --rate=1000 --outstanding=64"
 WORKLOADS = {workload.name: workload for workload in [
@@ -41,6 +48,8 @@ WORKLOADS = {workload.name: workload for workload in [
     Workload("scan-writes", "Scan beside writes", "app_load --op=scan", 16, reads=True, beside_writes=True),
     Workload("transfer", "Bank transfer, unary", "txn_load --op=transfer", 64, BANK, reads=True, writes=True),
     Workload("transfer-library", "Bank transfer, library", "txn_load --op=transfer", 64, BANK, reads=True, writes=True, library=True),
+    Workload("transfer-gets", "Separate gets, unary", "txn_load --op=transfer-gets", 64, BANK, reads=True, writes=True),
+    Workload("transfer-hot", "Hot transfer, unary", "txn_load --op=transfer-hot", 64, BANK, reads=True, writes=True, contended=True),
     Workload("zipf", "Zipf 0.99, unary", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
     Workload("zipf-library", "Zipf 0.99, library", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True, library=True),
     *(Workload(f"ycsb-{mix}", f"YCSB {mix.upper()}", f"app_load --op=ycsb-{mix}", 64, YCSB, reads=True, writes=mix != "c") for mix in "abcdef"),
@@ -48,7 +57,7 @@ WORKLOADS = {workload.name: workload for workload in [
     Workload("put-single", "Put, one at a time", f"{WRITE} --op=put", 1, writes=True),
     Workload("put", "Put, batched", f"{WRITE} --op=put", 256, writes=True),
     Workload("put-unary", "Put, unary", f"{WRITE} --op=put --mode=unary", 256, writes=True),
-    Workload("put2", "Two keys on two shards", f"{WRITE} --op=put2", 256, writes=True),
+    Workload("put2", "Two distant keys", f"{WRITE} --op=put2", 256, writes=True),
     Workload("put10", "Ten scattered keys", f"{WRITE} --op=put10 --scattered", 64, writes=True),
     # Last, because random ids stay in the store and may affect later commits.
     Workload("put-random-ids", "Put, random ids", f"{WRITE} --op=put --random-ids", 256, writes=True),
@@ -62,15 +71,18 @@ GROUPS = {
     "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
     "basic": ["get", "get-unary", "put", "put-unary"],
 }
+LAYOUTS = {
+    "default": Layout("default keyspace", presplit=False, settles=True,
+                      goals={"transfer": 3.5, "zipf": 4.5, "transfer-hot": 3.5, "transfer-gets": None, "put2": 5, "put10": 3.5}),
+    "8": Layout("8 shards", presplit=True, settles=True,
+                goals={"transfer": 2.3, "zipf": 1.2, "transfer-hot": 2.3, "transfer-gets": None, "put2": 2, "put10": 1.5}),
+    "new": Layout("8 new shards", presplit=True, settles=False, goals={"put": 4, "get": 5}),
+}
+# The load that is most likely to cause a harmful split, because only a third of its requests can span shards.
+SETTLING_LOAD = WORKLOADS["transfer-gets"]
 GOALS = [
-    Goal("put", 256, "throughput", "etcd", 4.5),
     Goal("put-single", 1, "throughput", "etcd", 1.8),
     Goal("put-unary", 256, "throughput", "etcd", 1.7),
-    Goal("put2", 256, "throughput", "etcd", 2.5),
-    Goal("put10", 64, "throughput", "etcd", 2),
-    Goal("transfer-library", 64, "throughput", "etcd", 2),
-    Goal("zipf-library", 64, "throughput", "etcd", 1.2),
-    Goal("get", 256, "throughput", "etcd", 1.8),
     Goal("get-unary", 256, "throughput", "etcd", 1.3),
     Goal("get-unary", 256, "throughput", "echo", 0.55),
     # These assume release 1cc20c6 as the baseline.
@@ -91,3 +103,11 @@ def select(names: str, outstanding: list[int] | None) -> list[Workload]:
         raise SystemExit(f"compare: unknown load {min(unknown)!r}; choose from {', '.join([*GROUPS, *WORKLOADS])}")
     return [dataclasses.replace(workload, outstanding=count) for workload in WORKLOADS.values() if workload.name in wanted
             for count in outstanding or [workload.outstanding]]
+
+
+def select_for_layouts(names: str | None, layouts: list[str]) -> list[Workload]:
+    known = list(dict.fromkeys(name for layout in layouts for name in LAYOUTS[layout].goals))
+    workloads = select(names or ",".join(known), None)
+    if others := [workload.name for workload in workloads if workload.name not in known]:
+        raise SystemExit(f"compare: --layouts {','.join(layouts)} has no load {others[0]!r}; choose from {', '.join(known)}")
+    return workloads

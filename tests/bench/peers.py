@@ -25,7 +25,7 @@ os.environ.setdefault("LIGHTCONED", str(BIN / "api/daemon/lightconed"))
 os.environ.setdefault("LIGHTCONE", str(BIN / "api/cli/lightcone"))
 from apart import start_wires  # noqa: E402
 from cluster import Cluster, free_ports, get, pb, wait  # noqa: E402,F401
-from slow_sync import TRAP, default_disk  # noqa: E402
+from slow_sync import TRAP, SlowDisk, default_disk  # noqa: E402
 
 ECHO = str(BIN / "tests/bench/echo_server")
 KEYS = 100000
@@ -38,9 +38,9 @@ def child_seconds():
     return usage.ru_utime + usage.ru_stime
 
 
-def server_environment(more: dict[str, str]) -> dict[str, str]:
-    """Gives another system the disk that SLOW_DISK selects for our nodes."""
-    disk = default_disk()
+def server_environment(more: dict[str, str], disk: SlowDisk | None = None) -> dict[str, str]:
+    """Gives another system this disk, or else the one that SLOW_DISK selects for our nodes."""
+    disk = disk or default_disk()
     return {**os.environ, **(disk.preload(more) if disk else {})}
 
 
@@ -89,8 +89,8 @@ class Ours(Peer):
     """
     name = "lightcone"
 
-    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None, settings="", nodes=3):
-        self.nodes = nodes
+    def __init__(self, apart_ms=0, empty=False, cache_mb=None, program=None, settings="", nodes=3, disk=None):
+        self.nodes, self.disk = nodes, disk
         self.empty, self.cache_mb, self.program, self.settings = empty, cache_mb, program, settings
         self.apart_ms = apart_ms
         self.wire = None
@@ -103,6 +103,7 @@ class Ours(Peer):
         self.cluster = Cluster(self.nodes, self.settings, advertise=ends)
         for node in self.cluster.nodes:
             node.program = self.program or node.program
+            node.disk = self.disk or node.disk
             node.environment = dict(TRAP)  # etcd needs it, and both should pay its overhead
             if self.cache_mb:
                 node.config.write_text(re.sub(r"cache_mb: \d+", f"cache_mb: {self.cache_mb}", node.config.read_text()))
@@ -139,6 +140,16 @@ class Ours(Peer):
         """Equal parts of the keys that the loads use: key-000000000000 and up."""
         self.cluster.create(keyspace, shards, min(self.nodes, 3), splits=[b"key-%012d" % (keys * i // shards) for i in range(1, shards)])
 
+    def placement(self, keyspace: str) -> dict[str, int]:
+        """Returns the number of shards, and of the nodes that lead them."""
+        leaders: list[int] = []
+
+        def are_known() -> bool:
+            leaders[:] = [shard.leader for shard in self.cluster.shards(keyspace, self.cluster.nodes[0])]
+            return bool(leaders) and all(leaders)
+        wait(are_known, 30, f"a leader for each shard of {keyspace}")
+        return {"shards": len(leaders), "leader_nodes": len(set(leaders))}
+
     def rows(self, keyspace: str, start: bytes, end: bytes) -> Iterator[tuple[bytes, bytes]]:
         for page in self.cluster.nodes[0].data_service.Scan(pb.ScanRequest(keyspace=keyspace, start=start, end=end), timeout=600):
             yield from ((row.key, row.value) for row in page.rows)
@@ -153,8 +164,8 @@ class Etcd(Peer):
     """`peer_ports` has each member's port for peers, and the port that they dial to reach it. The default is three members."""
     name = "etcd"
 
-    def __init__(self, peer_ports: list[tuple[int, int]] | None = None, flags: tuple[str, ...] = ()) -> None:
-        self.flags = flags
+    def __init__(self, peer_ports: list[tuple[int, int]] | None = None, flags: tuple[str, ...] = (), disk: SlowDisk | None = None) -> None:
+        self.flags, self.disk = flags, disk
         self.peer_ports = peer_ports or [(port, port) for port in free_ports(3)]
 
     def __enter__(self):
@@ -191,7 +202,7 @@ class Etcd(Peer):
         self.kill()
         # A session each, as our nodes have: the kernel shares processors between sessions.
         self.processes = [subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, stdin=subprocess.DEVNULL,
-                                           start_new_session=True, env=server_environment(TRAP)) for command in self.commands]
+                                           start_new_session=True, env=server_environment(TRAP, self.disk)) for command in self.commands]
         self.pids = [process.pid for process in self.processes]
         wait(self.is_ready, 120, "a linearizable read at each etcd member")
 

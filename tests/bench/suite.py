@@ -3,15 +3,17 @@
 import argparse
 import collections
 import contextlib
+import dataclasses
+import itertools
 import random
 import sys
 from collections.abc import Iterator
 from typing import Any
 
 from datasets import Dataset
-from loads import BACKGROUND, Workload
+from loads import BACKGROUND, LAYOUTS, SETTLING_LOAD, Layout, Workload
 from measure import GRACE_S, Generator, Result, measure, settle
-from peers import Echo, Etcd, Neighbours, Ours
+from peers import Echo, Etcd, Neighbours, Ours, SlowDisk
 
 ECHO_LOAD = "get-unary"
 
@@ -55,18 +57,25 @@ def stores_for(workload: Workload, stores: dict[str, Any], arguments: argparse.N
         yield stores | {"lightcone": peer}
 
 
-def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[list[Result]]:
+def start_stores(stack: contextlib.ExitStack, arguments: argparse.Namespace, baseline: str | None, disk: SlowDisk | None = None) -> dict[str, Any]:
+    stores: dict[str, Any] = {"lightcone": stack.enter_context(Ours(empty=True, cache_mb=arguments.cache_mb, disk=disk))}
+    if baseline:
+        stores["baseline"] = stack.enter_context(Ours(empty=True, cache_mb=arguments.cache_mb, disk=disk, program=baseline))
+    if not arguments.no_etcd:
+        stores["etcd"] = stack.enter_context(Etcd(disk=disk))
+    return stores
+
+
+def create_datasets(workloads: list[Workload], stores: dict[str, Any], keys: int, presplit: bool = True) -> None:
+    for dataset in dict.fromkeys(workload.dataset for workload in workloads):
+        print(f"preloading {dataset.name}", file=sys.stderr)
+        for peer in stores.values():
+            dataset.create(peer, keys, presplit)
+
+
+def run_workloads(workloads: list[Workload], stores: dict[str, Any], arguments: argparse.Namespace) -> Iterator[list[Result]]:
     """Yields one row per target after each workload, once its data is verified."""
     with contextlib.ExitStack() as stack:
-        stores: dict[str, Any] = {"lightcone": stack.enter_context(Ours(empty=True, cache_mb=arguments.cache_mb))}
-        if arguments.baseline:
-            stores["baseline"] = stack.enter_context(Ours(empty=True, cache_mb=arguments.cache_mb, program=arguments.baseline))
-        if not arguments.no_etcd:
-            stores["etcd"] = stack.enter_context(Etcd())
-        for dataset in dict.fromkeys(workload.dataset for workload in workloads):
-            print(f"preloading {dataset.name}", file=sys.stderr)
-            for peer in stores.values():
-                dataset.create(peer, arguments.keys)
         echo = {"echo": stack.enter_context(Echo())} if any(workload.name == ECHO_LOAD for workload in workloads) else {}
         stack.enter_context(Neighbours(arguments.busy))
         history: dict[tuple[str, Dataset], list[Result]] = collections.defaultdict(list)
@@ -77,6 +86,8 @@ def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[li
             written = workload.writes or workload.beside_writes
             with stores_for(workload, stores, arguments) as used:
                 results = run_rounds(used | echo if workload.name == ECHO_LOAD else used, workload, arguments)
+                placements: dict[str, Result] = {target: peer.placement(workload.dataset.keyspace)
+                                                 for target, peer in used.items() if isinstance(peer, Ours)}
                 for target, peer in used.items():
                     history[target, workload.dataset] += results[target]
                     try:
@@ -85,5 +96,48 @@ def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[li
                         raise SystemExit(f"{error} ({target}, after {workload.name})") from None
             yield [{"load": workload.name, "target": target, "op": rounds[0]["op"], "outstanding": workload.outstanding,
                     "mode": "unary" if target in ("etcd", "echo") else "library" if workload.library else rounds[0].get("mode", "unary"),
-                    "rounds": rounds}
+                    **placements.get(target, {}), "rounds": rounds}
                    for target, rounds in results.items()]
+
+
+def run(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[list[Result]]:
+    with contextlib.ExitStack() as stack:
+        stores = start_stores(stack, arguments, arguments.baseline)
+        create_datasets(workloads, stores, arguments.keys)
+        yield from run_workloads(workloads, stores, arguments)
+
+
+def share(workload: Workload) -> Workload:
+    return dataclasses.replace(workload, dataset=workload.dataset.share())
+
+
+def run_layout(layout: Layout, workloads: list[Workload], disk: SlowDisk | None,
+               arguments: argparse.Namespace) -> collections.abc.Generator[list[Result], None, None]:
+    with contextlib.ExitStack() as stack:
+        stores = start_stores(stack, arguments, None if layout.settles else arguments.baseline, disk)
+        if not layout.settles:
+            create_datasets(workloads, stores, arguments.keys, layout.presplit)
+            yield from run_workloads(workloads, stores, arguments)
+            return
+        settling, ours = share(SETTLING_LOAD), stores["lightcone"]
+        create_datasets([settling], stores, arguments.keys, layout.presplit)
+        if arguments.settle:
+            print(f"settling for {arguments.settle} s", file=sys.stderr)
+            run_slice(ours, settling, arguments.keys, arguments.settle)
+            settling.dataset.verify(ours, arguments.keys, [])
+        for dataset, group in itertools.groupby(map(share, workloads), lambda workload: workload.dataset):
+            if dataset != settling.dataset:
+                for peer in stores.values():
+                    dataset.fill(peer, arguments.keys)
+            yield from run_workloads(list(group), stores, arguments)
+
+
+def run_layouts(workloads: list[Workload], arguments: argparse.Namespace) -> Iterator[list[Result]]:
+    """Runs each layout on each disk, with new clusters."""
+    for sync_ms in arguments.sync_ms:
+        disk = SlowDisk(sync_ms) if sync_ms else None
+        for name in arguments.layouts:
+            if wanted := [workload for workload in workloads if workload.name in LAYOUTS[name].goals]:
+                labels = {"layout": name, "sync_ms": sync_ms, "settle_s": arguments.settle if LAYOUTS[name].settles else 0}
+                with contextlib.closing(run_layout(LAYOUTS[name], wanted, disk, arguments)) as finished:
+                    yield from ([row | labels for row in rows] for rows in finished)

@@ -6,7 +6,7 @@ import json
 import os
 import time
 
-from goals import bulk, capacity, clients, commits, queues, tenants, yielding
+from goals import bulk, capacity, clients, queues, tenants, yielding
 from goals.ratio import HEADER
 from measure import Result, busy_seconds
 from peers import child_seconds
@@ -15,7 +15,6 @@ PARTS = {
     "languages": clients.beside_postgres,
     "go": clients.go_beside_c,
     "lone": clients.lone_calls,
-    "etcd": commits.beside_etcd,
     "bulk": bulk.beside_postgres,
     "nodes": capacity.of_more_nodes,
     "queue": queues.behind_dead_rows,
