@@ -76,6 +76,13 @@ static void print_quota(struct cli *cli, const Lightcone__V1__KeyspaceOptions *o
                   warning != NULL ? warning : "");
 }
 
+static void print_commits(struct cli *cli, const struct shard_walk_totals *totals) {
+    if (totals->commits <= 0) { return; }
+    (void)fprintf(cli->out, "commits    %.*f per second, %.0f%% cross-shard\n",
+                  totals->commits < 10 ? 2 : 0, totals->commits,
+                  100 * totals->crossing / totals->commits);
+}
+
 static void print_text(struct cli *cli, const struct overview *self) {
     const Lightcone__V1__Keyspace *keyspace = self->keyspace;
     char text[TEXT_SIZE];
@@ -83,6 +90,7 @@ static void print_text(struct cli *cli, const struct overview *self) {
     if (keyspace->strict) { (void)fprintf(cli->out, "mode       %s\n", policy_mode(keyspace)); }
     (void)fprintf(cli->out, "shards     %" PRIu64 "\n", self->totals.shards);
     (void)fprintf(cli->out, "size       %s\n", text_format_mib(self->totals.size_mib, text));
+    print_commits(cli, &self->totals);
     (void)fprintf(cli->out, "retention  %s\n", text_format_retention(keyspace->retention_ms, text));
     (void)fprintf(cli->out, "ttl        %s\n", lifetime_format_ttl(keyspace->ttl_ms, text));
     keyspace_options_print(cli, "options   ", keyspace);
@@ -128,6 +136,7 @@ static void print_home(struct cli *cli, const struct overview *self, bool first)
                   home->name, home->id, self->totals.shards, plural(self->totals.shards),
                   text_format_mib(self->totals.size_mib, text), home->policy->voters,
                   plural(home->policy->voters));
+    print_commits(cli, &self->totals);
     print_quota(cli, home->options);
     if (json_array_size(self->problems) > 0) { print_lines(cli, "", self->problems, ""); }
 }
@@ -187,9 +196,9 @@ const struct cli_command commands_keyspace_show = {
     .summary = "show a keyspace's size, settings and placement",
     .details =
         "The size counts the flushed, compressed files of one replica per shard, each rounded down "
-        "to a whole MiB. Placement problems are reported as in `op why keyspace`. For an "
-        "active-active keyspace, the command also shows how far each home lags behind the "
-        "others.",
+        "to a whole MiB. Commits are estimated from the last seconds. Placement problems are "
+        "reported as in `op why keyspace`. For an active-active keyspace, the command also shows "
+        "how far each home lags behind the others.",
     .examples = "  lightcone keyspace show users\n",
     .operand_min = 1,
     .operand_max = 1,

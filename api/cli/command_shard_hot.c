@@ -233,7 +233,7 @@ static const char *advice_for(const char *reason) {
                     "Spread its writes over several keys, or use follower reads."},
         {"sequential", "The load moves through the keys in order, so a split cannot help. "
                        "Prefix the keys with a hash or a tenant id."},
-        {"spanning", "A split would turn many requests into cross-shard transactions. "
+        {"spanning", "Cross-shard transactions would cost more than a split saves. "
                      "Give keys that are used together a common prefix."},
         {"no_spare_node", "No other voter in its leader region has time to lead half of it. "
                           "Add nodes there, or move a replica to an idle node."},

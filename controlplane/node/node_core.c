@@ -320,7 +320,6 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     init_support(self);
     node_core__skew_init(self);
     node_core__trace_init(self);
-    if (config->samples_heat) { self->heat = heat_create(self->started_ns); }
     self->host.apply = self->apply = apply_create(config->data);
     apply_set_trace(self->apply, self->trace);
     apply_set_jobs(self->apply, config->jobs);
@@ -331,6 +330,9 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     uint64_t incarnation = 0;
     enum status st = node_core__group_load(self, &incarnation, err);
     if (st != STATUS_OK) { goto fail; }
+    if (config->samples_heat) {
+        self->heat = heat_create(self->started_ns, catalog_shard_map(self->catalog));
+    }
     node_stored_catalog_load(self);
     node_grants_load(self);
     node_core__operations_init(self);

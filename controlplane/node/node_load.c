@@ -11,8 +11,11 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/replica/replica_range.h"
 #include "txn/heat/heat.h"
+
+#include <string.h>
 
 #define MS                  UINT64_C(1000000)
 #define SECOND              (1000 * MS)
@@ -43,6 +46,7 @@ struct node_load {
         struct node_id to;
         uint64_t deadline_ns;
     } transfer;
+    struct metric *shares[CATALOG_KEYSPACES_MAX];  // of cross-shard commits; may be NULL
 };
 
 bool node_core__measures_load(const struct node_core *core) {
@@ -109,7 +113,9 @@ static const char *obstacle(const struct node_load *self, const struct hot *hot,
     const struct catalog *catalog = self->core->catalog;
     if (hot->verdict == HEAT_HOT_KEY) { return "hot_key"; }
     if (hot->verdict == HEAT_SEQUENTIAL) { return "sequential"; }
-    if (hot->verdict == HEAT_SPANNING) { return "spanning"; }
+    if (hot->verdict == HEAT_SPANNING || operations_keeps_whole(self->operations, shard->id)) {
+        return "spanning";
+    }
     if (!catalog_setting(catalog, CATALOG_KEY_SPLITS) ||
         !catalog_setting(catalog, CATALOG_KEY_LEADERS)) {
         return "disabled";
@@ -184,6 +190,7 @@ void node_core__load_split_done(struct node_core *core, struct shard_id left, st
     MARK("node.split_by_load");
     LOG_INFO("node.split.by_load", LOG_U64("shard", left.v), LOG_U64("right", right.v),
              LOG_U64("to", to.v));
+    operations_note_load_split(self->operations, right);
     self->transfer.shard = right;
     self->transfer.to = to;
     self->transfer.deadline_ns = now_ns + TRANSFER_TIMEOUT_NS;
@@ -192,8 +199,38 @@ void node_core__load_split_done(struct node_core *core, struct shard_id left, st
 
 // --- Measuring
 
-static void count_requests(void *ctx, struct shard_id shard, double requests) {
-    operations_count(ctx, shard, requests);
+static void count_requests(void *ctx, struct shard_id shard, enum heat_class class,
+                           double requests) {
+    operations_count(ctx, shard, class, requests);
+}
+
+static void release_shares(struct node_load *self) {
+    for (uint32_t i = 0; i < CATALOG_KEYSPACES_MAX; i++) {
+        metric_release(self->shares[i]);
+    }
+}
+
+// Only keyspaces with commits have a series. The others are released once the new ones are held.
+static void publish_shares(struct node_load *self) {
+    const struct catalog *catalog = self->core->catalog;
+    const struct shard_map *map = catalog_shard_map(self->core->catalog);
+    struct metric *shares[CATALOG_KEYSPACES_MAX] = {0};
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *keyspace = catalog_keyspace_at(catalog, i);
+        double commits = 0;
+        double crossing = 0;
+        for (const struct shard_descriptor *shard = shard_map_next_of(map, keyspace->id, NULL);
+             shard != NULL; shard = shard_map_next_of(map, keyspace->id, shard)) {
+            const struct operations_usage usage = operations_usage_of(self->operations, shard);
+            commits += usage.commits;
+            crossing += usage.crossing;
+        }
+        if (commits <= 0) { continue; }
+        shares[i] = metric_acquire(METRIC_txn_cross_shard_percent, keyspace->name, NULL);
+        metric_set(shares[i], (int64_t)(100 * crossing / commits + 0.5));
+    }
+    release_shares(self);
+    memcpy(self->shares, shares, sizeof(shares));
 }
 
 void node_core__load_measure(struct node_core *core, uint64_t now_ns) {
@@ -209,6 +246,7 @@ void node_core__load_measure(struct node_core *core, uint64_t now_ns) {
             &(struct operations_second){self->second * SECOND, totals.busy_ns, totals.requests});
     }
     update_hot_shards(self, now_ns);
+    publish_shares(self);
     // While the catalog catches up after a restart, old splits would look new.
     if (node_core_is_current(core)) { operations_history_record(self->history); }
 }
@@ -231,6 +269,7 @@ void node_core__load_destroy(struct node_core *core) {
     while (self->hot_count > 0) {
         forget(self, &self->hot[0]);
     }
+    release_shares(self);
     operations_history_destroy(self->history);
     mem_free(self);
 }

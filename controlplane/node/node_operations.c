@@ -240,7 +240,12 @@ static void add_sizes(struct node_operations *self, struct operations_heartbeat 
         const struct shard_id shard = catalog_shard_at(core->catalog, self->size_cursor)->id;
         if (!operations_is_prominent(self->operations, shard)) { add_size(core, shard, out); }
     }
-    if (node_core__measures_load(core)) { operations_report_load(self->operations, out); }
+    if (!node_core__measures_load(core)) { return; }
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        out->sizes[i].partner =
+            heat_partner(core->heat, env_now(core->config.env), out->sizes[i].shard);
+    }
+    operations_report_load(self->operations, out);
 }
 
 static void send_heartbeat(struct node_core *core, const struct operations_heartbeat *beat) {
@@ -347,7 +352,7 @@ static void explain_orders(const struct node_core *core, const struct operations
     }
     if (orders->merge.v != 0) {
         LOG_INFO("operations.shard", LOG_U64("shard", orders->merge.v), LOG_STR("order", "merge"),
-                 LOG_STR("cause", "cold"));
+                 LOG_STR("cause", orders->merges_back ? "cross_shard" : "cold"));
     }
 }
 

@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
@@ -39,7 +40,9 @@ struct node_splits {
     struct timer check_timer;
     struct node_split_call halving;
     struct shard_id shard;        // that is being halved
-    struct job *search;           // for its middle; may be NULL
+    struct job *search;           // for its quartiles; may be NULL
+    struct apply_quartiles keys;  // found by it, while `sample` waits for the next check
+    struct heat_search *sample;   // of its requests; may be NULL
     struct bytes *halved;         // the key; NULL = no call is in progress
     struct node_id right_leader;  // of a split by load; otherwise 0
     uint32_t round;
@@ -219,15 +222,42 @@ static void halve(struct node_splits *self, struct bytes *key) {
     node_core_split(self->core, &self->halving);
 }
 
-static void on_middle(void *ctx, struct bytes *key) {
-    struct node_splits *self = ctx;
+static void end_search(struct node_splits *self) {
+    if (self->sample != NULL) { heat_search_stop(self->core->heat, self->sample); }
+    self->sample = NULL;
+    apply_quartiles_release(&self->keys);
+}
+
+static void split_by_size(struct node_splits *self) {
     const struct replica *replica = replica_table_find(self->core->table, self->shard);
-    self->search = NULL;
-    if (key != NULL && replica != NULL && is_too_large(self, replica) &&
+    const struct apply_quartiles *keys = &self->keys;
+    struct bytes *key = keys->middle;
+    struct err err;
+    if (self->sample != NULL) {
+        key = heat_search_least_spanned(self->sample, keys->low, keys->middle, keys->high);
+        // The start of a scan may not be a valid key.
+        if (command_key_check(bytes_slice(key), &err) != STATUS_OK) { key = keys->middle; }
+    }
+    if (replica != NULL && is_too_large(self, replica) &&
         catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
-        halve(self, key);
+        halve(self, bytes_ref(key));
+    }
+    end_search(self);
+}
+
+// A shard in use is sampled until the next check, to see which keys its commits span.
+static void on_quartiles(void *ctx, struct apply_quartiles keys) {
+    struct node_splits *self = ctx;
+    struct node_core *core = self->core;
+    const struct shard_descriptor *shard = catalog_shard(core->catalog, self->shard);
+    self->search = NULL;
+    self->keys = keys;
+    if (keys.middle == NULL) { return; }
+    if (shard != NULL && node_core__measures_load(core) &&
+        operations_usage_of(node_core__operations(core), shard).rate > 0) {
+        self->sample = heat_search_start(core->heat, self->shard);
     } else {
-        bytes_unref(key);
+        split_by_size(self);
     }
 }
 
@@ -239,6 +269,10 @@ static void on_check(void *ctx) {
     const uint32_t stride = count / CHECKS_MAX + 1;
     check_later(self);
     self->round++;
+    if (self->sample != NULL) {
+        split_by_size(self);
+        return;
+    }
     if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
         !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
         catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
@@ -256,13 +290,7 @@ static void on_check(void *ctx) {
             replica_is_in_use(replica) || self->position % stride == self->round % stride;
         if (!due || !is_too_large(self, replica)) { continue; }
         self->shard = replica_shard(replica);
-        if (apply_jobs(core->apply) != NULL) {
-            self->search = apply_middle_start(core->apply, self->shard, on_middle, self);
-            return;
-        }
-        struct bytes *key = apply_middle_key(core->apply, self->shard);
-        if (key == NULL) { continue; }
-        halve(self, key);
+        self->search = apply_middle_start(core->apply, self->shard, on_quartiles, self);
         return;
     }
 }
@@ -369,6 +397,7 @@ void node_core__splits_destroy(struct node_core *self) {
     timer_stop(&self->timers, &self->splits->check_timer);
     timer_stop(&self->timers, &self->splits->report_timer);
     if (self->splits->search != NULL) { job_abandon(self->splits->search); }
+    end_search(self->splits);
     buf_deinit(&self->splits->payload);
     mem_free(self->splits);
 }

@@ -18,5 +18,6 @@ lightcone_cc_library(
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/shard",
+        "//txn/heat",
     ],
 )

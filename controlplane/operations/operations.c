@@ -48,7 +48,7 @@ const struct catalog_keyspace *operations__keyspace(const struct operations *sel
 
 // --- Nodes --------------------------------------------------------------------------------------
 
-static uint32_t node_position(const struct operations *self, struct node_id id) {
+uint32_t operations__node_position(const struct operations *self, struct node_id id) {
     uint32_t at = 0;
     while (at < self->node_count && !node_id_equal(self->nodes[at].id, id)) {
         at++;
@@ -58,13 +58,13 @@ static uint32_t node_position(const struct operations *self, struct node_id id) 
 
 const struct operations_node *operations__node(const struct operations *self, struct node_id id) {
     static const struct operations_node blank;
-    const uint32_t at = node_position(self, id);
+    const uint32_t at = operations__node_position(self, id);
     return at < self->node_count ? &self->nodes[at] : &blank;
 }
 
 // Returns NULL for a node that the catalog lacks.
 static struct operations_node *keep_node(struct operations *self, struct node_id id, int64_t now) {
-    const uint32_t at = node_position(self, id);
+    const uint32_t at = operations__node_position(self, id);
     if (at < self->node_count) { return &self->nodes[at]; }
     if (at == CATALOG_NODES_MAX || catalog_node(self->catalog, id) == NULL) { return NULL; }
     self->nodes[self->node_count++] =
@@ -157,7 +157,8 @@ static struct operations_shard *keep_shard(struct operations *self,
         .id = shard->id,
         .config_epoch = config_epoch,
         .voters = shard->config_epoch == config_epoch ? voters_of(shard) : 0,
-        .leader = shard->leader};
+        .leader = shard->leader,
+        .affinity.harmless_ns = self->now_ns};
     return &self->shards[at];
 }
 
@@ -356,6 +357,7 @@ void operations_hear(struct operations *self, struct node_id from,
     for (uint32_t i = 0; i < beat->size_count; i++) {
         struct operations_shard *shard = operations__find_shard(self, beat->sizes[i].shard);
         if (shard != NULL) {
+            shard->affinity.reporter = from;
             shard->mib = beat->sizes[i].mib;
             shard->data_mib = beat->has_load ? beat->sizes[i].size >> 20 : shard->mib;
         }

@@ -47,7 +47,8 @@ void operations_look(struct operations *self, const struct operations_replicas *
 bool operations_avoids_leading(const struct operations *self);
 // While this node tolerates its fault, it keeps leading: the others are no better off.
 void operations_tolerate_fault(struct operations *self, bool tolerates);
-// Hands over leaderships of this node: all when it avoids leading, else by region, load and count.
+// Hands over leaderships of this node: all when it avoids leading, else by region, affinity,
+// load and count.
 void operations_lead(struct operations *self, const struct operations_replicas *replicas);
 
 // Why the members of a shard are to change; a larger one goes first.
@@ -73,6 +74,7 @@ struct operations_orders {
     struct catalog_steer steer;
     enum operations_cause causes[CATALOG_STEER_MAX];  // of the items of `steer`
     struct shard_id merge;                            // the right shard; 0 = none
+    bool merges_back;                                 // it undoes a split by load
     uint32_t cede_count;
     struct operations_cede {
         struct shard_id shard;

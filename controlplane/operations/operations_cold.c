@@ -160,9 +160,7 @@ static bool has_removable_start(const struct operations *self,
            shard->start->size > SHARD_KEYSPACE_PREFIX_SIZE;
 }
 
-static bool should_merge(const struct operations_survey *survey,
-                         const struct shard_descriptor *right) {
-    const struct operations *self = survey->operations;
+static bool are_cold(const struct operations *self, const struct shard_descriptor *right) {
     const struct operations_peaks *history = history_of(&self->cold, right->id);
     if (!has_removable_start(self, right) || !is_cold(self, history)) { return false; }
     const struct shard_descriptor *left =
@@ -171,7 +169,14 @@ static bool should_merge(const struct operations_survey *survey,
     if (other == NULL) { return false; }
     struct operations_peaks both = *other;
     combine(&both, history);
-    return is_cold(self, &both) && is_settled(survey, left) && is_settled(survey, right) &&
+    return is_cold(self, &both);
+}
+
+static bool may_merge(const struct operations_survey *survey,
+                      const struct shard_descriptor *right) {
+    const struct shard_descriptor *left =
+        catalog_shard_before(survey->operations->catalog, bytes_slice(right->start));
+    return is_settled(survey, left) && is_settled(survey, right) &&
            operations__check_merge(survey, right, NULL) == STATUS_OK;
 }
 
@@ -186,8 +191,10 @@ void operations__choose_merge(const struct operations_round *round) {
     for (uint32_t i = 0; i < count && i < OPERATIONS_WINDOW; i++) {
         self->cold.cursor = (self->cold.cursor + 1) % count;
         const struct shard_descriptor *right = catalog_shard_at(self->catalog, self->cold.cursor);
-        if (!should_merge(round->survey, right)) { continue; }
+        const bool harmful = operations__is_harmful(self, right->id);
+        if (!(harmful || are_cold(self, right)) || !may_merge(round->survey, right)) { continue; }
         MARK("operations.automatic_merge");
+        round->orders->merges_back = harmful;
         round->orders->merge = right->id;
         return;
     }

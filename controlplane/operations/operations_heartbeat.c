@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// A heartbeat is the node's health, then three lists, each behind its count. The load may follow.
+// A heartbeat is the node's health, then three lists, each behind its count. The load may follow,
+// and then the affinity.
 #include "controlplane/operations/operations_heartbeat.h"
 
 #include <string.h>
 
-enum { PERCENT_MAX = 100 };
+enum { PERCENT_MAX = 100, HUNDREDTHS = 100 };
 
 static void encode_load(struct codec_writer *w, const struct operations_heartbeat *self) {
     codec_put_varint(w, self->load.busy);
@@ -14,6 +15,16 @@ static void encode_load(struct codec_writer *w, const struct operations_heartbea
         codec_put_varint(w, self->sizes[i].rate);
         codec_put_varint(w, self->sizes[i].size);
         codec_put_varint(w, self->sizes[i].epoch);
+    }
+}
+
+static void encode_affinity(struct codec_writer *w, const struct operations_heartbeat *self) {
+    codec_put_varint(w, self->load_split.v);
+    for (uint32_t i = 0; i < self->size_count; i++) {
+        codec_put_varint(w, self->sizes[i].partner.v);
+        for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
+            codec_put_varint(w, (uint64_t)(self->sizes[i].rates[k] * HUNDREDTHS + 0.5));
+        }
     }
 }
 
@@ -40,6 +51,7 @@ void operations_heartbeat_encode(struct codec_writer *w, const struct operations
         codec_put_slice(w, slice_from_string(self->steps[i].text));
     }
     if (self->has_load) { encode_load(w, self); }
+    if (self->has_affinity) { encode_affinity(w, self); }
 }
 
 static uint32_t get_up_to(struct codec_reader *r, uint32_t max) {
@@ -57,6 +69,16 @@ static void decode_load(struct codec_reader *r, struct operations_heartbeat *out
         out->sizes[i].rate = get_up_to(r, INT32_MAX);
         out->sizes[i].size = codec_get_varint(r);
         out->sizes[i].epoch = codec_get_varint(r);
+    }
+}
+
+static void decode_affinity(struct codec_reader *r, struct operations_heartbeat *out) {
+    out->load_split.v = codec_get_varint(r);
+    for (uint32_t i = 0; i < out->size_count; i++) {
+        out->sizes[i].partner.v = codec_get_varint(r);
+        for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
+            out->sizes[i].rates[k] = (double)codec_get_varint(r) / HUNDREDTHS;
+        }
     }
 }
 
@@ -88,5 +110,7 @@ enum status operations_heartbeat_decode(struct slice body, struct operations_hea
     }
     out->has_load = codec_remaining(&r) > 0;
     if (out->has_load) { decode_load(&r, out); }
+    out->has_affinity = codec_remaining(&r) > 0;
+    if (out->has_affinity) { decode_affinity(&r, out); }
     return codec_finish(&r);
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "controlplane/catalog/catalog.h"
+#include "txn/heat/heat.h"
 
 enum operations_sickness {
     OPERATIONS_WELL,
@@ -59,9 +60,12 @@ struct operations_heartbeat {
         uint32_t mib;  // with the receipts of transactions
         // The rest is sent only with `has_load`.
         uint32_t rate;
-        uint64_t size;              // in bytes, without receipts
-        uint64_t epoch;             // in which both were measured; 0 = not measured yet
-    } sizes[OPERATIONS_SIZES_MAX];  // of shards that it leads, in turn
+        uint64_t size;   // in bytes, without receipts
+        uint64_t epoch;  // in which both were measured; 0 = not measured yet
+        // These are sent only with `has_affinity`.
+        double rates[HEAT_CLASS_COUNT];  // the parts of `rate`, to a hundredth
+        struct shard_id partner;         // 0 = cross-shard commits are a minor cost
+    } sizes[OPERATIONS_SIZES_MAX];       // of shards that it leads, in turn
     uint32_t step_count;
     struct operations_step {
         struct shard_id shard;
@@ -69,6 +73,8 @@ struct operations_heartbeat {
     } steps[OPERATIONS_STEPS_MAX];  // of shards that it leads and whose members are changing
     bool has_load;                  // needs CLUSTER_VERSION_SHARD_LOAD
     struct operations_load load;
+    bool has_affinity;           // needs CLUSTER_VERSION_AFFINITY
+    struct shard_id load_split;  // the right half of its latest split by load; 0 = none
 };
 
 void operations_heartbeat_encode(struct codec_writer *w, const struct operations_heartbeat *self);

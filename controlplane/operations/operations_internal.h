@@ -11,8 +11,9 @@
 #define OPERATIONS_SECOND INT64_C(1000000000)
 enum {
     OPERATIONS_TEXT_SIZE = 240,
-    OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
-    OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
+    OPERATIONS_WINDOW = 256,        // shards for which a round searches nodes, for each cause
+    OPERATIONS_INCOMING_MAX = 2,    // replicas on their way to one node
+    OPERATIONS_BUSY_LOAD = 800000,  // a loop with this load has no time to spare
 };
 
 // Times are signed: another node may have heard something before this node's clock began.
@@ -40,9 +41,10 @@ struct operations_average {
 // A shard's request rate: measured while it is led here, otherwise as last reported.
 struct operations_meter {
     uint64_t epoch;
-    int64_t since_ns;  // led here in that epoch
-    double counted;    // requests in the second being measured
+    int64_t since_ns;                  // led here in that epoch
+    double counted[HEAT_CLASS_COUNT];  // requests in the second being measured
     struct operations_average rate;
+    double rates[HEAT_CLASS_COUNT];  // its parts, while it is led here
 };
 
 struct operations_report {
@@ -50,6 +52,23 @@ struct operations_report {
     int64_t at_ns;
     uint64_t size;
     uint32_t load;
+    double rates[HEAT_CLASS_COUNT];
+    struct shard_id partner;
+};
+
+// A shard's place in a group of shards that commit together (operations_affinity.c).
+struct operations_affinity {
+    struct node_id reporter;  // its leader, as known also to nodes without a replica
+    bool split_by_load;       // it began as the right half of such a split
+    // Positions in `shards`, valid until the next operations_look. The lowest is the group's root.
+    uint32_t root;
+    uint32_t next;        // 0 = it is the last member
+    struct node_id host;  // that should lead the group; 0 = the shard is balanced on its own
+    int64_t host_ns;      // since when
+    uint64_t hosts;       // of a root: the positions of the nodes that could lead all members
+    int64_t spread_until_ns;
+    int64_t whole_until_ns;
+    int64_t harmless_ns;  // when the boundary at its start was last seen to do no harm
 };
 
 struct operations_shard {
@@ -72,6 +91,7 @@ struct operations_shard {
     bool led_here;
     struct operations_meter meter;
     struct operations_report report;
+    struct operations_affinity affinity;
 };
 
 enum operations_expiry { OPERATIONS_EXPIRY_RUNS, OPERATIONS_EXPIRY_PAUSED, OPERATIONS_EXPIRY_NOW };
@@ -107,6 +127,7 @@ struct operations {
     struct operations_average busy;  // these three as in operations_load
     struct operations_average requests;
     double led_rate;
+    struct shard_id load_split;  // as in the heartbeat
     bool tolerates_fault;
     uint32_t node_count;
     struct operations_node nodes[CATALOG_NODES_MAX];
@@ -124,6 +145,8 @@ struct operations {
 };
 
 // --- operations.c ---
+// Returns node_count for a node that has not been observed yet.
+uint32_t operations__node_position(const struct operations *self, struct node_id id);
 // Both return a blank record for what has not been observed yet.
 const struct operations_node *operations__node(const struct operations *self, struct node_id id);
 const struct operations_shard *operations__shard(const struct operations *self, struct shard_id id);
@@ -150,6 +173,26 @@ void operations__hear_load(struct operations *self, struct operations_node *node
 // Returns whether this node leads the shard, and has measured its rate itself.
 bool operations__is_measured(const struct operations_shard *known);
 uint32_t operations__rate(const struct operations_shard *known);
+
+// Returns the cost of the requests if no commit crossed nodes, and what they add if all do.
+struct operations_cost {
+    double base;
+    double crossing;
+};
+struct operations_cost operations__cost(const double rates[HEAT_CLASS_COUNT]);
+// Returns whether a load is worth a transfer of leaders.
+bool operations__is_significant(const struct operations *self, double load);
+
+// --- operations_affinity.c ---
+// Finds the groups of shards that commit together, and chooses their hosts.
+void operations__find_groups(struct operations *self);
+// Returns whether the split that made this shard should be undone.
+bool operations__is_harmful(const struct operations *self, struct shard_id right);
+
+// --- operations_leaders.c ---
+// Returns the positions in `nodes` of the fit voters in the shard's best leader region.
+uint64_t operations__best_leaders(const struct operations *self,
+                                  const struct shard_descriptor *shard);
 
 // --- operations_deleted.c ---
 void operations__observe_deleted(struct operations *self);

@@ -2,8 +2,8 @@
 // Leaders are no intent, since nothing durable changes. Each node hands over what it leads itself,
 // by the counts that the heartbeats report, so this continues while the catalog has no majority.
 //
-// One order decides: region, then load, then count. No transfer worsens an earlier term for the
-// sake of a later one, so none is undone.
+// One order decides: region, then affinity, then load, then count. No transfer worsens an earlier
+// term for the sake of a later one, so none is undone.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
@@ -20,12 +20,10 @@ enum {
     PERCENT = 100,
     FEWER_MIN = 2,
     EVEN_WITHIN_S = 300,
-    SHED_MAX = 64,             // transfers per round
-    SHED_GAP_PERCENT = 10,     // a round ends once it has moved this much of the gap
-    FIT_PERCENT = 75,          // of the gap; a busier shard would mostly reverse it
-    GAP_MIN_PERCENT = 10,      // of a hot shard's load
-    GAIN_MIN_PERCENT = 10,     // of this node's load must be movable
-    SPARE_BELOW_PERCENT = 80,  // of a loop's time
+    SHED_MAX = 64,          // transfers per round
+    SHED_GAP_PERCENT = 10,  // a round ends once it has moved this much of the gap
+    FIT_PERCENT = 75,       // of the gap; a busier shard would mostly reverse it
+    GAIN_MIN_PERCENT = 10,  // of this node's load must be movable
 };
 
 void operations_tolerate_fault(struct operations *self, bool tolerates) {
@@ -73,21 +71,27 @@ struct successor {
 
 enum weight { BY_COUNT, BY_LOAD };
 
-// Returns the best voter that has been fit to lead for `steady_ns`, but for those in `refused`.
+// Returns the member if it is a voter that has been fit to lead for `fit_ns`; otherwise NULL.
+static const struct catalog_node *fit_voter(const struct operations *self,
+                                            const struct shard_replica *member, int64_t fit_ns) {
+    const struct catalog_node *node = catalog_node(self->catalog, member->node);
+    const bool fit = member->role == SHARD_VOTER && node != NULL &&
+                     operations__may_lead(self, node) &&
+                     self->now_ns - operations__node(self, member->node)->unfit_ns >= fit_ns;
+    return fit ? node : NULL;
+}
+
+// Returns the best voter that has been fit to lead for `fit_ns`, but for those in `refused`.
 static struct successor successor_of(const struct operations *self,
-                                     const struct shard_descriptor *shard, int64_t steady_ns,
+                                     const struct shard_descriptor *shard, int64_t fit_ns,
                                      uint32_t refused, enum weight by) {
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     struct successor best = {.rank = 0};
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct node_id id = shard->replicas[i].node;
-        const struct catalog_node *node = catalog_node(self->catalog, id);
+        const struct catalog_node *node = fit_voter(self, &shard->replicas[i], fit_ns);
         const struct operations_node *known = operations__node(self, id);
-        if (shard->replicas[i].role != SHARD_VOTER || node_id_equal(id, self->self) ||
-            (refused >> i & 1) != 0 || node == NULL || !operations__may_lead(self, node) ||
-            self->now_ns - known->unfit_ns < steady_ns) {
-            continue;
-        }
+        if (node == NULL || node_id_equal(id, self->self) || (refused >> i & 1) != 0) { continue; }
         const uint32_t weight = by == BY_LOAD ? known->load.led_rate : known->health.leads;
         const struct successor next = {id, rank_of(keyspace, node), weight, 1U << i};
         if (best.node.v == 0 || next.rank < best.rank ||
@@ -105,6 +109,7 @@ static bool hand_over(struct operations *self, const struct operations_replicas 
     struct operations_shard *known = operations__find_shard(self, shard);
     const uint32_t rate = operations__rate(known);
     known->led_here = false;
+    known->affinity.reporter = to;
     for (uint32_t i = 0; i < self->node_count; i++) {
         struct operations_node *node = &self->nodes[i];
         if (node_id_equal(node->id, to)) {
@@ -157,11 +162,15 @@ static bool is_movable(const struct operations *self, const struct shard_descrip
     return catalog_merge_of(self->catalog, shard) == NULL;
 }
 
+static int64_t steady_ns(const struct operations *self) {
+    const int64_t settle_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
+    return settle_ns < STEADY_NS ? settle_ns : STEADY_NS;
+}
+
 static struct successor steady_successor(const struct operations *self,
                                          const struct shard_descriptor *shard, uint32_t refused,
                                          enum weight by) {
-    const int64_t settle_ns = operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
-    return successor_of(self, shard, settle_ns < STEADY_NS ? settle_ns : STEADY_NS, refused, by);
+    return successor_of(self, shard, steady_ns(self), refused, by);
 }
 
 static bool is_settled(const struct operations *self) {
@@ -169,15 +178,64 @@ static bool is_settled(const struct operations *self) {
            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
 }
 
+static int64_t patience_ns(const struct operations *self) {
+    return operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
+}
+
+// Load cannot wait for placement.rest_ms, so it ends a cooldown after ranges.busy_ms.
+static bool yields_to_load(const struct operations *self, const struct shard_descriptor *shard,
+                           const struct operations_shard *known) {
+    return !rests(self, shard, known) || self->now_ns - known->led_ns >= 2 * patience_ns(self);
+}
+
+// --- By affinity
+
+uint64_t operations__best_leaders(const struct operations *self,
+                                  const struct shard_descriptor *shard) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+    uint64_t nodes = 0;
+    uint32_t best = UINT32_MAX;
+    for (uint32_t i = 0; i < shard->replica_count; i++) {
+        const struct catalog_node *node = fit_voter(self, &shard->replicas[i], steady_ns(self));
+        if (node == NULL || rank_of(keyspace, node) > best) { continue; }
+        if (rank_of(keyspace, node) < best) { nodes = 0; }
+        best = rank_of(keyspace, node);
+        nodes |= operations__bit(operations__node_position(self, node->id));
+    }
+    return nodes;
+}
+
+// A leadership that has just arrived may be the first of a group that moves here.
+static void gather(struct operations *self, const struct operations_replicas *replicas) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < self->shard_count && count < SHED_MAX; i++) {
+        const struct operations_shard *known = &self->shards[i];
+        const struct node_id host = known->affinity.host;
+        if (!known->led_here || host.v == 0 || node_id_equal(host, self->self) ||
+            self->now_ns - known->affinity.host_ns < patience_ns(self) ||
+            self->now_ns - known->led_ns < patience_ns(self)) {
+            continue;
+        }
+        const struct shard_descriptor *shard = catalog_shard(self->catalog, known->id);
+        uint32_t rank = 0;
+        if (is_movable(self, shard, &rank) && yields_to_load(self, shard, known) &&
+            hand_over(self, replicas, known->id, host)) {
+            MARK("operations.gather");
+            count++;
+        }
+    }
+}
+
 // --- By load
+// A group that is led together moves as a whole, and its root stands for it.
 
 static uint64_t rate_at(const struct operations *self, struct node_id node) {
     return operations__node(self, node)->load.led_rate;
 }
 
 static bool is_significant(const struct operations *self, uint64_t rate) {
-    const double load = (double)rate * operations__node(self, self->self)->cost_us;
-    return load * PERCENT >= operations_hot_load(self) * GAP_MIN_PERCENT;
+    return operations__is_significant(self,
+                                      (double)rate * operations__node(self, self->self)->cost_us);
 }
 
 // Returns by how much this node's rate exceeds the other's, or 0 if moving `rate` is not worth it.
@@ -204,9 +262,7 @@ struct node_id operations_spare_voter(const struct operations *self,
     uint32_t busy = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct operations_node *node = operations__node(self, shard->replicas[i].node);
-        if (node->load.busy >= SPARE_BELOW_PERCENT * OPERATIONS_LOAD_PER_PERCENT) {
-            busy |= 1U << i;
-        }
+        if (node->load.busy >= OPERATIONS_BUSY_LOAD) { busy |= 1U << i; }
     }
     const struct node_id to = least_loaded(self, shard, busy);
     const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
@@ -240,21 +296,55 @@ static void keep_best(struct transfers *self, const struct transfer *transfer) {
     self->count += self->count < SHED_MAX;
 }
 
-// Load cannot wait for placement.rest_ms, so it ends a cooldown after ranges.busy_ms.
-static void find_transfers(const struct operations *self, struct transfers *out) {
-    const int64_t busy_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS);
-    for (uint32_t i = 0; i < self->shard_count; i++) {
-        const struct operations_shard *known = &self->shards[i];
-        const uint32_t rate = operations__rate(known);
-        if (!known->led_here || !operations__is_measured(known) || rate == 0) { continue; }
+static const struct operations_shard *moves_with(const struct operations *self,
+                                                 const struct operations_shard *known) {
+    return known->affinity.host.v != 0 && known->affinity.next != 0
+               ? &self->shards[known->affinity.next]
+               : NULL;
+}
+
+// Returns the members of the shard that could not lead the rest of its group.
+static uint32_t non_hosts(const struct operations *self, const struct shard_descriptor *shard,
+                          const struct operations_shard *known) {
+    uint32_t members = 0;
+    for (uint32_t i = 0; i < shard->replica_count && known->affinity.host.v != 0; i++) {
+        const uint32_t at = operations__node_position(self, shard->replicas[i].node);
+        if (at == self->node_count || (known->affinity.hosts & operations__bit(at)) == 0) {
+            members |= 1U << i;
+        }
+    }
+    return members;
+}
+
+static void weigh_transfer(const struct operations *self, const struct operations_shard *first,
+                           struct transfers *out) {
+    struct transfer transfer = {.shard = first->id};
+    bool yields = true;
+    for (const struct operations_shard *known = first; known != NULL;
+         known = moves_with(self, known)) {
+        if (!known->led_here || !operations__is_measured(known) || operations__rate(known) == 0) {
+            return;
+        }
         const struct shard_descriptor *shard = catalog_shard(self->catalog, known->id);
-        if (shard == NULL) { continue; }
-        const struct node_id to = least_loaded(self, shard, 0);
-        const struct transfer transfer = {known->id, to, rate, gap_for(self, to, rate)};
-        if (to.v == 0 || transfer.gap == 0) { continue; }
-        out->rate += rate;
-        if (!rests(self, shard, known) || self->now_ns - known->led_ns >= busy_ns) {
-            keep_best(out, &transfer);
+        uint32_t rank = 0;
+        if (shard == NULL || !is_movable(self, shard, &rank)) { return; }
+        if (known == first) {
+            transfer.to = least_loaded(self, shard, non_hosts(self, shard, known));
+        }
+        transfer.rate += operations__rate(known);
+        yields &= yields_to_load(self, shard, known);
+    }
+    transfer.gap = gap_for(self, transfer.to, transfer.rate);
+    if (transfer.to.v == 0 || transfer.gap == 0) { return; }
+    out->rate += transfer.rate;
+    if (yields) { keep_best(out, &transfer); }
+}
+
+static void find_transfers(const struct operations *self, struct transfers *out) {
+    for (uint32_t i = 0; i < self->shard_count; i++) {
+        const struct operations_affinity *affinity = &self->shards[i].affinity;
+        if (affinity->host.v == 0 || affinity->root == i) {
+            weigh_transfer(self, &self->shards[i], out);
         }
     }
 }
@@ -268,18 +358,19 @@ static void shed_load(struct operations *self, const struct operations_replicas 
         self->even_ns = self->now_ns;
         return;
     }
-    const int64_t patience_ns = operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
-    if (self->now_ns - self->even_ns < patience_ns ||
+    if (self->now_ns - self->even_ns < patience_ns(self) ||
         self->now_ns - self->shed_ns < SHED_EVERY_NS || !is_settled(self)) {
         return;
     }
     uint64_t moved = 0;
     for (uint32_t i = 0; i < found.count; i++) {
         const struct transfer *next = &found.items[i];
-        if (moved * PERCENT < gap_for(self, next->to, next->rate) * SHED_GAP_PERCENT &&
-            hand_over(self, replicas, next->shard, next->to)) {
+        if (moved * PERCENT >= gap_for(self, next->to, next->rate) * SHED_GAP_PERCENT) { continue; }
+        for (const struct operations_shard *known = operations__shard(self, next->shard);
+             known != NULL; known = moves_with(self, known)) {
+            if (!hand_over(self, replicas, known->id, next->to)) { continue; }
             MARK("operations.shed_load");
-            moved += next->rate;
+            moved += operations__rate(known);
             self->shed_ns = self->now_ns;
         }
     }
@@ -324,6 +415,7 @@ static void even_out(struct operations *self, const struct operations_replicas *
         quota->by_region += hand_over(self, replicas, shard->id, next.node);
         return;
     }
+    if (known->affinity.host.v != 0) { return; }
     const uint32_t overloaded = overloaded_by(self, shard, operations__rate(known));
     if (overloaded != 0) { next = steady_successor(self, shard, overloaded, BY_COUNT); }
     if (next.node.v == 0 || next.rank > rank) { return; }
@@ -339,7 +431,9 @@ static void even_out(struct operations *self, const struct operations_replicas *
 void operations_lead(struct operations *self, const struct operations_replicas *replicas) {
     const bool shy = operations_avoids_leading(self);
     const bool balances = !shy && catalog_setting(self->catalog, CATALOG_KEY_LEADERS) != 0;
+    operations__find_groups(self);
     if (balances) {
+        if (is_settled(self)) { gather(self, replicas); }
         shed_load(self, replicas);
     } else {
         self->even_ns = self->now_ns;

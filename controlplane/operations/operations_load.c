@@ -7,11 +7,14 @@
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/minmax.h"
 
+#include <string.h>
+
 enum {
     AVERAGE_SECONDS = 5,  // time constant of the moving averages
     MEASURED_SECONDS_MIN = 2,
-    COST_US_MAX = 1000,  // per request; time beyond that is background work
-    FRESH_SECONDS = 15,  // outlasts a failover and the new leader's first measurement
+    COST_US_MAX = 1000,        // per request; time beyond that is background work
+    FRESH_SECONDS = 15,        // outlasts a failover and the new leader's first measurement
+    SIGNIFICANT_PERCENT = 10,  // of a hot shard's load
 };
 
 static uint32_t rounded(double value) {
@@ -20,15 +23,27 @@ static uint32_t rounded(double value) {
 
 // --- Measuring
 
-void operations_count(struct operations *self, struct shard_id shard, double requests) {
+void operations_count(struct operations *self, struct shard_id shard, enum heat_class class,
+                      double requests) {
     struct operations_shard *known = operations__find_shard(self, shard);
-    if (known != NULL) { known->meter.counted += requests; }
+    if (known != NULL) { known->meter.counted[class] += requests; }
 }
 
 // A plain mean at first, so that the average does not have to climb from zero.
 static void average_in(struct operations_average *self, double value) {
     self->seconds += self->seconds < AVERAGE_SECONDS;
     self->value += (value - self->value) / self->seconds;
+}
+
+static void average_meter(struct operations_meter *meter) {
+    double sum = 0;
+    for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
+        struct operations_average part = {meter->rates[k], meter->rate.seconds};
+        average_in(&part, meter->counted[k]);
+        meter->rates[k] = part.value;
+        sum += meter->counted[k];
+    }
+    average_in(&meter->rate, sum);
 }
 
 void operations_measure(struct operations *self, const struct operations_second *second) {
@@ -38,12 +53,10 @@ void operations_measure(struct operations *self, const struct operations_second 
     for (uint32_t i = 0; i < self->shard_count; i++) {
         struct operations_meter *meter = &self->shards[i].meter;
         if (self->shards[i].led_here) {
-            if ((int64_t)second->start_ns >= meter->since_ns) {
-                average_in(&meter->rate, meter->counted);
-            }
+            if ((int64_t)second->start_ns >= meter->since_ns) { average_meter(meter); }
             self->led_rate += meter->rate.value;
         }
-        meter->counted = 0;
+        memset(meter->counted, 0, sizeof(meter->counted));
     }
 }
 
@@ -66,7 +79,26 @@ uint32_t operations__rate(const struct operations_shard *known) {
     return rounded(known->meter.rate.value);
 }
 
+struct operations_cost operations__cost(const double rates[HEAT_CLASS_COUNT]) {
+    const double prepares = rates[HEAT_HOME_PREPARE] + rates[HEAT_OTHER_PREPARE];
+    return (struct operations_cost){rates[HEAT_READ] * HEAT_COST_READ +
+                                        (rates[HEAT_COMMIT] + prepares) * HEAT_COST_WRITE,
+                                    prepares * HEAT_COST_CROSSING};
+}
+
 // --- Heartbeats
+
+// A shard has a partner if leading two such shards on two nodes would relieve neither. It keeps it
+// down to half of that share of cross-shard commits.
+static bool needs_partner(const struct operations_shard *known) {
+    const struct operations_cost cost = operations__cost(known->meter.rates);
+    const double crossing = cost.crossing * (known->report.partner.v != 0 ? 2 : 1);
+    return (cost.base + crossing) / 2 * 100 > cost.base * HEAT_RELIEF_PERCENT;
+}
+
+void operations_note_load_split(struct operations *self, struct shard_id right) {
+    self->load_split = right;
+}
 
 static bool is_prominent(const struct operations *self, const struct operations_shard *known) {
     return operations__is_measured(known) && operations__rate(known) > 0 &&
@@ -88,6 +120,8 @@ uint32_t operations_prominent(const struct operations *self,
 
 void operations_report_load(const struct operations *self, struct operations_heartbeat *beat) {
     beat->has_load = true;
+    beat->has_affinity = catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_AFFINITY;
+    beat->load_split = self->load_split;
     beat->load = (struct operations_load){.busy = rounded(self->busy.value),
                                           .requests = rounded(self->requests.value),
                                           .led_rate = rounded(self->led_rate)};
@@ -95,6 +129,8 @@ void operations_report_load(const struct operations *self, struct operations_hea
         struct operations_size *item = &beat->sizes[i];
         const struct operations_shard *known = operations__shard(self, item->shard);
         item->rate = operations__rate(known);
+        memcpy(item->rates, known->meter.rates, sizeof(item->rates));
+        if (!needs_partner(known)) { item->partner.v = 0; }
         if (!operations__is_measured(known) || known->meter.epoch != item->epoch) {
             item->epoch = 0;
         }
@@ -122,12 +158,19 @@ void operations__hear_load(struct operations *self, struct operations_node *node
     if (!beat->has_load) { return; }
     node->load = beat->load;
     node->cost_us = cost_us(self, &node->load);
+    struct operations_shard *right =
+        beat->has_affinity ? operations__find_shard(self, beat->load_split) : NULL;
+    if (right != NULL) { right->affinity.split_by_load = true; }
     for (uint32_t i = 0; i < beat->size_count; i++) {
         const struct operations_size *item = &beat->sizes[i];
         struct operations_shard *known = operations__find_shard(self, item->shard);
         if (known == NULL || item->epoch == 0 || item->epoch < known->report.epoch) { continue; }
         known->report = (struct operations_report){item->epoch, node->reported_ns, item->size,
-                                                   rounded(item->rate * node->cost_us)};
+                                                   .load = rounded(item->rate * node->cost_us)};
+        if (beat->has_affinity) {
+            memcpy(known->report.rates, item->rates, sizeof(item->rates));
+            known->report.partner = item->partner;
+        }
         // A new leader uses this until it has measured the rate itself.
         if (known->meter.rate.seconds == 0) { known->meter.rate.value = item->rate; }
     }
@@ -143,10 +186,14 @@ struct operations_usage operations_usage_of(const struct operations *self,
         self->shard_count / (OPERATIONS_SIZES_MAX - OPERATIONS_PROMINENT_MAX);
     const bool fresh =
         self->now_ns - known->report.at_ns < (FRESH_SECONDS + 2 * turn_seconds) * OPERATIONS_SECOND;
+    const double crossing = fresh ? known->report.rates[HEAT_HOME_PREPARE] : 0;
     return (struct operations_usage){.known = fresh && known->report.epoch == shard->epoch,
                                      .size = known->report.size,
                                      .load = known->report.load,
-                                     .rate = operations__rate(known)};
+                                     .rate = operations__rate(known),
+                                     .commits =
+                                         fresh ? known->report.rates[HEAT_COMMIT] + crossing : 0,
+                                     .crossing = crossing};
 }
 
 uint64_t operations_current_size(const struct operations *self,
@@ -158,4 +205,8 @@ uint64_t operations_current_size(const struct operations *self,
 uint32_t operations_hot_load(const struct operations *self) {
     return (uint32_t)catalog_setting(self->catalog, CATALOG_KEY_RANGES_BUSY_PERCENT) *
            OPERATIONS_LOAD_PER_PERCENT;
+}
+
+bool operations__is_significant(const struct operations *self, double load) {
+    return load * 100 >= operations_hot_load(self) * SIGNIFICANT_PERCENT;
 }

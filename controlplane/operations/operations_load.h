@@ -15,7 +15,9 @@ struct operations_usage {
     bool known;     // recently reported for the shard's current epoch; if not, the last report
     uint64_t size;  // in bytes
     uint32_t load;
-    uint32_t rate;  // requests per second
+    uint32_t rate;    // requests per second
+    double commits;   // per second, of those whose home it is; 0 unless recently reported
+    double crossing;  // those of them that involve other shards
 };
 struct operations_usage operations_usage_of(const struct operations *self,
                                             const struct shard_descriptor *shard);
@@ -29,6 +31,12 @@ uint32_t operations_hot_load(const struct operations *self);
 struct node_id operations_spare_voter(const struct operations *self,
                                       const struct shard_descriptor *shard);
 
+// Returns whether a split by load would separate keys that commit together: the shard is led with
+// its partners, or has just been merged back.
+bool operations_keeps_whole(const struct operations *self, struct shard_id shard);
+// Tells the other nodes that this boundary may be removed again if it proves harmful.
+void operations_note_load_split(struct operations *self, struct shard_id right);
+
 // --- Measuring
 
 // What this node did in one second.
@@ -38,7 +46,8 @@ struct operations_second {
     uint64_t requests;  // including follower reads
 };
 // Attributes requests to a shard, for the next operations_measure.
-void operations_count(struct operations *self, struct shard_id shard, double requests);
+void operations_count(struct operations *self, struct shard_id shard, enum heat_class class,
+                      double requests);
 void operations_measure(struct operations *self, const struct operations_second *second);
 
 // Returns whether a shard led here has enough of this node's load to be in every heartbeat.
@@ -46,7 +55,7 @@ bool operations_is_prominent(const struct operations *self, struct shard_id shar
 // Lists those shards, and returns their number.
 uint32_t operations_prominent(const struct operations *self,
                               struct shard_id out[OPERATIONS_PROMINENT_MAX]);
-// Adds the load to a heartbeat whose `sizes` have their shard, size and epoch.
+// Adds the load to a heartbeat whose `sizes` have their shard, size, epoch and partner.
 void operations_report_load(const struct operations *self, struct operations_heartbeat *beat);
 
 // --- History

@@ -120,4 +120,5 @@ enum cluster_version {
     CLUSTER_VERSION_SPAN_DIGESTS = CLUSTER_VERSION_13,  // consistency checks compare each span
     CLUSTER_VERSION_RECEIPTS = CLUSTER_VERSION_13,  // entries carry the version; no FORGET phase
     CLUSTER_VERSION_CHANGE_INDEX = CLUSTER_VERSION_13,  // watched shards store changes by time
+    CLUSTER_VERSION_AFFINITY = CLUSTER_VERSION_13,  // heartbeats say which shards commit together
 };

@@ -24,6 +24,7 @@ X(HISTOGRAM, gateway_share_wait_duration_seconds, "Waits of commits for their fa
 X(HISTOGRAM, gateway_limit_wait_duration_seconds, "Waits of requests for a rate limit.", NULL)     \
 X(COUNTER, gateway_limit_refused_total, "Requests refused by a rate limit.", "keyspace")           \
 X(COUNTER, txn_commits_total, "Successful commits.", "shards")                                     \
+X(GAUGE, txn_cross_shard_percent, "Share of recent commits that cross shards.", "keyspace")        \
 X(COUNTER, txn_aborts_total, "Commits that failed and changed nothing.", "reason")                 \
 X(HISTOGRAM, txn_commit_duration_seconds, "Commit latency, including failures.", "shards")         \
 X(COUNTER, txn_recoveries_total, "Recoveries of abandoned transactions.", "result")                \

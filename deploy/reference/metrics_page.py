@@ -16,7 +16,8 @@ SECTIONS = {
 A request in a `Batch` counts under its own method, such as `Data.Commit`. A `Transact` stream counts once,
 under the code of its last response. Calls on both etcd ports have methods such as `etcd.KV.Range`."""),
     "txn_commits_total": ("Transactions", """
-Commits are counted at the gateway, and `shards` is `one` or `many`. Locks are counted at the shard leader."""),
+Commits are counted at the gateway, and `shards` is `one` or `many`. Every node reports the same cross-shard share.
+Locks are counted at the shard leader."""),
     "replicas": ("Shards", """
 Leaders report missing voters and replication lag, so aggregate these across nodes. Every node counts the whole cluster
 in `shards_without_leader`, so take its maximum."""),

@@ -307,9 +307,10 @@ static void on_done(struct router_call *call, const struct router_result *result
     if (self->status == STATUS_OK) { self->status = result->status; }
 }
 
-enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind kind,
-                       struct slice key) {
-    struct fleet_call made = {{kind, key, .payload = buf_slice(&self->payload),
+static enum status call_span(struct fleet *self, uint32_t through, enum command_kind kind,
+                             struct slice key, struct slice key_high) {
+    struct fleet_call made = {{kind, key, .key_high = key_high,
+                               .payload = buf_slice(&self->payload),
                                .deadline_ns = self->now_ns + CALL_MS * MS, .done = on_done},
                               .fleet = self};
     gateway_start(node_core_gateway(self->nodes[through].core), &made.call);
@@ -318,6 +319,11 @@ enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind k
         fleet_run(self, FLEET_STEP_MS);
     }
     return made.status;
+}
+
+enum status fleet_call(struct fleet *self, uint32_t through, enum command_kind kind,
+                       struct slice key) {
+    return call_span(self, through, kind, key, SLICE_EMPTY);
 }
 
 bool fleet_is_snapshot(enum peer_message_type type, struct slice body) {
@@ -372,6 +378,17 @@ enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, ui
     codec_store_u64(commit.txn.v, ++self->txn_count);
     command_commit_encode(&w, &commit);
     return fleet_call(self, through, COMMAND_COMMIT, key);
+}
+
+enum status fleet_put_pair(struct fleet *self, uint32_t through, struct slice low,
+                           struct slice high, struct slice value) {
+    const struct command_mutation puts[] = {{.kind = COMMAND_PUT, .key = low, .value = value},
+                                            {.kind = COMMAND_PUT, .key = high, .value = value}};
+    struct command_commit commit = {.mutation_count = 2, .mutations = puts};
+    struct codec_writer w = fleet_writer(self);
+    codec_store_u64(commit.txn.v, ++self->txn_count);
+    command_commit_encode(&w, &commit);
+    return call_span(self, through, COMMAND_COMMIT, low, high);
 }
 
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key) {

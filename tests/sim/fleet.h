@@ -95,6 +95,8 @@ enum status fleet_keyspace(struct fleet *self, const char *name, uint32_t shards
 struct shard_id fleet_take_shard_id(struct fleet *self, uint32_t through);
 // Keys are full keys.
 enum status fleet_put(struct fleet *self, uint32_t through, struct slice key, uint64_t value);
+enum status fleet_put_pair(struct fleet *self, uint32_t through, struct slice low,
+                           struct slice high, struct slice value);
 // Returns 0 when the key is absent, UINT64_MAX when the read fails.
 uint64_t fleet_get(struct fleet *self, uint32_t through, struct slice key);
 uint64_t fleet_get_at(struct fleet *self, uint32_t through, struct slice key,

@@ -99,12 +99,19 @@ bool apply_recent_size(struct apply *self, struct shard_id id, uint64_t *out_siz
 uint64_t apply_receipts_size(struct apply *self, struct shard_id id);
 // Returns the key that halves the shard's size best; NULL when it has fewer than two keys.
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
-// The same in a job, where there are jobs. `tell` gets the key, or NULL, unless the caller abandons
-// the job before. Returns NULL when the job is refused.
-typedef void (*apply_middle_fn)(void *ctx, struct bytes *key);
+// Finds the keys at one, two and three quarters of the size; all are NULL in that case. `tell` owns
+// them. Without jobs it is called at once, and otherwise unless the caller abandons the job.
+// Returns the job, or NULL if there is none or it is refused.
+struct apply_quartiles {
+    struct bytes *low;
+    struct bytes *middle;
+    struct bytes *high;
+};
+void apply_quartiles_release(struct apply_quartiles *self);
+typedef void (*apply_middle_fn)(void *ctx, struct apply_quartiles keys);
 struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn tell,
                                void *ctx);
-// The same for a caller that polls. Returns false until *out_key is set.
+// Finds the middle for a caller that polls. Returns false until *out_key is set.
 bool apply_middle_poll(struct apply *self, struct shard_id id, struct bytes **out_key);
 // Reader of the same store, refreshed to include everything applied. Shared by the loop's reads.
 struct mvcc_reader *apply_reader(struct apply *self);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The key that halves a shard.
+// The keys that divide a shard's size into halves or quarters.
 //
 // A small shard is counted record by record. A large one is bisected by the store's estimates,
 // which leave out what is not flushed. Each bound is moved to a key that exists, so a long common
@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-enum { COUNTED_MAX = 4096, COUNTED_SIZE_MAX = 4 << 20, STEPS_MAX = 48 };
+enum { COUNTED_MAX = 4096, COUNTED_SIZE_MAX = 4 << 20, STEPS_MAX = 48, QUARTERS = 4 };
 
 struct key {
     size_t size;
@@ -22,6 +22,7 @@ struct search {
     struct engine_cursor *cursor;
     struct slice low;  // of the shard's versions
     struct slice high;
+    uint64_t quarters;  // of the size, below the key that is sought
 };
 
 static struct slice view(const struct key *key) {
@@ -45,8 +46,7 @@ static uint64_t record_size(const struct search *self) {
     return engine_cursor_key(self->cursor).size + engine_cursor_value(self->cursor).size;
 }
 
-// Moves the cursor to the record in the middle. Returns false for a shard that is too large for
-// that.
+// Moves the cursor to the record that is sought. Returns false for a shard that is too large.
 static bool count_to_middle(const struct search *self) {
     uint64_t total = 0;
     engine_cursor_seek(self->cursor, self->low);
@@ -55,7 +55,8 @@ static bool count_to_middle(const struct search *self) {
         total += record_size(self);
     }
     engine_cursor_seek(self->cursor, self->low);
-    for (uint64_t before = 0; is_inside(self) && 2 * before + record_size(self) < total;
+    for (uint64_t before = 0;
+         is_inside(self) && QUARTERS * (before + record_size(self) / 2) < self->quarters * total;
          engine_cursor_next(self->cursor)) {
         before += record_size(self);
     }
@@ -79,9 +80,10 @@ static struct slice bound(const struct key *key, uint8_t out[MVCC_KEY_SIZE_MAX])
     return slice_make(out, mvcc_key_encode(view(key), HLC_MAX, out));
 }
 
-// Narrows [low, high] down to the key with the most even sides, into *out.
+// Narrows [low, high] down to the key that comes closest, into *out.
 static bool bisect(const struct search *self, struct key *low, struct key *high, struct key *out) {
-    const uint64_t total = apply__size_between(self->engine, self->low, self->high);
+    const uint64_t goal =
+        apply__size_between(self->engine, self->low, self->high) * self->quarters / QUARTERS;
     uint64_t best = UINT64_MAX;
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
     for (uint32_t step = 0; step < STEPS_MAX && slice_compare(view(low), view(high)) < 0; step++) {
@@ -90,14 +92,13 @@ static bool bisect(const struct search *self, struct key *low, struct key *high,
         between(low, high, &middle);
         engine_cursor_seek(self->cursor, bound(&middle, encoded));
         if (!take(self, &above)) { break; }
-        const uint64_t twice =
-            2 * apply__size_between(self->engine, self->low, bound(&above, encoded));
-        const uint64_t uneven = twice > total ? twice - total : total - twice;
+        const uint64_t below = apply__size_between(self->engine, self->low, bound(&above, encoded));
+        const uint64_t uneven = below > goal ? below - goal : goal - below;
         if (uneven < best) {
             best = uneven;
             *out = above;
         }
-        if (twice <= total) {
+        if (below <= goal) {
             *low = above;
             continue;
         }
@@ -119,11 +120,12 @@ static bool find_middle(const struct search *self, struct key *out) {
     return take(self, &last) && bisect(self, &first, &last, out);
 }
 
-static bool middle_of(struct engine *engine, const struct apply__spans *spans, struct key *out) {
+static bool key_at(struct engine *engine, const struct apply__spans *spans, uint64_t quarters,
+                   struct key *out) {
     if (spans->count < APPLY_SPAN_COUNT) { return false; }
     const struct snapshot_span *span = &spans->items[APPLY_SPAN_VERSIONS];
     const struct search search = {engine, engine_cursor_create(engine, ENGINE_VERSION), span->start,
-                                  span->end};
+                                  span->end, quarters};
     const bool found = find_middle(&search, out);
     engine_cursor_destroy(search.cursor);
     return found;
@@ -133,10 +135,10 @@ struct bytes *apply_middle_key(struct apply *self, struct shard_id id) {
     struct apply__spans spans;
     struct key key;
     apply__spans(apply__shard(self, id), &spans);
-    return middle_of(self->engine, &spans, &key) ? bytes_copy(view(&key)) : NULL;
+    return key_at(self->engine, &spans, QUARTERS / 2, &key) ? bytes_copy(view(&key)) : NULL;
 }
 
-// --- The same in a job ---
+// --- All quartiles, in a job ---
 
 struct middle_job {
     struct job job;  // first
@@ -147,22 +149,37 @@ struct middle_job {
     void *ctx;
     struct engine *engine;
     struct apply__spans spans;  // points into itself
-    struct key key;
+    struct key keys[QUARTERS - 1];
     bool found;
 };
 
 static void middle_run(struct job *job) {
     struct middle_job *self = (struct middle_job *)(void *)job;
-    self->found = middle_of(self->engine, &self->spans, &self->key);
+    self->found = true;
+    for (uint32_t i = 0; i < QUARTERS - 1 && self->found; i++) {
+        self->found = key_at(self->engine, &self->spans, i + 1, &self->keys[i]);
+    }
 }
 
 static void middle_done(struct job *job) {
     struct middle_job *self = (struct middle_job *)(void *)job;
     if (!job_is_abandoned(job)) {
-        const bool counts = self->found && apply_life(self->apply, self->shard) == self->life;
-        self->report(self->ctx, counts ? bytes_copy(view(&self->key)) : NULL);
+        struct apply_quartiles keys = {0};
+        if (self->found && apply_life(self->apply, self->shard) == self->life) {
+            keys = (struct apply_quartiles){bytes_copy(view(&self->keys[0])),
+                                            bytes_copy(view(&self->keys[1])),
+                                            bytes_copy(view(&self->keys[2]))};
+        }
+        self->report(self->ctx, keys);
     }
     mem_free(self);
+}
+
+void apply_quartiles_release(struct apply_quartiles *self) {
+    bytes_unref(self->low);
+    bytes_unref(self->middle);
+    bytes_unref(self->high);
+    *self = (struct apply_quartiles){0};
 }
 
 struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_middle_fn report,
@@ -178,12 +195,17 @@ struct job *apply_middle_start(struct apply *self, struct shard_id id, apply_mid
     job->ctx = ctx;
     job->engine = apply_store(self);
     apply__spans(apply__shard(self, id), &job->spans);
+    if (self->jobs == NULL) {
+        middle_run(&job->job);
+        middle_done(&job->job);
+        return NULL;
+    }
     if (jobs_submit(self->jobs, &job->job) == STATUS_OK) { return &job->job; }
     mem_free(job);
     return NULL;
 }
 
-// --- The same by polling ---
+// --- The middle, by polling ---
 
 enum { UNPOLLED_TICKS_MAX = 20 };  // an older result is for a request that has given up
 
@@ -193,10 +215,11 @@ struct apply_middle {
     uint64_t polled_tick;
 };
 
-static void keep_middle(void *ctx, struct bytes *key) {
+static void keep_middle(void *ctx, struct apply_quartiles keys) {
     struct apply_middle *self = ctx;
     self->job = NULL;
-    self->key = key;
+    self->key = bytes_ref(keys.middle);
+    apply_quartiles_release(&keys);
 }
 
 void apply__middle_drop(struct apply_shard *shard) {

@@ -9,14 +9,15 @@
 //             docs/internals/protocols/cluster.md; tests/unit/txn/heat/heat_load_test.c
 #pragma once
 
-#include "dataplane/shard/shard.h"
+#include "dataplane/shard/shard_map.h"
 #include "txn/command/command_kind.h"
 
 enum { HEAT_SECONDS = 10, HEAT_SAMPLES_A_SECOND = 256, HEAT_KEY_SIZE_MAX = 128 };
 
 struct heat;
 
-struct heat *heat_create(uint64_t now_ns);
+// The map is borrowed.
+struct heat *heat_create(uint64_t now_ns, const struct shard_map *map);
 // NULL is allowed.
 void heat_destroy(struct heat *self);
 
@@ -42,9 +43,25 @@ void heat_each(const struct heat *self, uint64_t now_ns,
 uint64_t heat_slowest_ns(const struct heat *self, uint64_t now_ns, struct shard_id shard);
 
 // --- Load ---
-// The inputs of load balancing: busy time, requests per shard, and split keys.
+// The inputs of load balancing: busy time, requests per shard, partners and split keys.
 // Invariants: follower reads count for the node, but not for a shard or its split key.
 // Ownership:  the caller stops each search before it destroys the heat.
+
+// What a request costs its leader's loop, in gets. Splits and leader placement share this estimate.
+enum {
+    HEAT_COST_READ = 1,
+    HEAT_COST_WRITE = 3,
+    HEAT_COST_CROSSING = 10,   // on top, at each participant of a commit that involves another node
+    HEAT_RELIEF_PERCENT = 75,  // dividing a load must leave the busiest loop at most this much
+};
+
+enum heat_class {
+    HEAT_READ,
+    HEAT_COMMIT,        // on one shard
+    HEAT_HOME_PREPARE,  // one per cross-shard commit
+    HEAT_OTHER_PREPARE,
+    HEAT_CLASS_COUNT
+};
 
 // Notes time that the shard loop spent working.
 void heat_note_busy(struct heat *self, uint64_t now_ns, uint64_t busy_ns);
@@ -58,17 +75,20 @@ struct heat_totals {
 // Reads one of the last HEAT_SECONDS seconds of the monotonic clock. Calls `count` for each sample
 // that needed the shard's leader, with the number of requests that it represents.
 struct heat_totals heat_of_second(const struct heat *self, uint64_t number,
-                                  void (*count)(void *ctx, struct shard_id shard, double requests),
+                                  void (*count)(void *ctx, struct shard_id shard,
+                                                enum heat_class class, double requests),
                                   void *ctx);
+// Returns the lowest of the shards with which this one has often committed recently; 0 = none.
+struct shard_id heat_partner(const struct heat *self, uint64_t now_ns, struct shard_id shard);
 
-// --- The search for a key that halves a shard's requests
+// --- The search for a split key
 
 enum heat_verdict {
     HEAT_UNDECIDED,
     HEAT_SPLITS,      // the previous round's median also divides this round's requests
     HEAT_HOT_KEY,     // most requests use one key
     HEAT_SEQUENTIAL,  // the requests have moved away from the previous median
-    HEAT_SPANNING,    // too many requests have keys on both sides of any median
+    HEAT_SPANNING,    // requests with keys on both sides would cost more than a split saves
 };
 
 struct heat_search;
@@ -77,3 +97,7 @@ void heat_search_stop(struct heat *heat, struct heat_search *search);
 // Ends a round of sampling, unless it has too few samples yet. The caller unrefs `*out_key`: the
 // split key, the hot key, the latest median or NULL.
 enum heat_verdict heat_search_round(struct heat_search *self, struct bytes **out_key);
+// Returns the key from `low` to `high` that the fewest sampled commits span, preferring those near
+// `middle`. The result is borrowed from the arguments or the search.
+struct bytes *heat_search_least_spanned(const struct heat_search *self, struct bytes *low,
+                                        struct bytes *middle, struct bytes *high);

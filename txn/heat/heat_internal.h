@@ -11,6 +11,6 @@
 // Returns the head of the list of running searches.
 struct heat_search **heat__searches(struct heat *self);
 bool heat__needs_leader(enum command_kind kind, struct slice payload);
-// Offers a request to the shard's search, if the list has one.
+// Offers a request to the shard's searches in the list.
 void heat__search_note(struct heat_search *list, struct shard_id shard, enum command_kind kind,
                        struct slice payload);

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A search has its own reservoir, because the node's sample holds one truncated key per request.
-// This one holds the smallest and largest key in full, and exists only while its shard is hot.
+// This one holds the smallest and largest key in full, and exists only while its shard may split.
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 #include "dataplane/base/prng.h"
 #include "txn/command/command_txn.h"
 #include "txn/heat/heat_internal.h"
 
-enum { SAMPLES_MAX = 256, SAMPLES_MIN = 32, SIDE_PERCENT_MAX = 75, SPANNING_PERCENT_MAX = 25 };
+enum { SAMPLES_MAX = 256, SAMPLES_MIN = 32 };
 
 struct heat_search {
     struct heat_search *next;
@@ -18,6 +19,7 @@ struct heat_search {
     struct span {
         struct bytes *low;
         struct bytes *high;
+        enum command_kind kind;
     } samples[SAMPLES_MAX];
 };
 
@@ -84,13 +86,7 @@ static bool span_of(enum command_kind kind, struct slice payload, struct slice *
     return true;
 }
 
-void heat__search_note(struct heat_search *list, struct shard_id shard, enum command_kind kind,
-                       struct slice payload) {
-    struct heat_search *self = list;
-    while (self != NULL && !shard_id_equal(self->shard, shard)) {
-        self = self->next;
-    }
-    if (self == NULL || !heat__needs_leader(kind, payload)) { return; }
+static void offer(struct heat_search *self, enum command_kind kind, struct slice payload) {
     self->requests++;
     const bool full = self->count == SAMPLES_MAX;
     const uint64_t place = full ? prng_next(&self->prng) % self->requests : self->count;
@@ -99,25 +95,77 @@ void heat__search_note(struct heat_search *list, struct shard_id shard, enum com
     if (place >= SAMPLES_MAX || !span_of(kind, payload, &low, &high)) { return; }
     if (full) { release(&self->samples[place]); }
     self->count += !full;
-    self->samples[place] = (struct span){bytes_copy(low), bytes_copy(high)};
+    self->samples[place] = (struct span){bytes_copy(low), bytes_copy(high), kind};
+}
+
+void heat__search_note(struct heat_search *list, struct shard_id shard, enum command_kind kind,
+                       struct slice payload) {
+    for (struct heat_search *self = list; self != NULL; self = self->next) {
+        if (shard_id_equal(self->shard, shard) && heat__needs_leader(kind, payload)) {
+            offer(self, kind, payload);
+        }
+    }
+}
+
+// --- Costs
+
+static uint32_t cost_of(const struct span *sample, bool spans) {
+    if (command_only_reads(sample->kind)) { return HEAT_COST_READ; }
+    return HEAT_COST_WRITE + (spans || sample->kind == COMMAND_PREPARE ? HEAT_COST_CROSSING : 0);
+}
+
+// The cost of the samples before and after a split. A request that spans the key costs both sides.
+struct costs {
+    uint32_t whole;
+    uint32_t left;
+    uint32_t right;
+    uint32_t rank;  // samples that start to the left
+};
+
+static struct costs costs_at(const struct heat_search *self, const struct bytes *key) {
+    struct costs costs = {0};
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct span *sample = &self->samples[i];
+        const bool left = slice_compare(bytes_slice(sample->low), bytes_slice(key)) < 0;
+        const bool right = slice_compare(bytes_slice(sample->high), bytes_slice(key)) >= 0;
+        costs.whole += cost_of(sample, false);
+        costs.left += left ? cost_of(sample, right) : 0;
+        costs.right += right ? cost_of(sample, left) : 0;
+        costs.rank += left;
+    }
+    return costs;
+}
+
+// Each sample between a key and the middle counts as one get against it.
+struct bytes *heat_search_least_spanned(const struct heat_search *self, struct bytes *low,
+                                        struct bytes *middle, struct bytes *high) {
+    const struct costs at_middle = costs_at(self, middle);
+    struct bytes *best = middle;
+    uint64_t least = at_middle.left + at_middle.right;
+    for (uint32_t i = 0; i < self->count; i++) {
+        struct bytes *key = self->samples[i].low;
+        if (slice_compare(bytes_slice(key), bytes_slice(low)) < 0 ||
+            slice_compare(bytes_slice(key), bytes_slice(high)) > 0) {
+            continue;
+        }
+        const struct costs costs = costs_at(self, key);
+        const uint64_t score = costs.left + costs.right + max_u64(costs.rank, at_middle.rank) -
+                               min_u64(costs.rank, at_middle.rank);
+        if (score < least) {
+            least = score;
+            best = key;
+        }
+    }
+    return best;
 }
 
 // --- Verdicts
 
-// Returns the samples on the busier side of a split at `key`, or UINT32_MAX if that split is not
-// worthwhile. A request with keys on both sides counts on both.
+// Returns the cost of the busier side of a split at `key`, or UINT32_MAX if it is not worthwhile.
 static uint32_t busier_side(const struct heat_search *self, const struct bytes *key) {
-    uint32_t left = 0;
-    uint32_t right = 0;
-    for (uint32_t i = 0; i < self->count; i++) {
-        const struct span *sample = &self->samples[i];
-        left += slice_compare(bytes_slice(sample->low), bytes_slice(key)) < 0;
-        right += slice_compare(bytes_slice(sample->high), bytes_slice(key)) >= 0;
-    }
-    const uint32_t busier = left > right ? left : right;
-    const uint32_t spanning = left + right - self->count;
-    if (spanning * 100 > self->count * SPANNING_PERCENT_MAX) { return UINT32_MAX; }
-    return busier * 100 <= self->count * SIDE_PERCENT_MAX ? busier : UINT32_MAX;
+    const struct costs costs = costs_at(self, key);
+    const uint32_t busier = costs.left > costs.right ? costs.left : costs.right;
+    return busier * 100 <= costs.whole * HEAT_RELIEF_PERCENT ? busier : UINT32_MAX;
 }
 
 // Both return NULL if there is no such key.

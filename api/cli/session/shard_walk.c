@@ -56,6 +56,8 @@ static void add(void *ctx, const Lightcone__V1__Shard *shard) {
     struct shard_walk_totals *totals = ctx;
     totals->shards++;
     totals->size_mib += shard->size_mib;
+    totals->commits += shard->commits_per_second;
+    totals->crossing += shard->cross_shard_per_second;
 }
 
 enum status shard_walk_sum(const struct session *session, const char *keyspace,
@@ -67,4 +69,6 @@ enum status shard_walk_sum(const struct session *session, const char *keyspace,
 void shard_walk_totals_json(json_t *object, const struct shard_walk_totals *totals) {
     cli_json_u64(object, "shards", totals->shards);
     cli_json_u64(object, "size_mib", totals->size_mib);
+    (void)json_object_set_new(object, "commits_per_second", json_real(totals->commits));
+    (void)json_object_set_new(object, "cross_shard_per_second", json_real(totals->crossing));
 }

@@ -16,8 +16,10 @@ NODISCARD enum status shard_walk(const struct session *session, const char *keys
 struct shard_walk_totals {
     uint64_t shards;
     uint64_t size_mib;  // of one replica of each
+    double commits;     // per second
+    double crossing;    // of those
 };
 NODISCARD enum status shard_walk_sum(const struct session *session, const char *keyspace,
                                      struct shard_walk_totals *out, struct err *err);
-// Adds "shards" and "size_mib" to an object.
+// Adds "shards", "size_mib", "commits_per_second" and "cross_shard_per_second" to an object.
 void shard_walk_totals_json(json_t *object, const struct shard_walk_totals *totals);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the page shows in Chromium while real clusters are well, loaded, hurt, large, closed and gone."""
 import json
+import os
 import re
 import socket
 import subprocess
@@ -10,7 +11,7 @@ import unittest
 import grpc
 
 from browser import Browser, isolate_network
-from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, put, wait
+from cluster import LIGHTCONE, LIGHTCONED, Cluster, cli, put, put_request, wait
 from console import Console
 from ports import dev_port
 from secure import SecureCluster
@@ -251,6 +252,17 @@ class OtherClustersTest(PageCase):
         cli("keyspace", "create", "shop", address=cluster.addresses)
         self.open(cluster.addresses)
         browser.shows("[data-keyspace=shop] .voters", "^1 of 3$")
+
+    def test_a_keyspace_shows_its_cross_shard_commits(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found().create("shop", 2, 1)
+        request = put_request("shop", b"\x00", b"v")
+        request.mutations.extend(put_request("shop", b"\xff", b"v").mutations)
+        self.open(cluster.addresses)
+        browser.shows("[data-keyspace=shop] .crossing", "^–$")
+        for _ in range(200):
+            request.txn_id = os.urandom(16)
+            cluster.nodes[0].data_service.Commit(request, timeout=30)
+        browser.shows("[data-keyspace=shop] .crossing", "^100%$")
 
     def test_the_placement_names_read_regions_and_the_read_age(self) -> None:
         cluster = self.enterContext(Cluster(1)).found()

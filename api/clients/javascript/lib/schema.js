@@ -788,6 +788,8 @@ message Shard {
   uint32 size_mib = 11;
   fixed64 recovered_at = 12;
   ShardMergeState merge = 13;
+  double commits_per_second = 14;
+  double cross_shard_per_second = 15;
 }
 message ClusterInitRequest {
   uint32 replicas = 1;

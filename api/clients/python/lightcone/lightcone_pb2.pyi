@@ -2212,8 +2212,10 @@ class Setting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., default_value: _Optional[str] = ..., help: _Optional[str] = ...) -> None: ...
 
 class Shard(_message.Message):
-    __slots__ = ["config_epoch", "end", "epoch", "id", "leader", "merge", "recovered_at", "replicas", "size_mib", "start", "targets", "term", "version"]
+    __slots__ = ["commits_per_second", "config_epoch", "cross_shard_per_second", "end", "epoch", "id", "leader", "merge", "recovered_at", "replicas", "size_mib", "start", "targets", "term", "version"]
+    COMMITS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     CONFIG_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    CROSS_SHARD_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -2226,7 +2228,9 @@ class Shard(_message.Message):
     TARGETS_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    commits_per_second: float
     config_epoch: int
+    cross_shard_per_second: float
     end: bytes
     epoch: int
     id: int
@@ -2239,7 +2243,7 @@ class Shard(_message.Message):
     targets: _containers.RepeatedCompositeFieldContainer[ShardReplica]
     term: int
     version: int
-    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ..., recovered_at: _Optional[int] = ..., merge: _Optional[_Union[ShardMergeState, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., epoch: _Optional[int] = ..., config_epoch: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ..., version: _Optional[int] = ..., replicas: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., targets: _Optional[_Iterable[_Union[ShardReplica, _Mapping]]] = ..., size_mib: _Optional[int] = ..., recovered_at: _Optional[int] = ..., merge: _Optional[_Union[ShardMergeState, str]] = ..., commits_per_second: _Optional[float] = ..., cross_shard_per_second: _Optional[float] = ...) -> None: ...
 
 class ShardCancelRequest(_message.Message):
     __slots__ = ["shard"]

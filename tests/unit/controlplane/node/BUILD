@@ -9,6 +9,7 @@ lightcone_cc_test(
     deps = [
         "//controlplane/catalog",
         "//controlplane/node:node_core",
+        "//controlplane/operations",
         "//dataplane/base",
         "//tests/sim:fleet",
         "//txn/heat",

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Splits by load on three nodes in virtual time. Each request costs a millisecond of loop time.
+// Automatic splits and leaders on three nodes in virtual time. A request costs 1 ms of loop time.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_split.h"
+#include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "tests/sim/fleet.h"
 #include "txn/heat/heat.h"
@@ -130,6 +131,97 @@ static void test_node_load_splits_no_shard_of_a_merging_pair(void **state) {
     assert_int_equal(split(KEY("t")), STATUS_FAILED_PRECONDITION);
 }
 
+// --- Transactions
+
+static struct slice key_of(uint32_t number, char key[16]) {
+    key[3] = 1;
+    (void)snprintf(key + 4, 12, "%05u", number);
+    return slice_make(key, 9);
+}
+
+static void put_pair(uint32_t low, uint32_t high, size_t size) {
+    static const uint8_t value[20000];
+    assert_int_equal(fleet_put_pair(fleet, 1, key_of(low, (char[16]){0}),
+                                    key_of(high, (char[16]){0}), slice_make(value, size)),
+                     STATUS_OK);
+}
+
+// Commits to each pair of four keys in turn, after two gets.
+static void transfer_for(uint32_t seconds) {
+    static const uint32_t PAIRS[][2] = {{0, 1}, {0, 2}, {0, 3}, {1, 2}, {1, 3}, {2, 3}};
+    const uint64_t end_ns = fleet->now_ns + seconds * SECOND_NS;
+    while (fleet->now_ns < end_ns) {
+        const uint32_t *pair = PAIRS[requests++ % 6];
+        (void)fleet_get(fleet, 1, key_of(pair[0], (char[16]){0}));
+        (void)fleet_get(fleet, 1, key_of(pair[1], (char[16]){0}));
+        put_pair(pair[0], pair[1], sizeof(uint64_t));
+    }
+}
+
+static uint32_t data_shards(void) {
+    return catalog_shard_count(fleet_catalog(fleet, 1)) - 1;
+}
+
+static void test_node_load_keeps_transfers_on_one_shard(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
+    transfer_for(30);
+    assert_int_equal(data_shards(), 1);
+    (void)expect_reason("spanning");
+}
+
+static void test_node_load_merges_a_harmful_split_back(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
+    assert_true(splits_within(20, 4));
+    transfer_for(30);
+    assert_int_equal(data_shards(), 1);
+    mark_reset_all();
+    assert_false(splits_within(30, 4));
+    (void)expect_reason("spanning");
+}
+
+static void test_node_load_leads_manual_splits_together(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
+    set(CATALOG_KEY_PLACEMENT_SETTLE_MS, 0);
+    assert_int_equal(split(KEY("00002")), STATUS_OK);
+    const uint32_t leader = leader_of(LEFT);
+    if (leader_of(RIGHT) == leader) {
+        assert_int_equal(
+            replica_transfer(fleet_replica(fleet, leader, RIGHT), (struct node_id){leader % 3 + 1}),
+            STATUS_OK);
+    }
+    transfer_for(30);
+    assert_int_equal(mark_count("operations.gather"), 1);
+    assert_int_equal(leader_of(LEFT), leader_of(RIGHT));
+    assert_int_equal(data_shards(), 2);
+    const struct operations_usage usage =
+        operations_usage_of(node_core_operations(fleet->nodes[3].core),
+                            catalog_shard(fleet_catalog(fleet, 3), (struct shard_id){LEFT}));
+    assert_in_range((uint64_t)(100 * usage.crossing / usage.commits), 75, 85);
+}
+
+// The middle is at key 40. Three tenants have the keys from 0, 30 and 70.
+static void test_node_load_splits_by_size_between_tenants(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_PERCENT, 100);
+    set(CATALOG_KEY_RANGES_SIZE_MAX_MB, 1);
+    set(CATALOG_KEY_SPLITS, 0);
+    for (uint32_t i = 0; i < 80; i += 2) {
+        put_pair(i, i + 1, 18000);
+    }
+    for (uint32_t i = 0; i < 2000 && data_shards() == 1; i++) {
+        if (i == 200) { set(CATALOG_KEY_SPLITS, 1); }
+        put_pair(0, 29, 0);
+        put_pair(30, 69, 0);
+        put_pair(70, 79, 0);
+    }
+    assert_int_equal(data_shards(), 2);
+    assert_true(slice_equal(bytes_slice(catalog_shard_at(fleet_catalog(fleet, 1), 2)->start),
+                            KEY("00030")));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -137,6 +229,14 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_node_load_explains_why_a_shard_stays_whole, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_node_load_splits_no_shard_of_a_merging_pair, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_keeps_transfers_on_one_shard, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_merges_a_harmful_split_back, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_leads_manual_splits_together, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_splits_by_size_between_tenants, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

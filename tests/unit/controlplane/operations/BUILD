@@ -21,6 +21,7 @@ lightcone_cc_library(
     srcs = [name + ".c"],
     deps = [":operations_world"],
 ) for name in [
+    "operations_affinity_test",
     "operations_load_test",
     "operations_nodes_test",
     "operations_merge_test",

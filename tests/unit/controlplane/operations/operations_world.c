@@ -213,7 +213,11 @@ static void measure(struct world *self, uint32_t id) {
     struct operations_second second = {.start_ns = self->now_ns - SECOND};
     for (uint32_t i = 0; i < WORLD_SHARDS_MAX; i++) {
         if (self->shards[i].leader != id) { continue; }
-        operations_count(self->nodes[id].operations, (struct shard_id){i}, self->shards[i].rate);
+        struct operations *operations = self->nodes[id].operations;
+        const double prepares = self->shards[i].rate * self->shards[i].prepare_percent / 100.0;
+        operations_count(operations, (struct shard_id){i}, HEAT_OTHER_PREPARE, prepares);
+        operations_count(operations, (struct shard_id){i}, HEAT_READ,
+                         self->shards[i].rate - prepares);
         second.requests += self->shards[i].rate;
     }
     second.busy_ns = second.requests * MS / 10 + self->nodes[id].other_percent * SECOND / 100;
@@ -239,7 +243,8 @@ static void beat(struct world *self, uint32_t id) {
             (struct operations_size){{i},
                                      self->shards[i].mib,
                                      .size = (uint64_t)self->shards[i].mib << 20,
-                                     .epoch = shard->epoch};
+                                     .epoch = shard->epoch,
+                                     .partner = {self->shards[i].partner}};
     }
     if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_SHARD_LOAD) {
         operations_report_load(self->nodes[id].operations, &told);

@@ -34,7 +34,9 @@ struct world {
         uint32_t leader;
         uint64_t term;
         uint32_t mib;
-        uint32_t rate;  // requests per second, of 100 us each
+        uint32_t rate;             // requests per second, of 100 us each
+        uint32_t prepare_percent;  // of those; the others are reads
+        uint32_t partner;
         uint32_t waited;
         bool unreported;         // its leader does not know its size
     } shards[WORLD_SHARDS_MAX];  // by id

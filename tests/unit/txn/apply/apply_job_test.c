@@ -113,24 +113,26 @@ static void test_walks_may_be_closed_under_their_jobs(void **state) {
     fake_jobs_finish(&jobs);
 }
 
-static void keep_middle(void *ctx, struct bytes *key) {
-    *(struct bytes **)ctx = key;
+static void keep_middle(void *ctx, struct apply_quartiles keys) {
+    *(struct apply_quartiles *)ctx = keys;
 }
 
 static void test_middle_of_a_job_counts_while_the_range_stays(void **state) {
     (void)state;
     struct bytes *expected = apply_middle_key(f.apply, ONE);
-    struct bytes *got = NULL;
+    struct apply_quartiles got = {0};
     apply_set_jobs(f.apply, &jobs.port);
     assert_non_null(apply_middle_start(f.apply, ONE, keep_middle, &got));
     fake_jobs_finish(&jobs);
-    assert_true(slice_equal(bytes_slice(got), bytes_slice(expected)));
-    bytes_unref(got);
+    assert_true(slice_equal(bytes_slice(got.middle), bytes_slice(expected)));
+    assert_true(slice_compare(bytes_slice(got.low), bytes_slice(expected)) < 0);
+    assert_true(slice_compare(bytes_slice(got.high), bytes_slice(expected)) > 0);
+    apply_quartiles_release(&got);
     bytes_unref(expected);
     assert_non_null(apply_middle_start(f.apply, ONE, keep_middle, &got));
     apply_set_range(f.apply, ONE, SLICE_LITERAL("\0\0\0\1"), SLICE_LITERAL("\0\0\0\1k010"));
     fake_jobs_finish(&jobs);
-    assert_null(got);
+    assert_null(got.middle);
     job_abandon(apply_middle_start(f.apply, ONE, NULL, NULL));
 }
 

@@ -24,7 +24,7 @@ static uint64_t found;  // the key of the latest verdict
 
 static int setup(void **state) {
     (void)state;
-    heat = heat_create(0);
+    heat = heat_create(0, NULL);
     search = heat_search_start(heat, SHARD);
     buf_init(&payload, 1 << 12);
     prng_init(&prng, 1);
@@ -126,13 +126,69 @@ static void test_heat_does_not_split_transactions_apart(void **state) {
     expect(row_and_index, HEAT_SPANNING);
 }
 
+// Two gets and a commit. Only one request in six spans the median.
+static void transfers(uint64_t number) {
+    if (number % 3 == 0) {
+        put_pair(prng_below(&prng, KEYS / 2) * 2, prng_below(&prng, KEYS / 2) * 2 + 1);
+    } else {
+        get(prng_below(&prng, KEYS), COMMAND_STRONG);
+    }
+}
+
+static void test_heat_weighs_spanning_commits_by_their_cost(void **state) {
+    (void)state;
+    expect(transfers, HEAT_SPANNING);
+}
+
+// Five warehouses of 200 keys. A commit spans most of its own, and one in twenty uses another.
+static void warehouses(uint64_t number) {
+    const uint64_t own = prng_below(&prng, 5) * 200;
+    if (number % 4 == 0) {
+        put_pair(own + prng_below(&prng, 5),
+                 (number % 80 == 0 ? prng_below(&prng, 5) * 200 : own) + 199);
+    } else {
+        get(own + prng_below(&prng, 200), COMMAND_STRONG);
+    }
+}
+
+static void test_heat_splits_between_warehouses(void **state) {
+    (void)state;
+    expect(warehouses, HEAT_SPLITS);
+    assert_in_range((found + 5) % 200, 0, 10);
+}
+
+static uint64_t least_spanned(uint64_t low, uint64_t middle, uint64_t high) {
+    struct bytes *keys[] = {bytes_copy(key_of(low, (uint8_t[KEY_SIZE]){0})),
+                            bytes_copy(key_of(middle, (uint8_t[KEY_SIZE]){0})),
+                            bytes_copy(key_of(high, (uint8_t[KEY_SIZE]){0}))};
+    const struct bytes *key = heat_search_least_spanned(search, keys[0], keys[1], keys[2]);
+    const uint64_t number = key->data[KEY_SIZE - 2] * 256U + key->data[KEY_SIZE - 1];
+    for (size_t i = 0; i < 3; i++) {
+        bytes_unref(keys[i]);
+    }
+    return number;
+}
+
+static void test_heat_finds_the_least_spanned_key_near_the_middle(void **state) {
+    (void)state;
+    assert_int_equal(least_spanned(250, 500, 750), 500);
+    for (uint64_t i = 0; i < REQUESTS; i++) {
+        put_pair(i % 4 * 200, i % 4 * 200 + 199);
+    }
+    assert_int_equal(least_spanned(150, 400, 650), 400);
+    assert_int_equal(least_spanned(150, 390, 650), 400);
+    assert_int_equal(least_spanned(450, 500, 750), 600);
+    assert_int_equal(least_spanned(450, 500, 550), 500);
+}
+
 static void leaderless(uint64_t number) {
     get(number % KEYS, COMMAND_ANY);
     heat_note(heat, 0, SHARD, COMMAND_RENEW, SLICE_EMPTY);
 }
 
-static void add_up(void *ctx, struct shard_id shard, double requests) {
+static void add_up(void *ctx, struct shard_id shard, enum heat_class class, double requests) {
     (void)shard;
+    assert_int_equal(class, HEAT_READ);
     *(double *)ctx += requests;
 }
 
@@ -159,6 +215,11 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_heat_renewals_and_follower_reads_are_no_load, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_heat_weighs_spanning_commits_by_their_cost, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_heat_splits_between_warehouses, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_finds_the_least_spanned_key_near_the_middle,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,7 +51,7 @@ static void note_read(struct heat *heat, uint64_t now_ns, uint64_t shard,
 static void test_heat_estimates_rates_of_shards_and_keys(void **state) {
     (void)state;
     const struct slice keys[] = {SLICE_LITERAL("\0\0\0\1cold"), SLICE_LITERAL("\0\0\0\1hot")};
-    struct heat *heat = heat_create(START);
+    struct heat *heat = heat_create(START, NULL);
     const uint64_t end_ns = START + 15 * SECOND;
     for (uint64_t now_ns = START; now_ns < end_ns; now_ns += SECOND / 5000) {
         const bool late = now_ns % SECOND >= SECOND / 5 * 4;
@@ -71,7 +71,7 @@ static void test_heat_estimates_rates_of_shards_and_keys(void **state) {
 static void test_heat_takes_long_keys_and_garbage(void **state) {
     (void)state;
     uint8_t key[300] = {0, 0, 0, 1, 'h'};
-    struct heat *heat = heat_create(START);
+    struct heat *heat = heat_create(START, NULL);
     note_read(heat, START, 17,
               &(struct command_read){.key_count = 1, .keys = &(struct slice){key, sizeof(key)}});
     for (enum command_kind kind = COMMAND_COMMIT; kind < COMMAND_KIND_COUNT; kind++) {
@@ -87,7 +87,7 @@ static void test_heat_takes_long_keys_and_garbage(void **state) {
 // Goal: of many shards the slowest are kept, each with its longest time, for ten seconds.
 static void test_heat_keeps_the_slowest_shards(void **state) {
     (void)state;
-    struct heat *heat = heat_create(START);
+    struct heat *heat = heat_create(START, NULL);
     for (uint64_t shard = 100; shard < 200; shard++) {
         heat_note_time(heat, START, (struct shard_id){shard}, shard);
         for (uint64_t ns = 1000; ns < 1020; ns++) {

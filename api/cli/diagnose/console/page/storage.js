@@ -66,9 +66,11 @@ export function drawKeyspaces() {
     if (!keyspaces.length) return empty('No keyspaces are visible to you.');
     const fewest = fewestVoters();
     const largestFirst = [...keyspaces].sort((a, b) => b.size_mib - a.size_mib);
-    return [table(['Keyspace', '>Shards', '>Size', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
+    return [table(['Keyspace', '>Shards', '>Size', '>Cross-shard', '>Voters', '>TTL', 'Placement'], largestFirst.slice(0, KEYSPACES_SHOWN).map(
       it => h('tr', { 'data-keyspace': it.name }, h('td.strong', it.name), h('td.number', count(it.shards)),
-        h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'), h('td.number.voters', voters(it, fewest)),
+        h('td.number', it.size_mib ? size(it.size_mib * 2 ** 20) : '0 MiB'),
+        h('td.number.crossing', it.commits_per_second ? `${count(100 * it.cross_shard_per_second / it.commits_per_second)}%` : '–'),
+        h('td.number.voters', voters(it, fewest)),
         h('td.number', it.ttl_ms ? span(it.ttl_ms) : '–'), h('td.prose', it.home ? 'active-active home' :
           `${it.etcd ? 'etcd; ' : it.strict ? 'strict; ' : ''}${placement(it.policy)}`)))),
     keyspaces.length > KEYSPACES_SHOWN && h('p.caveat', `and ${count(keyspaces.length - KEYSPACES_SHOWN)} more`)];
