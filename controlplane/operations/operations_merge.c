@@ -315,6 +315,7 @@ void operations__describe_merge(const struct operations_survey *survey,
     struct operations_plan plan;
     follow(survey, right, left, &plan);
     const char *why = ceded ? "waiting to be absorbed" : operations__step(self, right->id);
+    const char *remedy = "";
     if (shard_margin(operations__tally_now(survey, left)) < 0 ||
         shard_margin(operations__tally_now(survey, right)) < 0) {
         why = "one of them has lost its quorum";
@@ -323,8 +324,9 @@ void operations__describe_merge(const struct operations_survey *survey,
         if (why == NULL) { why = "replicas are moving"; }
     } else if (plan.cause != OPERATIONS_CAUSE_NONE) {
         why = plan.why;
+        if (ceded && plan.blocked) { remedy = "; if this persists, add a node"; }
     }
-    (void)snprintf(out, size, "shard %" PRIu64 " %s shard %" PRIu64 ": %s", right->id.v,
+    (void)snprintf(out, size, "shard %" PRIu64 " %s shard %" PRIu64 ": %s%s", right->id.v,
                    ceded ? "has ceded its range to" : "is merging into", left->id.v,
-                   why != NULL ? why : "waiting for its leader to cede the range");
+                   why != NULL ? why : "waiting for its leader to cede the range", remedy);
 }

@@ -629,6 +629,7 @@ lightcone_cc_test(
         ":fleet",
         "//controlplane/catalog",
         "//controlplane/node:node_core",
+        "//controlplane/operations",
         "//dataplane/base",
         "//dataplane/obs",
     ],
@@ -638,6 +639,8 @@ lightcone_cc_test(
     ("revived_shard_test", "173..173", []),
     # Regression: a merged shard that still had a leader blocked the recovery of the union forever.
     ("ceded_leader_test", "38..38", []),
+    # A shard that has ceded is recovered with one voter, and waits for a third node.
+    ("stalled_merge_test", "79300010..79300010", []),
     ("fresh_disasters_test", "1..20", ["manual"]),
 ]]
 

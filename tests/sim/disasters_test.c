@@ -7,7 +7,9 @@
 //   disasters_test A..B    LIGHTCONE_SEEDS overrides the range; a single seed prints its log
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_split.h"
+#include "controlplane/operations/operations_explain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/prng.h"
 #include "dataplane/obs/log.h"
@@ -27,7 +29,7 @@
         FATAL(__VA_ARGS__);     \
     }
 enum { KEYS = 12, KEY_SIZE = 6, WRITERS = 3, WRITES_MAX = 1 << 14, NODES_MAX = 7, SECOND = 1000 };
-enum { STEP_MS = 25, PATIENCE_MS = 90 * SECOND, PAYLOAD_SIZE_MAX = 1024 };
+enum { STEP_MS = 25, PATIENCE_MS = 90 * SECOND, PAYLOAD_SIZE_MAX = 1024, WHY_SIZE = 512 };
 
 // Its value is its position in the history, plus one.
 struct write {
@@ -445,6 +447,36 @@ static bool precedes(uint64_t first, uint64_t second) {
     return committed.v != 0 && hlc_before(committed, run.writes[second - 1].committed);
 }
 
+static bool note_why(void *ctx, const struct operations_difference *difference) {
+    (void)snprintf(ctx, WHY_SIZE, "%s", difference->why);
+    return true;
+}
+
+static void ignore_fact(void *ctx, const char *text) {
+    (void)ctx, (void)text;
+}
+
+// A recovered shard keeps one voter while only two nodes remain. If it has ceded, that voter is not
+// a quorum of its neighbor, so its keys and its transactions wait until another node joins.
+// `op why` must say so.
+static bool needs_third_node(uint32_t through) {
+    uint32_t running = 0;
+    for (uint32_t node = 1; node <= run.fleet->count; node++) {
+        running += core(node) != NULL;
+    }
+    for (uint32_t k = 0; k < KEYS && running == 2; k++) {
+        const struct shard_descriptor *shard =
+            catalog_shard_holding(fleet_catalog(run.fleet, through), key(k));
+        if (shard->merge != SHARD_MERGE_CEDED || shard->recovery == NULL) { continue; }
+        char why[WHY_SIZE] = "";
+        operations_explain(node_core_operations(core(through)), OPERATIONS_SHARD, shard->id.v,
+                           &(struct operations_listener){why, note_why, .fact = ignore_fact});
+        REQUIRE(strstr(why, "add a node") != NULL, "a stalled merge is explained as: %s", why)
+        return true;
+    }
+    return false;
+}
+
 static void check_key(uint32_t k, uint32_t through) {
     const struct promise *promise = &run.promises[k];
     uint64_t value = fleet_get(run.fleet, through, key(k));
@@ -453,7 +485,7 @@ static void check_key(uint32_t k, uint32_t through) {
         REQUIRE(promise->held == 0, "key %u is reported as lost, but a survivor had it", k)
         return;
     }
-    if (value == UINT64_MAX && may_be_locked(k)) { return; }
+    if (value == UINT64_MAX && (may_be_locked(k) || needs_third_node(through))) { return; }
     for (uint32_t tries = 0; value == UINT64_MAX; tries++) {
         REQUIRE(tries < 10, "key %u is unavailable through node %u", k, through)
         value = fleet_get(run.fleet, through, key(k));
@@ -479,27 +511,10 @@ static bool is_replicated(uint32_t k, uint32_t through) {
     return voters >= 3 || run.promises[k].fate == NODE_FATE_LOST;
 }
 
-// A recovered shard keeps one voter while only two nodes remain. If it has ceded, that voter is not
-// a quorum of its neighbor, so its keys and its transactions wait until more nodes have joined.
-static bool needs_third_node(void) {
-    uint32_t running = 0;
-    uint32_t through = 0;
-    for (uint32_t node = 1; node <= run.nodes; node++) {
-        running += core(node) != NULL;
-        through = core(node) != NULL ? node : through;
-    }
-    for (uint32_t k = 0; k < KEYS && running == 2; k++) {
-        const struct shard_descriptor *shard =
-            catalog_shard_holding(fleet_catalog(run.fleet, through), key(k));
-        if (shard->merge == SHARD_MERGE_CEDED && shard->recovery != NULL) { return true; }
-    }
-    return false;
-}
-
 static void check(void) {
     run.writing = false;
     pass(3 * SECOND);
-    for (uint32_t k = 0; k < KEYS && !needs_third_node(); k++) {
+    for (uint32_t k = 0; k < KEYS; k++) {
         check_key(k, running_node());
     }
     const uint32_t through = running_node();
