@@ -96,5 +96,7 @@ void apply__receipts_load(struct apply *self, struct apply_shard *shard);
 void apply__receipts_unload(struct apply_shard *shard);
 // Returns how many shards other than `except` have inherited the space.
 uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct shard_id except);
+// Returns how many shards on this node share a space of `heir`, including that one.
+uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id heir);
 // Removes a space's receipts and prepared records in the batch, unless a shard has inherited it.
 void apply__receipts_release(struct apply *self, uint64_t name);

@@ -322,6 +322,10 @@ uint32_t apply__receipts_heirs(const struct apply *self, uint64_t name, struct s
     return heirs;
 }
 
+uint32_t apply__receipts_sharers(const struct apply *self, uint64_t name, struct shard_id heir) {
+    return 1 + apply__receipts_heirs(self, name, heir);
+}
+
 void apply__receipts_release(struct apply *self, uint64_t name) {
     if (apply__receipts_heirs(self, name, (struct shard_id){0}) > 0) { return; }
     apply__kind_clear(self, APPLY_LOCAL_RECEIPTS, name, name + 1);
@@ -361,7 +365,8 @@ void apply__receipts_expire(struct apply *self, struct apply_shard *shard) {
 // other shards. It then copies its own receipts out of all of them, as a snapshot would.
 
 // A space stays until its last heir has copied it, so each heir counts only its share. A balanced
-// tree of splits thus stays below one space per shard.
+// tree of splits thus stays below one space per shard. Unlike in a shard's size, a space that is
+// listed twice counts twice, because lookups search it twice.
 static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     enum { WHOLE = 1 << 16 };
     struct apply_receipt_spaces *spaces = &shard->receipts;
@@ -370,7 +375,7 @@ static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     if (spaces->count <= INHERITED_MAX) { return spaces->is_folding; }
     uint32_t shares = 0;
     for (uint32_t i = 0; !spaces->is_folding && i < spaces->count; i++) {
-        shares += WHOLE / (1 + apply__receipts_heirs(self, spaces->inherited[i].name, shard->id));
+        shares += WHOLE / apply__receipts_sharers(self, spaces->inherited[i].name, shard->id);
         spaces->is_folding = shares > INHERITED_MAX * WHOLE;
     }
     return spaces->is_folding;

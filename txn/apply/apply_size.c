@@ -63,7 +63,7 @@ static struct share *shares_of(const struct apply *self, const struct apply_shar
             at++;
         }
         if (at < count) { continue; }
-        shares[count++] = (struct share){name, apply__receipts_heirs(self, name, shard->id) + 1};
+        shares[count++] = (struct share){name, apply__receipts_sharers(self, name, shard->id)};
     }
     return shares;
 }
