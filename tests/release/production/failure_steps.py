@@ -57,8 +57,7 @@ def region_outage(site: Deployment) -> None:
     until("the end of NodeDown", lambda: not alerts())
     site.shows("kv count carts@eu", "^2$")
     assert [bool(it.get("merge")) for it in site.json("shard list carts@eu")["shards"]] == [False, False]
-    until("convergence in the report", lambda: "Replicas had converged" in site.cli(f"report --from {began}"))
-    report = site.cli(f"report --from {began}")
+    report = site.shows(f"report --from {began}", "Replicas had converged").string
     assert re.search("Region eu was .*down", report), report
     site.cli("keyspace alter shop --leaders any")
 
