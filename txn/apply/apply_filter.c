@@ -225,7 +225,6 @@ static void publish(struct apply *self, struct apply_filters *table) {
 
 void apply_flush_begin(struct apply *self) {
     apply__flatten_before_flush(self);
-    self->is_flushing = true;
     self->has_dropped_space = false;
     for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
         if (!it->hollow) {
@@ -237,7 +236,6 @@ void apply_flush_begin(struct apply *self) {
 }
 
 void apply_flush_done(struct apply *self, bool flushed) {
-    self->is_flushing = false;
     if (!flushed) { return; }
     struct apply_filters *table = mem_alloc(sizeof(*table));
     table->base.create = create;

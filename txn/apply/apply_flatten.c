@@ -181,9 +181,8 @@ static void switch_to_copy(struct apply *self, const struct apply_copy *copy,
     apply__range_put(self, shard);
 }
 
-static bool finish(struct apply *self) {
-    struct apply_copy *copy = self->flattening.copy;
-    if (copy == NULL || copy->kinds_done < KIND_COUNT) { return false; }
+// A running flush may not cover this, so releasing the spaces keeps its filters off closed spaces.
+static void finish(struct apply *self, struct apply_copy *copy) {
     MARK("apply.flattened");
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         switch_to_copy(self, copy, self->ranged[i]);
@@ -195,13 +194,11 @@ static bool finish(struct apply *self) {
     apply__space_release(self, copy->target.name);
     apply__flatten_end(self);
     apply__write_batch(self);
-    return true;
 }
 
 // A lineage outlives its merges, because it also keeps filters from dropping a commit that was
 // prepared at the merge and hides a later rejection.
 void apply__flatten_before_flush(struct apply *self) {
-    (void)finish(self);
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[i];
         if (shard->lineage == NULL || !last_merge_is_old(self, shard) ||
@@ -259,11 +256,10 @@ enum apply_flatten_step apply_flatten(struct apply *self, uint32_t count_max, bo
         copy->next = (struct txn_id){0};
     }
     apply__write_batch(self);
-    const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
-    // Filters use the lists as of the end of a flush, so that flush has to cover them.
-    const bool may_finish = !self->is_flushing || MUTANT(FLATTEN_DURING_FLUSH);
-    if (may_finish && finish(self)) {
-        return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
+    if (copy->kinds_done < KIND_COUNT) {
+        return count_max == 0 ? APPLY_FLATTEN_MORE : APPLY_FLATTEN_IDLE;
     }
-    return count_max == 0 ? APPLY_FLATTEN_MORE : APPLY_FLATTEN_IDLE;
+    const bool frees_much = copy->freed_size >= FLUSH_SIZE_MIN;
+    finish(self, copy);
+    return frees_much ? APPLY_FLATTEN_FLUSH : APPLY_FLATTEN_MORE;
 }

@@ -94,8 +94,7 @@ struct apply {
     uint32_t unswept_count;
     uint32_t sweep_rounds;
     bool sweeps_pause;
-    bool flushed_since;  // they were listed
-    bool is_flushing;
+    bool flushed_since;      // they were listed
     bool has_dropped_space;  // from the list of a shard, since the latest flush began
     bool disk_is_full;
     bool is_mid_turn;  // only for the mutant APPLY_LOCAL

@@ -62,7 +62,7 @@ struct apply_flattening {
     uint32_t position;        // of the shard that started the last one
     uint32_t fold_position;   // of the shard whose receipts have their turn
 };
-// Drops the spaces and lineages that are no longer needed.
+// Drops the lineages that are no longer needed.
 void apply__flatten_before_flush(struct apply *self);
 // Removes the unfinished copy in the batch, if it reads that space.
 void apply__flatten_cancel(struct apply *self, uint64_t cleared);

@@ -96,15 +96,32 @@ static void test_separate_merges_do_not_each_copy_their_ancestor(void **state) {
     }
 }
 
-static void test_a_copy_does_not_finish_during_a_flush(void **state) {
+// The copy leaves a shared space to a sibling for which the outcome has expired. A crash then
+// undoes the copy, so compactions must not have followed that sibling.
+static void test_a_copy_during_a_flush_survives_a_crash(void **state) {
     (void)state;
-    start_copy();
+    (void)commit(1, OPS(PUT("k", "1")));
+    assert_int_equal(split('f'), STATUS_OK);
+    for (uint64_t txn = 2; txn <= COMMITS; txn++) {
+        (void)commit(txn, OPS(PUT("k", "1")));
+    }
+    for (int i = 0; i < 3; i++) {
+        merge_and_split();
+    }
+    pass_hours('a', 25);
     apply_flush_begin(eager.apply);
+    assert_int_equal(engine_flush(eager.engine), STATUS_OK);
+    const uint64_t flushed = sim_engine_sequence(eager.engine);
+    const uint64_t copies = mark_count("apply.flattened");
     (void)apply_flatten(eager.apply, 100, true);
-    apply_flush_done(eager.apply, false);
-    assert_int_equal(stored_outcomes(), 2 * COMMITS);
-    fixture_flush(&eager);
-    assert_int_equal(stored_outcomes(), COMMITS);
+    assert_int_equal(mark_count("apply.flattened"), copies + 1);
+    apply_flush_done(eager.apply, true);
+    (void)fixture_compact(&eager);
+    assert_int_equal(outcome_of('k', 1), STATUS_OK);
+    fixture_close(&eager);
+    sim_engine_crash_at(eager.engine, flushed);
+    open_store(&eager, eager.engine);
+    assert_int_equal(outcome_of('k', 1), STATUS_OK);
 }
 
 static void test_a_copy_keeps_the_winner_of_a_later_merge(void **state) {
@@ -199,7 +216,7 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_separate_merges_do_not_each_copy_their_ancestor, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(test_a_copy_does_not_finish_during_a_flush, setup,
+        cmocka_unit_test_setup_teardown(test_a_copy_during_a_flush_survives_a_crash, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_a_copy_keeps_the_winner_of_a_later_merge, setup,
                                         teardown),
