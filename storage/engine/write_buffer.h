@@ -22,8 +22,6 @@ enum write_buffer_state {
 struct engine *write_buffer_create(struct engine *store, size_t table_size);
 // Destroys the buffer without draining it, as a crash does.
 void write_buffer_discard(struct engine *buffer);
-// Returns the first broken invariant, or NULL. No other thread may use the buffer meanwhile.
-const char *write_buffer_violation(struct engine *buffer);
 
 enum write_buffer_state write_buffer_state(struct engine *buffer);
 // Returns the bytes of the tables that the store does not have yet.

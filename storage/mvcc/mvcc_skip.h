@@ -12,8 +12,6 @@
 
 // Makes a new reader use and fill the cache of its store, in ranges that have an end.
 void mvcc_reader_use_spans(struct mvcc_reader *self, struct engine *cache);
-// Compares every cached span with the store. Returns what is wrong, or NULL.
-const char *mvcc_spans_violation(struct engine *cache);
 
 // --- Within this package ---
 // Follows one walk: moves its cursor over cached spans, and caches the runs of dead rows that it

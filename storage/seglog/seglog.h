@@ -75,8 +75,6 @@ NODISCARD enum status seglog_open(const struct seglog_options *options, struct s
 // After STATUS_NO_SPACE, the batch may be visible but is not durable. Retry it before any other.
 // engine_take_fault returns the key of each record that could not be read.
 struct engine *seglog_engine(struct seglog *self);
-// Returns the first broken invariant, or NULL. It walks the whole index.
-const char *seglog_violation(struct seglog *self);
 
 // Lets seglog_maintain convert the legacy store. Older binaries cannot read the result.
 void seglog_convert(struct seglog *self);

@@ -33,3 +33,29 @@ lightcone_cc_library(
         "//txn/command",
     ],
 )
+
+lightcone_cc_library(
+    name = "mvcc_checks",
+    testonly = True,
+    srcs = ["mvcc_checks.c"],
+    hdrs = ["mvcc_checks.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//dataplane/base",
+        "//storage/engine",
+        "//storage/mvcc",
+    ],
+)
+
+lightcone_cc_library(
+    name = "violations",
+    testonly = True,
+    srcs = ["violations.c"],
+    hdrs = ["violations.h"],
+    visibility = ["//visibility:public"],
+    deps = [
+        "//storage/engine:write_buffer",
+        "//storage/seglog",
+        "//txn/homes",
+    ],
+)

@@ -299,7 +299,9 @@ lightcone_cc_library(
         "//dataplane/port",
         "//storage/engine:write_buffer",
         "//storage/raftlog",
+        "//tests/lib:mvcc_checks",
         "//tests/lib:receiver",
+        "//tests/lib:violations",
         "//tests/sim/disk",
         "//tests/sim/disk:sim_log",
         "//txn/apply",
@@ -456,6 +458,7 @@ lightcone_cc_test(
     deps = [
         "//storage/engine:write_buffer",
         "//storage/seglog",
+        "//tests/lib:violations",
         "//tests/sim/disk",
         "//tests/sim/disk:sim_log",
         "//txn/homes",

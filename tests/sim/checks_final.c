@@ -2,6 +2,7 @@
 // The checks at the end of a run: replicas are equal, and where the catalog places them.
 #include "controlplane/catalog/catalog_merge.h"
 #include "dataplane/replica/replica_events.h"
+#include "tests/lib/mvcc_checks.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/damage.h"
 #include "tests/sim/world.h"
@@ -120,8 +121,8 @@ static void check_digest(struct sim_checks *self, const struct replica *replica,
                          uint64_t *io_digest) {
     const struct shard_descriptor *shard = replica_descriptor(replica);
     uint64_t digest = 0;
-    enum status st = apply_digest(node_core_apply(self->node->core), bytes_slice(shard->start),
-                                  bytes_slice(shard->end), &digest);
+    enum status st = mvcc_digest(apply_store(node_core_apply(self->node->core)),
+                                 bytes_slice(shard->start), bytes_slice(shard->end), &digest);
     if (st != STATUS_OK) {
         sim_fail(self->world, "shard %" PRIu64 ": node %u cannot be digested", shard->id.v,
                  self->node->id.v);

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/invariants.h"
 
-#include "storage/engine/write_buffer.h"
-#include "storage/mvcc/mvcc_skip.h"
+#include "tests/lib/mvcc_checks.h"
+#include "tests/lib/violations.h"
 #include "tests/sim/disk/sim_log.h"
 #include "tests/sim/world.h"
-#include "txn/homes/homes.h"
 
 static void report(struct sim_node *node, const char *part, const char *violation) {
     if (violation != NULL) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// invariants.h - runs the product's own invariant checks on a node.
+// invariants.h - runs the invariant checks of tests/lib on a node.
 // Invariants: it changes nothing, and draws no random number.
 // Ownership:  none.
 // Thread:     confined to the world.

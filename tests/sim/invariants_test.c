@@ -2,6 +2,7 @@
 // Each invariant check accepts a sound state, and rejects a damaged one.
 #include "storage/engine/write_buffer_internal.h"
 #include "storage/seglog/seglog_internal.h"
+#include "tests/lib/violations.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/disk/sim_log.h"
 #include "txn/homes/homes_internal.h"

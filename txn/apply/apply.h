@@ -207,11 +207,6 @@ bool apply_watermark_due(struct apply *self, struct shard_id id, uint64_t wall_u
 void apply_flush_begin(struct apply *self);
 void apply_flush_done(struct apply *self, bool flushed);
 
-// Digest of all versions of [start, end), empty end = unbounded (state equality in tests and the
-// simulator). STATUS_CORRUPT, STATUS_IO.
-NODISCARD enum status apply_digest(struct apply *self, struct slice start, struct slice end,
-                                   uint64_t *out_digest);
-
 // Writes a page of the effects that applied entries have left (outbox_page). UNAVAILABLE while the
 // shard has no state or no range.
 NODISCARD enum status apply_outbox_page(struct apply *self, struct shard_id id,

@@ -197,8 +197,6 @@ struct crdt_progress {
 NODISCARD enum status crdt_progress_load(struct crdt_progress *self, struct slice encoded,
                                          uint32_t home, struct hlc_ts at);
 void crdt_progress_deinit(struct crdt_progress *self);
-// Returns the first broken invariant, or NULL.
-const char *crdt_progress_violation(const struct crdt_progress *self);
 // Returns whether an encoded progress has one span.
 bool crdt_progress_is_uniform(struct slice encoded);
 

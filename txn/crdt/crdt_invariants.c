@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The invariants of states and of progress.
+// The invariants of states.
 #include "txn/crdt/crdt.h"
 #include "txn/crdt/crdt_internal.h"
 
@@ -18,22 +18,6 @@ const char *crdt_violation(const struct crdt *self) {
         }
         if (hlc_before(share->ts, share->base_ts)) { return "a share is older than its base"; }
         if (i > 0 && crdt__share_order(share - 1, share) >= 0) { return "shares are out of order"; }
-    }
-    return NULL;
-}
-
-const char *crdt_progress_violation(const struct crdt_progress *self) {
-    if (self->count == 0 || self->spans[self->count - 1].end.size > 0) {
-        return "the spans do not cover all keys";
-    }
-    for (uint32_t i = 0; i < self->count; i++) {
-        const struct crdt_span *span = &self->spans[i];
-        struct crdt_vector excess = span->floor;
-        crdt_vector_drop_known(&excess, &span->vector);
-        if (crdt_vector_homes(&excess) != 0) { return "a floor is above its vector"; }
-        if (i > 0 && crdt_vector_equal(&span[-1].vector, &span->vector)) {
-            return "adjacent spans have the same vector";
-        }
     }
     return NULL;
 }

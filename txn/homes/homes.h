@@ -73,8 +73,6 @@ struct homes_config {
 struct homes *homes_create(const struct homes_config *config);
 // Call it before the watches and the gateway end.
 void homes_destroy(struct homes *self);
-// Returns the first broken invariant, or NULL.
-const char *homes_violation(const struct homes *self);
 // Starts the home's receiver if this node should run it. It stops automatically.
 void homes_ensure_receiver(struct homes *self, uint32_t keyspace);
 // Takes a PEER_HOMES. STATUS_CORRUPT.

@@ -48,6 +48,7 @@ lightcone_cc_test(
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/replica",
+        "//tests/lib:mvcc_checks",
         "//tests/sim:fleet",
         "//tests/sim/disk",
     ],

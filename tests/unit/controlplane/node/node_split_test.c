@@ -7,6 +7,7 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
+#include "tests/lib/mvcc_checks.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/sim/fleet.h"
 
@@ -94,9 +95,9 @@ static void split_without(uint32_t node) {
 
 static uint64_t digest_of_right(uint32_t node) {
     uint64_t digest = 0;
-    assert_int_equal(
-        apply_digest(node_core_apply(fleet->nodes[node].core), KEY("m"), SLICE_EMPTY, &digest),
-        STATUS_OK);
+    assert_int_equal(mvcc_digest(apply_store(node_core_apply(fleet->nodes[node].core)), KEY("m"),
+                                 SLICE_EMPTY, &digest),
+                     STATUS_OK);
     return digest;
 }
 

@@ -43,6 +43,7 @@ lightcone_cc_test(
         "//storage/engine:rocksdb_engine",
         "//storage/engine:write_buffer",
         "//storage/mvcc",
+        "//tests/lib:mvcc_checks",
         "//tests/sim/disk",
         "//tests/unit/storage/engine:scratch_dir",
     ],

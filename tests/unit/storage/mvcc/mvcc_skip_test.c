@@ -8,6 +8,7 @@
 #include "storage/engine/engine_view.h"
 #include "storage/engine/rocksdb_engine.h"
 #include "storage/engine/write_buffer.h"
+#include "tests/lib/mvcc_checks.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 

@@ -11,6 +11,7 @@ lightcone_cc_library(
     deps = [
         "//dataplane/base",
         "//dataplane/codec",
+        "//tests/lib:mvcc_checks",
         "//tests/sim/disk",
         "//txn/apply",
         "//txn/command",

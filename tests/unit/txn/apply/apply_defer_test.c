@@ -7,6 +7,7 @@
 #include "storage/engine/write_buffer.h"
 #include "storage/mvcc/mvcc_skip.h"
 #include "tests/lib/fake_jobs.h"
+#include "tests/lib/mvcc_checks.h"
 #include "tests/unit/storage/engine/scratch_dir.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_reads.h"

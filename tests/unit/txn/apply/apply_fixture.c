@@ -3,6 +3,7 @@
 #include "tests/unit/txn/apply/apply_fixture.h"
 
 #include "dataplane/base/assert.h"
+#include "tests/lib/mvcc_checks.h"
 #include "txn/command/command_merge.h"
 
 #include <string.h>
@@ -156,7 +157,7 @@ uint64_t fixture_compact(struct fixture *self) {
 
 uint64_t fixture_digest(struct fixture *self) {
     uint64_t digest = 0;
-    const enum status st = apply_digest(self->apply, SLICE_EMPTY, SLICE_EMPTY, &digest);
+    const enum status st = mvcc_digest(apply_store(self->apply), SLICE_EMPTY, SLICE_EMPTY, &digest);
     ASSERT(st == STATUS_OK);
     return digest;
 }

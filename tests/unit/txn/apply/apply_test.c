@@ -2,6 +2,7 @@
 // What one entry does: conditions, mutations, dedupe, epochs, the applied index.
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "tests/lib/mvcc_checks.h"
 #include "tests/unit/dataplane/base/death.h"
 #include "tests/unit/txn/apply/apply_fixture.h"
 #include "txn/apply/apply_index.h"
@@ -455,12 +456,12 @@ static void test_apply_digest_depends_on_the_range_alone(void **state) {
     const struct slice low = SLICE_LITERAL("\0\0\0\1b");
     const struct slice high = SLICE_LITERAL("\0\0\0\1d");
     assert_int_equal(run(OPS(PUT("a", "1"), PUT("b", "1"), PUT("d", "1"))), STATUS_OK);
-    assert_int_equal(apply_digest(f.apply, low, high, &before), STATUS_OK);
+    assert_int_equal(mvcc_digest(apply_store(f.apply), low, high, &before), STATUS_OK);
     assert_int_equal(run(OPS(PUT("a", "2"), PUT("d", "2"))), STATUS_OK);
-    assert_int_equal(apply_digest(f.apply, low, high, &after), STATUS_OK);
+    assert_int_equal(mvcc_digest(apply_store(f.apply), low, high, &after), STATUS_OK);
     assert_true(before == after && before != 0);
     assert_int_equal(run(OPS(PUT("c", "1"))), STATUS_OK);
-    assert_int_equal(apply_digest(f.apply, low, high, &after), STATUS_OK);
+    assert_int_equal(mvcc_digest(apply_store(f.apply), low, high, &after), STATUS_OK);
     assert_true(before != after);
 }
 

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Checks the span cache against the stored versions, without the code that walks them for readers.
+#include "tests/lib/mvcc_checks.h"
+
+#include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "storage/mvcc/mvcc_skip.h"
 
 static const char *row_violation(const struct engine_cursor *cursor, struct span_deaths deaths) {
@@ -40,4 +43,28 @@ const char *mvcc_spans_violation(struct engine *cache) {
     }
     engine_cursor_destroy(cursor);
     return found;
+}
+
+enum status mvcc_digest(struct engine *engine, struct slice start, struct slice end,
+                        uint64_t *out_digest) {
+    ASSERT(start.size <= SHARD_KEY_SIZE_MAX && end.size <= SHARD_KEY_SIZE_MAX);
+    uint8_t low[MVCC_KEY_SIZE_MAX];
+    uint8_t high[MVCC_KEY_SIZE_MAX];
+    const struct slice from = slice_make(low, mvcc_key_encode(start, HLC_MAX, low));
+    const struct slice to =
+        end.size > 0 ? slice_make(high, mvcc_key_encode(end, HLC_MAX, high)) : SLICE_EMPTY;
+    struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_VERSION);
+    uint64_t digest = 0;
+    for (engine_cursor_seek(cursor, from); engine_cursor_valid(cursor);
+         engine_cursor_next(cursor)) {
+        const struct slice key = engine_cursor_key(cursor);
+        if (to.size > 0 && slice_compare(key, to) >= 0) { break; }
+        // The sizes keep (ab, c) and (a, bc) apart.
+        digest = hash64_u64(hash64(key, digest) + key.size);
+        digest = hash64(engine_cursor_value(cursor), digest);
+    }
+    const enum status st = engine_cursor_status(cursor);
+    engine_cursor_destroy(cursor);
+    if (st == STATUS_OK) { *out_digest = digest; }
+    return st;
 }
