@@ -88,7 +88,7 @@ static const struct catalog_keyspace *find_keyspace(struct etcd_server *self) {
 // Older revisions may belong to another keyspace, or to commits that an unsafe recovery has lost.
 static struct hlc_ts history_start(const struct shard_map *map,
                                    const struct catalog_keyspace *keyspace) {
-    return hlc_larger(keyspace->named_at, etcd_recovered_at(map, keyspace->id));
+    return hlc_larger(keyspace->named_at, shard_map_recovered_at(map, keyspace->id));
 }
 
 // A watch that resumes before history_start ends as compacted, so its client lists again.

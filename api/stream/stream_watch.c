@@ -118,12 +118,6 @@ static enum status decode(struct slice message, struct request *out, struct err 
     return decode_cursor(cursor, out, err);
 }
 
-static struct slice full_key(uint32_t keyspace, struct slice key, uint8_t out[SHARD_KEY_SIZE_MAX]) {
-    shard_keyspace_prefix(keyspace, out);
-    if (key.size > 0) { memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
-    return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
-}
-
 static bool supports_expirations(const struct stream *stream) {
     return node_core_cluster_version(stream->core) >= CLUSTER_VERSION_WATCH_EXPIRY;
 }
@@ -132,8 +126,9 @@ static bool supports_expirations(const struct stream *stream) {
 static struct watch_config config_of(const struct watcher *self,
                                      uint8_t bounds[2][SHARD_KEY_SIZE_MAX]) {
     struct watch_config config = self->request.config;
-    config.start = full_key(self->stream.keyspace, config.start, bounds[0]);
-    config.end = full_key(self->stream.keyspace + (config.end.size == 0), config.end, bounds[1]);
+    config.start = shard_full_key(self->stream.keyspace, config.start, bounds[0]);
+    config.end =
+        shard_full_key(self->stream.keyspace + (config.end.size == 0), config.end, bounds[1]);
     return config;
 }
 

@@ -311,3 +311,11 @@ enum status shard_descriptor_decode(struct codec_reader *r, struct shard_descrip
     *out = read;  // the references move
     return STATUS_OK;
 }
+
+struct slice shard_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out) {
+    shard_keyspace_prefix(keyspace, out);
+    if (user_key.size > 0) {
+        memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, user_key.data, user_key.size);
+    }
+    return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + user_key.size);
+}

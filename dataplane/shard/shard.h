@@ -46,6 +46,8 @@ static inline void shard_keyspace_prefix(uint32_t keyspace,
         out[i] = (uint8_t)(keyspace >> (8 * (SHARD_KEYSPACE_PREFIX_SIZE - 1 - i)));
     }
 }
+// Returns the full key. `out` has SHARD_KEYSPACE_PREFIX_SIZE bytes more than the user key.
+struct slice shard_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out);
 // Returns the keyspace of a full key or bound.
 static inline uint32_t shard_keyspace_of(struct slice key) {
     return __builtin_bswap32(codec_load_u32(key.data));

@@ -346,3 +346,16 @@ const struct shard_descriptor *shard_map_next_of(const struct shard_map *self, u
     const struct slice from = before == NULL ? prefix : bytes_slice(before->end);
     return slice_has_prefix(from, prefix) ? shard_map_find(self, from) : NULL;
 }
+
+struct hlc_ts shard_map_recovered_at(const struct shard_map *self, uint32_t keyspace) {
+    struct hlc_ts latest = HLC_ZERO;
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
+    const struct slice start = shard_full_key(keyspace, SLICE_EMPTY, prefix);
+    for (const struct shard_descriptor *it = shard_map_at_or_after(self, start);
+         it != NULL && slice_has_prefix(bytes_slice(it->start), start);
+         it = shard_map_at_or_after(self, bytes_slice(it->end))) {
+        struct shard_recovery recovery;
+        if (shard_recovery_of(it, &recovery)) { latest = hlc_larger(latest, recovery.since); }
+    }
+    return latest;
+}

@@ -49,6 +49,8 @@ const struct shard_descriptor *shard_map_by_id(const struct shard_map *self, str
 // after a hole), or NULL.
 const struct shard_descriptor *shard_map_at_or_after(const struct shard_map *self,
                                                      struct slice key);
+// Returns the time of the latest unsafe recovery of any shard of the keyspace, or zero.
+struct hlc_ts shard_map_recovered_at(const struct shard_map *self, uint32_t keyspace);
 // Returns the last descriptor that starts below key, or NULL.
 const struct shard_descriptor *shard_map_before(const struct shard_map *self, struct slice key);
 // Returns the shard of a keyspace that follows `before`, the first one for NULL, or NULL.

@@ -336,7 +336,7 @@ static void on_merge_planned(struct router_call *call, const struct router_resul
 
 // Also between the rows of a lease.
 static struct slice random_boundary(uint8_t *out) {
-    if (below(3) > 0) { return etcd_full_key(keyspace, etcd_slice(key_at(below(KEYS))), out); }
+    if (below(3) > 0) { return shard_full_key(keyspace, etcd_slice(key_at(below(KEYS))), out); }
     return etcd_reserved_key(keyspace, (uint8_t) "mnqtx"[below(5)], out);
 }
 

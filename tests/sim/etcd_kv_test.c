@@ -111,7 +111,7 @@ static void fill(char letter, uint32_t count) {
             char name[12];
             (void)snprintf(name, sizeof(name), "%c%05u", letter, first + i);
             puts[i] = (struct command_mutation){
-                COMMAND_PUT, .key = etcd_full_key(keyspace, slice_from_string(name), keys[i])};
+                COMMAND_PUT, .key = shard_full_key(keyspace, slice_from_string(name), keys[i])};
         }
         struct codec_writer w = fleet_writer(fleet);
         command_commit_encode(&w, &(struct command_commit){etcd_txn_id(etcds[1]),
@@ -356,8 +356,8 @@ static void ignore_result(struct etcd_op *op) {
 static void test_an_interrupted_commit_applies_once(void **state) {
     (void)state;
     uint8_t key[16];
-    const struct command_mutation write = {COMMAND_PUT,
-                                           .key = etcd_full_key(keyspace, SLICE_LITERAL("j"), key)};
+    const struct command_mutation write = {
+        COMMAND_PUT, .key = shard_full_key(keyspace, SLICE_LITERAL("j"), key)};
     int64_t version = 1;
     uint32_t resent_count = 0;
     put(1, "j", "", 0);
@@ -462,7 +462,8 @@ static void test_a_read_outlasts_a_restore(void **state) {
     struct codec_writer w = fleet_writer(fleet);
     command_fence_order_encode(&w, &(struct command_fence_order){COMMAND_FENCE_CREATED, .at = end});
     assert_int_equal(
-        fleet_call(fleet, 1, COMMAND_RETAIN, etcd_full_key(keyspace, SLICE_EMPTY, key)), STATUS_OK);
+        fleet_call(fleet, 1, COMMAND_RETAIN, shard_full_key(keyspace, SLICE_EMPTY, key)),
+        STATUS_OK);
     const Etcdpb__RangeResponse *response = request_wait(&request);
     assert_non_null(response);
     assert_true(response->header->revision >= etcd_revision(end));

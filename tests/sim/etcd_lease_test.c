@@ -221,7 +221,7 @@ static struct mvcc_version deletion_of(const char *key) {
     struct mvcc_version version;
     fleet_run(fleet, SECOND);
     assert_int_equal(mvcc_read_stored(apply_reader(etcds[2]->config.apply),
-                                      etcd_full_key(keyspace, slice_from_string(key), full),
+                                      shard_full_key(keyspace, slice_from_string(key), full),
                                       HLC_MAX, &version),
                      STATUS_NOT_FOUND);
     return version;
@@ -552,7 +552,8 @@ static void test_restored_leases_are_repaired(void **state) {
     command_fence_order_encode(&w, &(struct command_fence_order){COMMAND_FENCE_CREATED, .at = now});
     uint8_t key[SHARD_KEYSPACE_PREFIX_SIZE];
     assert_int_equal(
-        fleet_call(fleet, 1, COMMAND_RETAIN, etcd_full_key(keyspace, SLICE_EMPTY, key)), STATUS_OK);
+        fleet_call(fleet, 1, COMMAND_RETAIN, shard_full_key(keyspace, SLICE_EMPTY, key)),
+        STATUS_OK);
     fleet_run(fleet, 10 * SECOND);
     assert_null(get(1, "z"));
 }

@@ -155,7 +155,7 @@ static void expect(const struct seen *seen, const char *keys) {
 
 static struct slice key_of(char letter) {
     static uint8_t keys[UINT8_MAX][SHARD_KEYSPACE_PREFIX_SIZE + 1];
-    return etcd_full_key(keyspace, slice_make(&letter, 1), keys[(uint8_t)letter]);
+    return shard_full_key(keyspace, slice_make(&letter, 1), keys[(uint8_t)letter]);
 }
 
 static void set_flag(void *ctx) {

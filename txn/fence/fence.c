@@ -9,7 +9,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"
-#include "dataplane/shard/shard_recovery.h"
 #include "txn/command/command_retain.h"
 
 #include <inttypes.h>
@@ -39,21 +38,6 @@ static uint64_t progress(const struct command_fence *fence) {
 static void summary_add(struct fence_summary *self, const struct command_fence *fence) {
     if (progress(fence) > progress(&self->ahead)) { self->ahead = *fence; }
     if (self->count++ == 0 || progress(fence) < progress(&self->behind)) { self->behind = *fence; }
-}
-
-// Returns when a shard of the keyspace was last recovered, or zero.
-static struct hlc_ts recovered_at(const struct shard_map *map, uint32_t keyspace) {
-    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
-    struct hlc_ts latest = HLC_ZERO;
-    shard_keyspace_prefix(keyspace, prefix);
-    const struct slice start = slice_make(prefix, sizeof(prefix));
-    for (const struct shard_descriptor *it = shard_map_at_or_after(map, start);
-         it != NULL && slice_has_prefix(bytes_slice(it->start), start);
-         it = shard_map_at_or_after(map, bytes_slice(it->end))) {
-        struct shard_recovery recovery;
-        if (shard_recovery_of(it, &recovery)) { latest = hlc_larger(latest, recovery.since); }
-    }
-    return latest;
 }
 
 static bool is_torn(const struct fence_summary *self, const struct command_fence *first,
@@ -86,7 +70,7 @@ static enum status summary_check(const struct fence_summary *self,
     const uint32_t own = shard_restore_id(config->keyspace);
     if (restore == own || latest == own) { return STATUS_OK; }
     if ((result->raised || restore == latest) &&
-        is_torn(self, &result->first, recovered_at(config->map, config->keyspace))) {
+        is_torn(self, &result->first, shard_map_recovered_at(config->map, config->keyspace))) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
                        "an unsafe recovery may have lost part of restore %" PRIu32
                        ", so it can neither resume nor abort: restore again with --replace --swap, "
@@ -94,7 +78,8 @@ static enum status summary_check(const struct fence_summary *self,
                        latest);
     }
     const uint32_t staging = config->keyspace - own + restore;  // it has the mode of its target
-    if (decides_to_finish(config, &result->first) && recovered_at(config->map, staging).v != 0) {
+    if (decides_to_finish(config, &result->first) &&
+        shard_map_recovered_at(config->map, staging).v != 0) {
         return err_set(&result->err, STATUS_FAILED_PRECONDITION,
                        "the staging keyspace may have lost rows in an unsafe recovery: "
                        "abort this restore, and start it again");

@@ -100,7 +100,7 @@ struct node_id homes__choose_node(const struct homes *self, uint32_t keyspace,
                                   struct slice user_key, struct node_id last) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
     const struct shard_descriptor *shard =
-        shard_map_find(self->config.watches->map, homes__full_key(keyspace, user_key, key));
+        shard_map_find(self->config.watches->map, shard_full_key(keyspace, user_key, key));
     if (shard == NULL) { return (struct node_id){0}; }
     const struct shard_replica *from =
         shard_descriptor_replica(shard, last.v != 0 ? last : shard->leader);
@@ -110,15 +110,6 @@ struct node_id homes__choose_node(const struct homes *self, uint32_t keyspace,
         if (homes__is_reachable(self, node)) { return node; }
     }
     return (struct node_id){0};
-}
-
-struct slice homes__full_key(uint32_t keyspace, struct slice user_key,
-                             uint8_t out[SHARD_KEY_SIZE_MAX]) {
-    shard_keyspace_prefix(keyspace, out);
-    if (user_key.size > 0) {
-        memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, user_key.data, user_key.size);
-    }
-    return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + user_key.size);
 }
 
 void homes__set_bytes(struct bytes **field, struct slice value) {

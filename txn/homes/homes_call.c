@@ -47,7 +47,7 @@ void homes__call_retry(struct homes_call *self) {
 static struct codec_writer begin(struct homes_call *self, enum command_kind kind,
                                  struct slice user_key) {
     uint8_t key[SHARD_KEY_SIZE_MAX];
-    homes__set_bytes(&self->key, homes__full_key(self->keyspace, user_key, key));
+    homes__set_bytes(&self->key, shard_full_key(self->keyspace, user_key, key));
     self->call = (struct router_call){kind, bytes_slice(self->key), .done = on_done};
     buf_deinit(&self->request);
     buf_init(&self->request, COMMAND_PAYLOAD_SIZE_MAX);
@@ -88,7 +88,7 @@ void homes__call_scan(struct homes_call *self, struct hlc_ts at, struct slice fr
         &w, &(struct command_scan){
                 .snapshot = snapshot_at(at),
                 .start = self->call.key,
-                .end = end.size > 0 ? homes__full_key(self->keyspace, end, key) : SLICE_EMPTY,
+                .end = end.size > 0 ? shard_full_key(self->keyspace, end, key) : SLICE_EMPTY,
                 .row_limit = SCAN_PAGES * self->homes->config.limits.page_keys,
                 .types = true,
                 .tombstones = true,

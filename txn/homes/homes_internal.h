@@ -139,8 +139,6 @@ bool homes__is_reachable(const struct homes *self, struct node_id node);
 struct node_id homes__choose_node(const struct homes *self, uint32_t keyspace,
                                   struct slice user_key, struct node_id last);
 void homes__send(struct homes *self, struct node_id to, const struct homes_message *message);
-struct slice homes__full_key(uint32_t keyspace, struct slice user_key,
-                             uint8_t out[SHARD_KEY_SIZE_MAX]);
 void homes__set_bytes(struct bytes **field, struct slice value);
 
 // homes_call.c: a gateway call that keeps its result, and then fires its owner's timer.

@@ -139,7 +139,7 @@ static struct command_mutation encode_mutation(struct homes_receiver *self,
     crdt_join_encode(&operand, &(struct crdt_join){*crdt_progress_at(&self->progress, row->key),
                                                    change->vector, row->news, row->state});
     uint8_t key[SHARD_KEY_SIZE_MAX];
-    codec_put_raw(w, homes__full_key(self->keyspace, row->key, key));
+    codec_put_raw(w, shard_full_key(self->keyspace, row->key, key));
     const size_t start = w->buf->size;
     command_merge_encode(w, &(struct command_merge){.type = COMMAND_MERGE_REGISTER,
                                                     .element = buf_slice(operand.buf),

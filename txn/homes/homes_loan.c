@@ -58,7 +58,7 @@ void homes__on_borrow(struct homes *self, const struct homes_message *message) {
                                  .inherited = homes.inherited[shard_home_number(message->source)],
                              });
     const struct command_mutation mutation = {
-        COMMAND_MERGE, homes__full_key(message->source, message->borrow.key, key),
+        COMMAND_MERGE, shard_full_key(message->source, message->borrow.key, key),
         .value = buf_slice(&self->scratch)};
     if (w.status != STATUS_OK || !may_start(self, mutation.key, message->target)) { return; }
     struct homes_loan *loan = mem_alloc(sizeof(*loan));

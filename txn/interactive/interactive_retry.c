@@ -49,9 +49,7 @@ static bool add_key(void *ctx, struct slice key) {
 
 static struct slice full_key(uint32_t keyspace, struct slice key, uint8_t out[SHARD_KEY_SIZE_MAX]) {
     ASSERT(key.size <= SHARD_USER_KEY_SIZE_MAX);
-    shard_keyspace_prefix(keyspace, out);
-    if (key.size > 0) { memcpy(out + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
-    return slice_make(out, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
+    return shard_full_key(keyspace, key, out);
 }
 
 void interactive_retry_note(struct interactive_retry *self, const struct interactive *attempt,

@@ -185,8 +185,6 @@ void etcd_destroy(struct etcd *self);
 // Names the served keyspace, or 0. Calls in progress keep theirs. Cheap if nothing changes, and
 // safe in any callback.
 void etcd_set_keyspace(struct etcd *self, uint32_t keyspace);
-// Returns the time of the latest unsafe recovery of any shard of the keyspace, or zero.
-struct hlc_ts etcd_recovered_at(const struct shard_map *map, uint32_t keyspace);
 
 static inline uint64_t etcd_now(const struct etcd *self) {
     return env_now(self->config.env);

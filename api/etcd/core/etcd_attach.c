@@ -34,7 +34,7 @@ static void on_index(struct etcd_op *op) {
     uint32_t count = 0;
     for (struct etcd_row row; count < CHECKED_KEYS && etcd_op_next_row(op, &row);) {
         const struct command_span span = {
-            .start = etcd_full_key(op->keyspace, etcd_user_key_of_index(row.key), space[count])};
+            .start = shard_full_key(op->keyspace, etcd_user_key_of_index(row.key), space[count])};
         if (!etcd__permits(&run->call->caller, ETCD_WRITE_OPTIONAL, span)) {
             keys[count++] = span.start;
         }

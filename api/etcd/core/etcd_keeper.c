@@ -295,7 +295,7 @@ static void duties_destroy(struct duty *first) {
 static const struct shard_descriptor *first_shard_from(struct etcd *etcd, uint32_t keyspace) {
     uint8_t key[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_descriptor *shard =
-        shard_map_at_or_after(etcd->config.map, etcd_full_key(keyspace, SLICE_EMPTY, key));
+        shard_map_at_or_after(etcd->config.map, shard_full_key(keyspace, SLICE_EMPTY, key));
     return shard != NULL && shard_key_has_record(bytes_slice(shard->start)) ? shard : NULL;
 }
 

@@ -44,22 +44,19 @@ bool etcd_key_is_visible(struct slice user_key) {
            !slice_has_prefix(user_key, COMMAND_RESERVED_PREFIX);
 }
 
-struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out) {
-    shard_keyspace_prefix(keyspace, out);
-    return append(out, SHARD_KEYSPACE_PREFIX_SIZE, user_key);
-}
-
 struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t *out) {
     if (slice_has_prefix(user_key, COMMAND_RESERVED_PREFIX)) {
-        return etcd_full_key(keyspace, COMMAND_RESERVED_PREFIX, out);
+        return shard_full_key(keyspace, COMMAND_RESERVED_PREFIX, out);
     }
-    if (user_key.size <= SHARD_USER_KEY_SIZE_MAX) { return etcd_full_key(keyspace, user_key, out); }
+    if (user_key.size <= SHARD_USER_KEY_SIZE_MAX) {
+        return shard_full_key(keyspace, user_key, out);
+    }
     // The next key that is short enough to exist. One of the first two bytes ends the loop.
     user_key.size = SHARD_USER_KEY_SIZE_MAX;
     while (user_key.data[user_key.size - 1] == UINT8_MAX) {
         user_key.size--;
     }
-    const struct slice bound = etcd_full_key(keyspace, user_key, out);
+    const struct slice bound = shard_full_key(keyspace, user_key, out);
     out[bound.size - 1]++;
     return bound;
 }
@@ -71,7 +68,7 @@ struct slice etcd_range_end(uint32_t keyspace, struct slice range_end, uint8_t *
 
 struct slice etcd_reserved_key(uint32_t keyspace, uint8_t kind,
                                uint8_t out[ETCD_RESERVED_KEY_SIZE]) {
-    return append(out, etcd_full_key(keyspace, COMMAND_RESERVED_PREFIX, out).size,
+    return append(out, shard_full_key(keyspace, COMMAND_RESERVED_PREFIX, out).size,
                   slice_make(&kind, 1));
 }
 

@@ -46,8 +46,6 @@ int64_t etcd_number_decode(struct slice encoded);
 
 // Whether clients can see this key.
 bool etcd_key_is_visible(struct slice user_key);
-// `out` has SHARD_KEYSPACE_PREFIX_SIZE bytes more than the key.
-struct slice etcd_full_key(uint32_t keyspace, struct slice user_key, uint8_t *out);
 // Returns a bound that the store accepts and that orders visible keys as `user_key` does. `out` has
 // ETCD_BOUND_EXTRA bytes more than the key, or SHARD_KEY_SIZE_MAX.
 struct slice etcd_range_start(uint32_t keyspace, struct slice user_key, uint8_t *out);

@@ -135,7 +135,7 @@ static void take_entries(struct etcd_index_page *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         const struct slice row = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
         const struct slice key =
-            etcd_full_key(self->op.keyspace, etcd_user_key_of_index(row), space);
+            shard_full_key(self->op.keyspace, etcd_user_key_of_index(row), space);
         self->entries[i] = (struct etcd_index_entry){row, key, false};
         space += key.size;
     }

@@ -4,7 +4,6 @@
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply.h"
 
 #define REST_NS (5000 * ETCD_MS)
@@ -20,19 +19,6 @@ struct etcd_repair {
     struct etcd_row row;
     struct etcd_lease lease;  // of that row
 };
-
-struct hlc_ts etcd_recovered_at(const struct shard_map *map, uint32_t keyspace) {
-    struct hlc_ts latest = HLC_ZERO;
-    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
-    const struct slice start = etcd_full_key(keyspace, SLICE_EMPTY, prefix);
-    for (const struct shard_descriptor *it = shard_map_at_or_after(map, start);
-         it != NULL && slice_has_prefix(bytes_slice(it->start), start);
-         it = shard_map_at_or_after(map, bytes_slice(it->end))) {
-        struct shard_recovery recovery;
-        if (shard_recovery_of(it, &recovery)) { latest = hlc_larger(latest, recovery.since); }
-    }
-    return latest;
-}
 
 static void rest(struct etcd_repair *self) {
     etcd_op_deinit(&self->scan);
@@ -147,7 +133,7 @@ static void on_marker(struct etcd_op *op) {
     uint8_t start[SHARD_KEYSPACE_PREFIX_SIZE];
     uint8_t end[ETCD_RESERVED_KEY_SIZE];
     struct command_scan scan = {.snapshot.at = op->ts,
-                                .start = etcd_full_key(op->keyspace, SLICE_EMPTY, start),
+                                .start = shard_full_key(op->keyspace, SLICE_EMPTY, start),
                                 .end = etcd_reserved_key(op->keyspace, ETCD_KEY_QUEUE + 1, end),
                                 .row_limit = PAGE_ROWS,
                                 .keys_only = true};
@@ -193,12 +179,13 @@ static bool last_recovery(const struct etcd_repair *self, int64_t *out) {
     const struct etcd_config *config = &self->scan.etcd->config;
     uint8_t key[SHARD_KEYSPACE_PREFIX_SIZE];
     const struct shard_descriptor *first =
-        shard_map_at_or_after(config->map, etcd_full_key(self->scan.keyspace, SLICE_EMPTY, key));
+        shard_map_at_or_after(config->map, shard_full_key(self->scan.keyspace, SLICE_EMPTY, key));
     const struct replica *replica =
         first != NULL ? replica_table_find(config->table, first->id) : NULL;
     if (replica == NULL || !replica_is_leader(replica)) { return false; }
     const struct hlc_ts restored = apply_fence(config->apply, first->id)->created;
-    *out = (int64_t)hlc_larger(restored, etcd_recovered_at(config->map, self->scan.keyspace)).v;
+    *out =
+        (int64_t)hlc_larger(restored, shard_map_recovered_at(config->map, self->scan.keyspace)).v;
     return true;
 }
 

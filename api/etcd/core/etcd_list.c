@@ -177,8 +177,8 @@ static void finish_page(struct etcd_run *run) {
     const struct etcd_items *found = &run->step->state.found;
     if (found->count == self->wanted) {
         uint8_t bytes[SHARD_KEY_SIZE_MAX];
-        const struct slice last =
-            etcd_full_key(run->op.keyspace, etcd_slice(found->items[found->count - 2]->key), bytes);
+        const struct slice last = shard_full_key(
+            run->op.keyspace, etcd_slice(found->items[found->count - 2]->key), bytes);
         struct etcd_count rest = {.revision = etcd_revision(self->at),
                                   .range = run->step->span,
                                   .has_start = !self->is_reverse};

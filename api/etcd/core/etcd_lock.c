@@ -153,8 +153,8 @@ static void on_checked(struct etcd_contender *self, const Etcdpb__TxnResponse *r
     } else {
         uint8_t key[SHARD_KEY_SIZE_MAX];
         self->wait =
-            (struct etcd_wait){.start = etcd_full_key(self->inner.caller.keyspace,
-                                                      etcd_slice(earlier->kvs[0]->key), key),
+            (struct etcd_wait){.start = shard_full_key(self->inner.caller.keyspace,
+                                                       etcd_slice(earlier->kvs[0]->key), key),
                                .after = etcd_timestamp(response->header->revision),
                                .only_deletions = true,
                                .owner = self->inner.caller.owner,

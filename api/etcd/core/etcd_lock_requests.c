@@ -6,7 +6,7 @@
 
 static struct bytes *bound(uint32_t keyspace, ProtobufCBinaryData name, uint8_t last) {
     struct bytes *key = bytes_create(SHARD_KEYSPACE_PREFIX_SIZE + name.len + 1);
-    key->data[etcd_full_key(keyspace, etcd_slice(name), key->data).size] = last;
+    key->data[shard_full_key(keyspace, etcd_slice(name), key->data).size] = last;
     return key;
 }
 

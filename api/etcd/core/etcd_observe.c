@@ -69,7 +69,8 @@ static void on_leader(struct observer *self, const Etcdpb__RangeResponse *respon
                                     etcd_timestamp(self->range.revision),
                                     .owner = self->inner.caller.owner, .changed = on_changed};
     if (leader != NULL) {
-        self->wait.start = etcd_full_key(self->inner.caller.keyspace, etcd_slice(leader->key), key);
+        self->wait.start =
+            shard_full_key(self->inner.caller.keyspace, etcd_slice(leader->key), key);
         self->wait.end = SLICE_EMPTY;
     }
     etcd_wait_start(self->etcd, &self->wait);
