@@ -70,23 +70,13 @@ static enum status add_change(struct changes_page *page, struct mvcc_reader *sto
     return st;
 }
 
-static void put_place(struct codec_writer *places, struct command_place place) {
-    codec_put_u64(places, place.ts.v);
-    codec_put_slice(places, place.key);
-}
-
-static struct command_place next_place(struct codec_reader *places) {
-    const struct hlc_ts ts = {codec_get_u64(places)};
-    return (struct command_place){ts, codec_get_slice(places, SHARD_KEY_SIZE_MAX)};
-}
-
 // Without `disk`, a cache miss ends it with STATUS_NOT_CACHED.
 static enum status read_rows(struct changes_page *page, struct mvcc_reader *cache,
                              struct mvcc_reader *disk) {
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&page->places));
     while (codec_remaining(&r) > 0) {
-        const struct command_place place = next_place(&r);
+        const struct command_place place = command_place_decode(&r);
         enum status st = add_change(page, cache, place);
         if (st == STATUS_NOT_CACHED && disk != NULL) {
             page->misses++;
@@ -188,8 +178,8 @@ static void prefetch(struct changes_page *page, uint32_t part) {
     struct codec_reader r;
     codec_reader_init(&r, buf_slice(&page->places));
     for (uint32_t i = 0; i < page->count; i++) {
-        const struct command_place place = next_place(&r);
-        if (i % PARTS == part) { put_place(&w, place); }
+        const struct command_place place = command_place_decode(&r);
+        if (i % PARTS == part) { command_place_encode(&w, place); }
     }
     copy->size_max /= PARTS;
     copy->task.job.run = run_prefetch;
@@ -210,7 +200,7 @@ bool changes__page_add(struct changes_reader *reader, struct command_place place
     }
     struct codec_writer w;
     codec_writer_init(&w, &page->places);
-    put_place(&w, place);
+    command_place_encode(&w, place);
     if (w.status != STATUS_OK) { page->task.status = w.status; }
     page->count++;
     return true;

@@ -12,12 +12,12 @@ int command_place_compare(struct command_place a, struct command_place b) {
     return slice_compare(a.key, b.key);
 }
 
-static void put_place(struct codec_writer *w, struct command_place place) {
+void command_place_encode(struct codec_writer *w, struct command_place place) {
     codec_put_u64(w, place.ts.v);
     codec_put_slice(w, place.key);
 }
 
-static struct command_place get_place(struct codec_reader *r) {
+struct command_place command_place_decode(struct codec_reader *r) {
     const struct hlc_ts ts = {codec_get_u64(r)};
     return (struct command_place){ts, codec_get_slice(r, SHARD_KEY_SIZE_MAX)};
 }
@@ -28,7 +28,7 @@ void command_watch_encode(struct codec_writer *w, const struct command_watch *se
     codec_put_varint(w, self->shard.v);
     codec_put_slice(w, self->start);
     codec_put_slice(w, self->end);
-    put_place(w, self->after);
+    command_place_encode(w, self->after);
     codec_put_varint(w, self->need.v);
     codec_put_u32(w, self->page_size);
     codec_put_u8(w, (uint8_t)((self->old_values ? WATCH_OLD_VALUES : 0U) |
@@ -45,7 +45,7 @@ enum status command_watch_decode(struct slice encoded, struct command_watch *out
     out->shard.v = codec_get_varint(&r);
     out->start = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
     out->end = codec_get_slice(&r, SHARD_KEY_SIZE_MAX);
-    out->after = get_place(&r);
+    out->after = command_place_decode(&r);
     out->need.v = codec_get_varint(&r);
     out->page_size = codec_get_u32(&r);
     const uint8_t flags = codec_get_u8(&r);
@@ -71,7 +71,7 @@ void command_changes_encode(struct codec_writer *w, const struct command_changes
         codec_put_u64(w, self->gap.after.v);
         codec_put_u64(w, self->gap.before.v);
     }
-    put_place(w, self->next);
+    command_place_encode(w, self->next);
     codec_put_raw(w, self->rows);
 }
 
@@ -105,7 +105,7 @@ enum status command_changes_decode(struct slice encoded, struct command_changes 
         out->gap.before.v = codec_get_u64(&r);
         if (out->gap.after.v == 0 || out->gap.before.v == 0) { codec_fail(&r); }
     }
-    out->next = get_place(&r);
+    out->next = command_place_decode(&r);
     struct codec_reader rest = r;
     out->rows = codec_get_raw(&rest, codec_remaining(&rest));
     out->latest = HLC_ZERO;

@@ -23,6 +23,8 @@ struct command_place {
     struct slice key;  // empty = behind all keys
 };
 int command_place_compare(struct command_place a, struct command_place b);
+void command_place_encode(struct codec_writer *w, struct command_place place);
+struct command_place command_place_decode(struct codec_reader *r);
 
 // All but the first need CLUSTER_VERSION_WATCH_STANDBY.
 enum command_watch_mode {
