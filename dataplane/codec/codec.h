@@ -37,6 +37,14 @@ static inline uint64_t codec_load_u64(const uint8_t *from) {
     return le64toh(v);
 }
 
+// Big-endian integers, which sort as keys.
+static inline void codec_store_be64(uint8_t *out, uint64_t v) {
+    codec_store_u64(out, __builtin_bswap64(v));
+}
+static inline uint64_t codec_load_be64(const uint8_t *from) {
+    return __builtin_bswap64(codec_load_u64(from));
+}
+
 // Writer: errors are sticky, ask once at the end.
 struct codec_writer {
     struct buf *buf;

@@ -6,36 +6,22 @@
 // An entry's record has its own checksum from its birth. Version 1 of a hard state had no
 // incarnation (it was of the first members, 1), version 1 of a start neither times nor membership.
 #include "dataplane/base/assert.h"
+#include "dataplane/codec/codec.h"
 #include "storage/raftlog/raftlog_internal.h"
 
 #include <string.h>
 
 enum { RECORD_VERSION = 2, RECORD_VERSION_SHORT = 1 };
 
-static void store_big(uint8_t *out, uint64_t v) {
-    for (int i = 7; i >= 0; i--) {
-        out[i] = (uint8_t)v;
-        v >>= 8;
-    }
-}
-
-static uint64_t load_big(const uint8_t *at) {
-    uint64_t v = 0;
-    for (int i = 0; i < 8; i++) {
-        v = v << 8 | at[i];
-    }
-    return v;
-}
-
 struct slice raftlog__shard_key(struct shard_id shard, enum raftlog_key_kind kind, uint8_t *out) {
-    store_big(out, shard.v);
+    codec_store_be64(out, shard.v);
     out[8] = (uint8_t)kind;
     return slice_make(out, RAFTLOG_SHARD_KEY_SIZE);
 }
 
 struct slice raftlog__entry_key(struct shard_id shard, uint64_t index, uint8_t *out) {
     (void)raftlog__shard_key(shard, RAFTLOG_ENTRY, out);
-    store_big(out + RAFTLOG_SHARD_KEY_SIZE, index);
+    codec_store_be64(out + RAFTLOG_SHARD_KEY_SIZE, index);
     return slice_make(out, RAFTLOG_KEY_SIZE);
 }
 
@@ -46,11 +32,11 @@ enum status raftlog__key_decode(struct slice key, struct shard_id *out_shard,
     const bool is_entry = kind == RAFTLOG_ENTRY && key.size == RAFTLOG_KEY_SIZE;
     const bool is_shard =
         kind <= RAFTLOG_DAMAGE && kind != RAFTLOG_ENTRY && key.size == RAFTLOG_SHARD_KEY_SIZE;
-    const struct shard_id shard = {load_big(key.data)};
+    const struct shard_id shard = {codec_load_be64(key.data)};
     if ((!is_entry && !is_shard) || shard.v == 0) { return STATUS_CORRUPT; }
     *out_shard = shard;
     *out_kind = (enum raftlog_key_kind)kind;
-    *out_index = is_entry ? load_big(key.data + RAFTLOG_SHARD_KEY_SIZE) : 0;
+    *out_index = is_entry ? codec_load_be64(key.data + RAFTLOG_SHARD_KEY_SIZE) : 0;
     return STATUS_OK;
 }
 

@@ -4,6 +4,7 @@
 // copied forward after their successors were written.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/codec/codec.h"
 #include "storage/seglog/seglog_internal.h"
 
 #include <string.h>
@@ -20,19 +21,11 @@ struct seglog_run {
     struct seglog_slot *slots;
 };
 
-static uint64_t load_big_endian(const uint8_t *from) {
-    uint64_t v = 0;
-    for (unsigned i = 0; i < sizeof(v); i++) {
-        v = v << 8 | from[i];
-    }
-    return v;
-}
-
 struct seglog_key seglog_key_parse(struct slice bytes) {
     const bool is_entry = bytes.size == SEGLOG_KEY_SIZE_MAX;
     ASSERT(is_entry || bytes.size == PREFIX_SIZE);
-    return (struct seglog_key){load_big_endian(bytes.data), 2U * bytes.data[8] + is_entry,
-                               is_entry ? load_big_endian(bytes.data + PREFIX_SIZE) : 0};
+    return (struct seglog_key){codec_load_be64(bytes.data), 2U * bytes.data[8] + is_entry,
+                               is_entry ? codec_load_be64(bytes.data + PREFIX_SIZE) : 0};
 }
 
 struct slice seglog_key_format(struct seglog_key key, uint8_t out[SEGLOG_KEY_SIZE_MAX]) {
