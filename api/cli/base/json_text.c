@@ -4,8 +4,6 @@
 
 #include "api/cli/base/text.h"
 
-#include <jansson.h>
-
 #include <string.h>
 
 enum { FLAGS = JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL };
@@ -127,6 +125,28 @@ void json_text_quote(struct buf *out, struct slice text) {
         return;
     }
     json_t *value = json_stringn((const char *)text.data, text.size);
-    (void)json_dump_callback(value, add_dumped, out, JSON_ENCODE_ANY);
+    (void)json_text_dump(out, value, JSON_ENCODE_ANY);
     json_decref(value);
+}
+
+bool json_text_dump(struct buf *out, const json_t *value, size_t flags) {
+    return json_dump_callback(value, add_dumped, out, flags) == 0;
+}
+
+json_t *json_text_hex(struct slice bytes) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_hex(&text, bytes);
+    json_t *json = json_string(text_string(&text));
+    buf_deinit(&text);
+    return json;
+}
+
+json_t *json_text_escaped(struct slice bytes) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, bytes, TEXT_LINE);
+    json_t *value = json_string(text_string(&text));
+    buf_deinit(&text);
+    return value;
 }

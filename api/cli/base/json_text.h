@@ -9,6 +9,8 @@
 #include "dataplane/base/bytes.h"
 #include "dataplane/base/err.h"
 
+#include <jansson.h>
+
 static inline bool json_text_is_blank(int c) {
     return c == ' ' || c == '\n' || c == '\r' || c == '\t';
 }
@@ -22,3 +24,9 @@ NODISCARD enum status json_text_check(struct slice text, struct err *err);
 bool json_text_unquote(struct buf *out, struct slice string);
 // Appends UTF-8 text as a string.
 void json_text_quote(struct buf *out, struct slice text);
+// Appends a value, with Jansson's flags. Returns false if it cannot be encoded.
+bool json_text_dump(struct buf *out, const json_t *value, size_t flags);
+
+// Return a new string, which the caller owns: the bytes in hex, or escaped as in TEXT_LINE.
+json_t *json_text_hex(struct slice bytes);
+json_t *json_text_escaped(struct slice bytes);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "api/cli/base/json_text.h"
 #include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
@@ -96,14 +97,9 @@ void ledger_record_deinit(struct ledger_record *self) {
 
 // --- Writing
 
-static int add_text(const char *text, size_t size, void *ctx) {
-    text_add(ctx, slice_make(text, size));
-    return 0;
-}
-
 void ledger_members_format(const json_t *members, struct buf *out) {
     ASSERT(json_object_size(members) > 0);
-    if (json_dump_callback(members, add_text, out, JSON_COMPACT | JSON_EMBED) != 0) {
+    if (!json_text_dump(out, members, JSON_COMPACT | JSON_EMBED)) {
         FATAL("out of memory for a record");
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/session/json_fields.h"
 
-#include "api/cli/base/text.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/assert.h"
 
@@ -92,15 +92,6 @@ static struct slice bytes_at(const void *array, size_t i) {
     return slice_make(bytes->data, bytes->len);
 }
 
-static json_t *hex_json(struct slice bytes) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_hex(&text, bytes);
-    json_t *json = json_string(text_string(&text));
-    buf_deinit(&text);
-    return json;
-}
-
 // The values of NodeState begin with NODE_STATE_, which has one underscore for each capital.
 static json_t *enum_json(const ProtobufCEnumDescriptor *type, int number) {
     const ProtobufCEnumValue *value = protobuf_c_enum_descriptor_get_value(type, number);
@@ -127,7 +118,7 @@ static json_t *element_json(const struct item *item, const ProtobufCFieldDescrip
         return item->list != NULL ? json_of(message, item->list) : admin_json_message(message);
     }
     if (has_style(item, "hex")) {
-        return type == PROTOBUF_C_TYPE_BYTES ? hex_json(bytes_at(array, i))
+        return type == PROTOBUF_C_TYPE_BYTES ? json_text_hex(bytes_at(array, i))
                                              : json_sprintf("%016" PRIx64, number);
     }
     ASSERT(type != PROTOBUF_C_TYPE_BYTES);

@@ -2,6 +2,7 @@
 // JSON lines, appended under a lock and synced. The file is opened for each batch, so it may be
 // rotated. A line that a dead sender has left unfinished is cut off: its effect comes again.
 #include "api/cli/base/cli.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -28,11 +29,6 @@ struct file {
     struct parcel *parcels[SINK_PARCELS_MAX];
 };
 
-static int add_json(const char *text, size_t size, void *lines) {
-    text_add(lines, slice_make(text, size));
-    return 0;
-}
-
 static const char *chars(struct slice text) {
     return text.size > 0 ? (const char *)text.data : "";
 }
@@ -54,7 +50,7 @@ static void start(struct sink *sink, struct parcel *parcel) {
     cli_json_timestamp(object, "timestamp", delivery->timestamp);
     (void)json_object_set_new(object, "headers", headers);
     cli_json_bytes(object, "payload", delivery->payload);
-    (void)json_dump_callback(object, add_json, &self->lines, JSON_COMPACT);
+    (void)json_text_dump(&self->lines, object, JSON_COMPACT);
     text_add_string(&self->lines, "\n");
     json_decref(object);
     self->parcels[self->count++] = parcel;

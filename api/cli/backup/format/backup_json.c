@@ -3,6 +3,7 @@
 // sorted form of all others. An encrypted object is wrapped in a second one, whose checksum tells
 // damage from a wrong key.
 #include "api/cli/backup/format/backup_format.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -64,16 +65,11 @@ static uint32_t crc_of(const json_t *object) {
     return crc;
 }
 
-static int add_text(const char *text, size_t size, void *out) {
-    text_add(out, slice_make(text, size));
-    return 0;
-}
-
 // Replaces `out` with the object and its checksum, and drops the object.
 static void dump(json_t *object, struct buf *out) {
     buf_reset(out);
     (void)json_object_set_new(object, "crc32c", json_integer(crc_of(object)));
-    (void)json_dump_callback(object, add_text, out, JSON_INDENT(1));
+    (void)json_text_dump(out, object, JSON_INDENT(1));
     json_decref(object);
 }
 

@@ -2,7 +2,7 @@
 // Older clients do not mark their locks. A session token can have the same form, so such keys are
 // listed for the operator.
 #include "api/cli/backup/staging/backup_staging.h"
-#include "api/cli/base/text.h"
+#include "api/cli/base/json_text.h"
 #include "api/client/admin.h"
 #include "api/client/lightcone_lock.h"
 #include "dataplane/base/lock_value.h"
@@ -25,12 +25,8 @@ bool backup_locks_is_marked(const struct backup_row *row) {
 }
 
 static void list_key(struct backup_locks *self, struct slice key) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, key, TEXT_LINE);
     if (self->keys == NULL) { self->keys = json_array(); }
-    (void)json_array_append_new(self->keys, json_string(text_string(&text)));
-    buf_deinit(&text);
+    (void)json_array_append_new(self->keys, json_text_escaped(key));
 }
 
 bool backup_locks_skip(struct backup_locks *self, const struct backup_row *restored,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/staging/backup_staging.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/plural.h"
 
@@ -251,21 +252,14 @@ void backup_report_print(struct cli *cli, const struct backup_restore *spec,
 
 enum { KEYS_LISTED = 100 };
 
-static json_t *escaped(struct slice bytes) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, bytes, TEXT_LINE);
-    json_t *value = json_string(text_string(&text));
-    buf_deinit(&text);
-    return value;
-}
-
 void backup_key_list_add(struct backup_key_list *self, struct slice key,
                          const struct slice *value) {
     if (self->count++ >= KEYS_LISTED) { return; }
     if (self->items == NULL) { self->items = json_array(); }
-    json_t *item = escaped(key);
-    if (value != NULL) { item = json_pack("{s:o,s:o}", "key", item, "value", escaped(*value)); }
+    json_t *item = json_text_escaped(key);
+    if (value != NULL) {
+        item = json_pack("{s:o,s:o}", "key", item, "value", json_text_escaped(*value));
+    }
     (void)json_array_append_new(self->items, item);
 }
 

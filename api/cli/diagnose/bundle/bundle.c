@@ -2,6 +2,7 @@
 // A tar header holds the member's size, so logs and reports pass through temporary files.
 #include "api/cli/diagnose/bundle/bundle.h"
 
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/temp_file.h"
 #include "api/cli/base/text.h"
 #include "api/cli/diagnose/report/report.h"
@@ -72,16 +73,11 @@ void bundle_add_text(struct bundle *self, const char *name, struct slice content
     archive_add(&self->archive, name, contents);
 }
 
-static int append_json(const char *text, size_t size, void *out) {
-    text_add(out, slice_make(text, size));
-    return 0;
-}
-
 void bundle_take_json(struct bundle *self, const char *name, json_t *contents) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     (void)add_entry(self, "files", name);
-    (void)json_dump_callback(contents, append_json, &text, JSON_INDENT(2));
+    (void)json_text_dump(&text, contents, JSON_INDENT(2));
     text_add_string(&text, "\n");
     archive_add(&self->archive, name, buf_slice(&text));
     buf_deinit(&text);

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks the protobuf descriptors, so that new counters appear in bundles and new strings do not.
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
 #include "api/cli/diagnose/bundle/allowlist.h"
 #include "api/cli/diagnose/bundle/bundle.h"
+#include "dataplane/base/utf8.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -27,12 +29,7 @@ static json_t *enum_json(const ProtobufCEnumDescriptor *type, int number) {
 
 static json_t *bytes_json(const char *field, ProtobufCBinaryData bytes) {
     if (strcmp(field, "cluster_id") != 0) { return text_json(bytes.len == 0, ""); }
-    struct buf hex;
-    buf_init(&hex, TEXT_BUF_MAX);
-    text_hex(&hex, slice_make(bytes.data, bytes.len));
-    json_t *json = json_string(text_string(&hex));
-    buf_deinit(&hex);
-    return json;
+    return json_text_hex(slice_make(bytes.data, bytes.len));
 }
 
 // NOLINTBEGIN(misc-no-recursion): the schema has no recursive messages.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The parts that all entries of a report share, as JSON and as text.
 #include "api/cli/base/cli.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/civil.h"
@@ -79,12 +80,7 @@ json_t *report__sentence(const char *format, ...) {
     (void)vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
     text[0] = (char)toupper((unsigned char)text[0]);
-    struct buf escaped;
-    buf_init(&escaped, TEXT_BUF_MAX);
-    text_escape(&escaped, slice_from_string(text), TEXT_LINE);
-    json_t *sentence = json_string(text_string(&escaped));
-    buf_deinit(&escaped);
-    return sentence;
+    return json_text_escaped(slice_from_string(text));
 }
 
 void report__note(struct report *self, json_t *sentence) {
