@@ -29,10 +29,8 @@ struct seglog_key seglog_key_parse(struct slice bytes) {
 }
 
 struct slice seglog_key_format(struct seglog_key key, uint8_t out[SEGLOG_KEY_SIZE_MAX]) {
-    for (unsigned i = 0; i < 8; i++) {
-        out[i] = (uint8_t)(key.shard >> (56 - 8 * i));
-        out[PREFIX_SIZE + i] = (uint8_t)(key.index >> (56 - 8 * i));
-    }
+    codec_store_be64(out, key.shard);
+    codec_store_be64(out + PREFIX_SIZE, key.index);
     out[8] = (uint8_t)(key.kind / 2);
     return slice_make(out, seglog_key_is_entry(key) ? SEGLOG_KEY_SIZE_MAX : PREFIX_SIZE);
 }

@@ -42,9 +42,7 @@ struct shard_node {
 
 struct slice apply__shard_key(uint8_t kind, struct shard_id id, uint8_t *out) {
     out[0] = kind;
-    for (unsigned i = 0; i < sizeof(id.v); i++) {
-        out[1 + i] = (uint8_t)(id.v >> (8 * (sizeof(id.v) - 1 - i)));
-    }
+    codec_store_be64(out + 1, id.v);
     return slice_make(out, APPLY_SHARD_KEY_SIZE);
 }
 
