@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes all nodes through the phases of a purge (docs/internals/protocols/retention.md).
-#include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"

@@ -4,8 +4,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/outline.h"
 
-#include <string.h>
-
 static void add_options(struct buf *out, const struct args_table *table) {
     for (uint32_t i = 0; i < table->count; i++) {
         text_addf(out, " --%s", table->options[i].name);

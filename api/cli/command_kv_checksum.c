@@ -2,7 +2,6 @@
 // Reads through the node that is asked, even when it leads nothing: the point is to compare what
 // different gateways see.
 #include "api/cli/base/progress.h"
-#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/digest.h"
 #include "api/cli/session/range.h"

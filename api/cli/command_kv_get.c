@@ -10,8 +10,6 @@
 #include "api/cli/session/read_options.h"
 #include "dataplane/hlc/hlc.h"
 
-#include <string.h>
-
 static void print_value(struct cli *cli, struct slice value) {
     if (args_flag(&cli->args, "raw") || !(cli->out_terminal || cli->escapes)) {
         if (value.size > 0) { (void)fwrite(value.data, 1, value.size, cli->out); }

@@ -5,8 +5,6 @@
 #include "api/cli/commands.h"
 #include "api/cli/session/session.h"
 
-#include <inttypes.h>
-
 static const char *outcome_name(const struct lc_result *result) {
     if (result->pending) { return "pending"; }
     if (!result->known) { return "unknown"; }

@@ -8,7 +8,6 @@
 
 #include <histedit.h>
 
-#include <errno.h>
 #include <fcntl.h>
 #include <langinfo.h>
 #include <locale.h>

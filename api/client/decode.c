@@ -5,7 +5,6 @@
 #include "api/client/home_state.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_warning.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
 #include <grpc/slice.h>

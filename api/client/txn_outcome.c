@@ -10,7 +10,6 @@
 #include "api/client/homes.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
 
 #include <string.h>

@@ -11,7 +11,6 @@
 #include "api/client/stream.h"
 #include "api/client/txn_internal.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 
 #include <grpc/slice.h>
 

@@ -5,10 +5,8 @@
 // singular field counts by its last occurrence, as protobuf has it.
 #include "api/data/data_internal.h"
 #include "api/data/scan.h"
-#include "dataplane/base/assert.h"
 
 #include <stdio.h>
-#include <string.h>
 
 enum status data__too_many(struct data_refusal *refusal, const char *field, uint64_t limit) {
     return data__refuse(refusal, STATUS_INVALID_ARGUMENT, field, limit,

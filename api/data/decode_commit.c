@@ -9,7 +9,6 @@
 #include "txn/command/command_merge.h"
 
 #include <stdio.h>
-#include <string.h>
 
 enum {
     DATA_OPS_GROWTH_MIN = 16,

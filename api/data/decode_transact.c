@@ -5,7 +5,6 @@
 #include "dataplane/loop/clock.h"
 
 #include <stdio.h>
-#include <string.h>
 
 // --- Begin ---
 

@@ -7,8 +7,6 @@
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_records.h"
 
-#include <string.h>
-
 enum {
     DATA_HEADER_HINT = 64,
     DATA_ROW_OVERHEAD = 33,

@@ -23,7 +23,6 @@
 #include "txn/gateway/gateway_rate.h"
 
 #include <stddef.h>
-#include <string.h>
 
 // --- Answers, on the loop ---
 

@@ -2,7 +2,6 @@
 // Reads of an interactive transaction: what it wrote itself lies over what the shards say, and what
 // they were asked is noted, for the commit depends on it.
 #include "api/data/transact_internal.h"
-#include "dataplane/base/assert.h"
 
 #include <stddef.h>
 

@@ -6,7 +6,6 @@
 // what it leaves behind.
 #include "api/data/answers.h"
 #include "api/data/data_internal.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "txn/gateway/gateway_rate.h"
 

@@ -12,7 +12,6 @@
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_limits.h"
-#include "controlplane/node/node_operations.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -26,7 +25,6 @@
 #include "txn/heat/heat.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define NODE_LOG_RETRY_NS    UINT64_C(100000000)
 #define NODE_HOUSEKEEPING_NS UINT64_C(200000000)

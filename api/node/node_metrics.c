@@ -2,7 +2,6 @@
 // Parts that keep statistics of their own are read here, so that their hot paths count once.
 #include "api/node/node_internal.h"
 #include "api/node/node_monitor.h"
-#include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_detour.h"
 #include "controlplane/node/node_limits.h"

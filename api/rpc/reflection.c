@@ -3,7 +3,6 @@
 // next question is read when the answer is on its way. Answers must not be gathered into one
 // message, unlike those of Data.Batch.
 #include "api/rpc/rpc_internal.h"
-#include "dataplane/base/assert.h"
 
 #include <grpc/status.h>
 

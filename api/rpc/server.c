@@ -14,7 +14,6 @@
 #include <grpc/slice.h>
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 // Few accepts stay posted: each is an outstanding tag, and a core built with its assertions on, as

@@ -6,7 +6,6 @@
 #include "api/proto/lightcone.fields.h"
 #include "api/stream/lock_wait.h"
 #include "api/stream/stream_internal.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
 
 #include <stddef.h>

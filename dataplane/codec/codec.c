@@ -9,8 +9,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 
-#include <string.h>
-
 void codec_writer_init(struct codec_writer *self, struct buf *buf) {
     ASSERT(self != NULL);
     ASSERT(buf != NULL);

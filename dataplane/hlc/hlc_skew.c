@@ -38,7 +38,6 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
-#include <string.h>
 
 #define TOLERANCE_US   UINT64_C(50000)
 #define ERROR_US_MAX   UINT64_C(100000)

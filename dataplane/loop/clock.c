@@ -6,7 +6,6 @@
 #include "dataplane/base/assert.h"
 
 #include <errno.h>
-#include <string.h>
 #include <sys/random.h>
 #include <time.h>
 

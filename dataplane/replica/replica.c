@@ -3,7 +3,6 @@
 
 #include "dataplane/replica/replica.h"
 
-#include "dataplane/base/assert.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 
 struct shard_id replica_shard(const struct replica *self) {

@@ -14,8 +14,6 @@
 #include "dataplane/replica/replica_split_internal.h"
 #include "dataplane/shard/shard_recovery.h"
 
-#include <string.h>
-
 // While entries are being deferred, few are collected at once, since each retry starts over.
 enum { FORESEEN_MAX = 256, RETRIED_MAX = 32 };
 

@@ -20,7 +20,6 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
-#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_members.h"

@@ -8,7 +8,6 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/obs/log.h"
-#include "dataplane/replica/replica_members.h"
 #include "dataplane/replica/replica_snapshot_internal.h"
 #include "dataplane/replica/replica_split_internal.h"
 

@@ -18,7 +18,6 @@
 #include "dataplane/transport/transport_internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 enum { BACKLOG = 256 };
 #define SEED_LOG_INTERVAL_NS UINT64_C(60000000000)

@@ -15,8 +15,6 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 
-#include <string.h>
-
 static enum transport_purpose purpose_of(const struct transport_connection *conn) {
     return conn->role == TRANSPORT_TO_PEER ? TRANSPORT_PEER : TRANSPORT_JOIN;
 }

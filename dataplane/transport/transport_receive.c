@@ -3,7 +3,6 @@
 // whose bytes are wrong once is closed: after a wrong byte nothing says where the next frame
 // begins, and a peer will dial again.
 #include "dataplane/base/assert.h"
-#include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 #include "dataplane/transport/transport_tls.h"
 

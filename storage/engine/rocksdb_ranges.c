@@ -17,7 +17,6 @@
 #include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -18,7 +18,6 @@
 // LIMIT: what was torn is not told from damage when a whole record is found behind it: sectors of a
 // large write that reached the disk out of order, or bytes within the torn write's own payload that
 // look like a record. The store is refused then, and the node is rebuilt from its peers.
-#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "storage/engine/rocksdb_internal.h"

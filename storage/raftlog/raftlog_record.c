@@ -9,8 +9,6 @@
 #include "dataplane/codec/codec.h"
 #include "storage/raftlog/raftlog_internal.h"
 
-#include <string.h>
-
 enum { RECORD_VERSION = 2, RECORD_VERSION_SHORT = 1 };
 
 struct slice raftlog__shard_key(struct shard_id shard, enum raftlog_key_kind kind, uint8_t *out) {

@@ -7,7 +7,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
-#include "txn/apply/apply_backup.h"
 #include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_preview.h"

@@ -31,8 +31,6 @@
 #define uthash_fatal(text)   FATAL("shards of apply: %s", text)
 #include <uthash.h>
 
-#include <string.h>
-
 // A uthash handle cannot live in the struct that the internal header shows without the header
 // including uthash everywhere.
 struct shard_node {

@@ -12,7 +12,6 @@
 #include "txn/command/command_internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 enum {
     FLAG_REMOVES = 1,

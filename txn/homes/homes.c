@@ -6,8 +6,6 @@
 #include "dataplane/base/minmax.h"
 #include "txn/homes/homes_internal.h"
 
-#include <string.h>
-
 enum {
     // Such a page fits into a transaction even if each key is in another shard.
     PAGE_KEYS = COMMAND_PARTICIPANTS_MAX - 1,

@@ -10,8 +10,6 @@
 #include "dataplane/base/mem.h"
 #include "txn/interactive/interactive_internal.h"
 
-#include <string.h>
-
 enum {
     LOCKING_AFTER = 4,   // conflicts
     STARVING_AFTER = 8,  // conflicts

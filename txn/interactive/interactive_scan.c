@@ -3,7 +3,6 @@
 // covers a stretch of keys, of which nothing outside is known, so the buffer's rows of that stretch
 // are all that may be shown with it.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mem.h"
 #include "txn/interactive/interactive_internal.h"
 
 #include <string.h>

@@ -4,7 +4,6 @@
 #include "api/cli/backup/backup_deleted.h"
 
 #include "api/cli/backup/format/backup_format.h"
-#include "api/cli/backup/live/backup_live.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"

@@ -7,8 +7,6 @@
 // memory and hold locks: only the pidfd knows when a process has ended.
 #include "api/cli/dev/dev_process.h"
 
-#include "dataplane/base/assert.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

@@ -4,7 +4,6 @@
 #include "api/cli/etcd/etcd_target.h"
 
 #include "api/cli/backup/live/backup_live.h"
-#include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/wait.h"
 #include "api/etcd/core/etcd_layout.h"
 #include "dataplane/shard/shard_home.h"

@@ -11,7 +11,6 @@
 #include "txn/command/command_retain.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 static enum status record(const struct session *session, Lightcone__V1__BackupStatus status,

@@ -5,7 +5,6 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/text.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "api/client/home_state.h"

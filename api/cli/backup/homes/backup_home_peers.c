@@ -8,10 +8,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/base/plural.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 // --- Opening
 

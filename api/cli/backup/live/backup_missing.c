@@ -5,7 +5,6 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/session/fan_out.h"
-#include "api/cli/session/retain.h"
 
 #include <string.h>
 

@@ -13,7 +13,6 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
-#include "api/cli/session/admin_json.h"
 #include "api/cli/session/operation.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"

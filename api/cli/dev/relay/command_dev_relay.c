@@ -2,7 +2,6 @@
 // Wires name ports and no hosts, so the relay can neither be reached from nor reach beyond
 // loopback.
 #include "api/cli/base/cli.h"
-#include "api/cli/base/text.h"
 #include "api/cli/dev/dev_relay.h"
 #include "api/cli/dev/relay/relay.h"
 

@@ -5,7 +5,6 @@
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 enum { KEYSPACES_MAX = 8192, NAME_SIZE_MAX = 160 };
 // The outages of a region's nodes are one incident if they overlap and begin within this time.

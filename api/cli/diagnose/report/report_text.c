@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // The report as text. Repetitive entries are grouped, and long lists are cut short.
-#include "api/cli/base/table.h"
 #include "api/cli/diagnose/report/report_internal.h"
 #include "dataplane/base/mem.h"
 
