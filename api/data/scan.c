@@ -12,6 +12,10 @@
 // Where answers are slow to come, as from a leader in another region, one command fetches as many
 // pages as an answer holds: each command costs a round trip.
 //
+// A short scan at one snapshot begins without a PIN, which would ask every shard of its range. It
+// holds its first answer back until probes of the next shards confirm that snapshot
+// (docs/internals/protocols/snapshot-reads.md, "Short scans").
+//
 // Answers shrink as the pool of replies fills. A refusal would not help a client that merges many
 // scans, because it reads none of the others until the refused one continues.
 //
@@ -37,6 +41,7 @@ enum {
     DATA_SCAN_FAR_NS = 20000000,
     DATA_SCAN_JOB_SIZE = 32 << 10,
     DATA_SCAN_LONG_SIZE = 256 << 10,
+    DATA_SCAN_PROBES_MAX = 2,     // Each is a round trip to a leader, and a PIN takes two.
     DATA_SCAN_POOL_DIVISOR = 16,  // an answer may take this fraction of the free reply memory
 };
 
@@ -64,6 +69,9 @@ struct data_scan {
     uint64_t charged;                        // for them, in RPC_POOL_REPLIES
     struct data_page page;                   // the latest one written
     enum status status;                      // of writing it
+    bool is_tentative;                       // the snapshot of a short scan is not confirmed yet
+    uint32_t probes;                         // of that scan, so far
+    struct command_scan probe;
     struct job job;
     struct buf out;  // of the job
     bool writing;    // the job has `out`, `page`, `status`, `rows`, `kept`, `bound` and `left`
@@ -92,15 +100,11 @@ static void data_scan_fail_status(struct data_scan *state, enum status st) {
 }
 
 // Where the next page begins: a copy, because the result goes away.
-static void data_scan_resume(struct data_scan *state, struct slice resume) {
+static void data_scan_resume(struct data_scan *state, struct command_scan *scan,
+                             struct slice resume) {
     ASSERT(resume.size <= sizeof(state->bound));
     memcpy(state->bound, resume.data, resume.size);
-    struct slice bound = slice_make(state->bound, resume.size);
-    if (state->request.scan.reverse) {
-        state->request.scan.end = bound;
-    } else {
-        state->request.scan.start = bound;
-    }
+    *(scan->reverse ? &scan->end : &scan->start) = slice_make(state->bound, resume.size);
 }
 
 static void data_scan_post(struct data_scan *state) {
@@ -126,11 +130,11 @@ static void data_scan_keep_rest(struct data_scan *state) {
 
 // Advances past state->page, which is in `w`, and completes it with a cursor.
 static enum status data_scan_advance(struct data_scan *state, struct proto_writer *w) {
-    const struct data_scan_request *request = &state->request;
+    struct data_scan_request *request = &state->request;
     const struct data_page *page = &state->page;
     const bool is_resumable = request->one_snapshot || request->partial_ms != 0;
     const bool more = page->more && state->left > 0;
-    if (more && page->resume.size > 0) { data_scan_resume(state, page->resume); }
+    if (more && page->resume.size > 0) { data_scan_resume(state, &request->scan, page->resume); }
     if (request->is_resumed || (is_resumable && page->more)) {
         data__cursor_put(w, request, more ? state->left : 0, buf_slice(&state->partial.token));
     }
@@ -276,6 +280,12 @@ static bool data_scan_skip(struct data_scan *state, const struct router_result *
     return w.status == STATUS_OK && (skipped || request->pins);
 }
 
+static void data_scan_fix_snapshot(struct data_scan *state, struct hlc_ts at) {
+    struct command_snapshot *snapshot = &state->request.scan.snapshot;
+    *snapshot = (struct command_snapshot){
+        .consistency = COMMAND_AT, .at = at, .ignores_fence = snapshot->ignores_fence};
+}
+
 static void data_scan_pinned(struct data_scan *state, const struct router_result *result) {
     struct data_scan_request *request = &state->request;
     request->pins = false;
@@ -290,10 +300,7 @@ static void data_scan_pinned(struct data_scan *state, const struct router_result
     // There is no certificate if the whole range is missing.
     if (result->certificate.method != COMMAND_METHOD_NONE) {
         state->certificate = result->certificate;
-        request->scan.snapshot =
-            (struct command_snapshot){.consistency = COMMAND_AT,
-                                      .at = result->certificate.timestamp,
-                                      .ignores_fence = request->scan.snapshot.ignores_fence};
+        data_scan_fix_snapshot(state, result->certificate.timestamp);
     }
     data_scan_post(state);
 }
@@ -303,15 +310,53 @@ static bool data_scan_fits(struct data_scan *state, size_t size) {
            rpc_pool_admits(rpc_call_of(state), RPC_POOL_REPLIES, size * DATA_SCAN_POOL_DIVISOR);
 }
 
-static uint32_t data_scan_count_rows(struct slice answer) {
+// Counts the rows of an answer, and finds where it ends. Returns whether it decodes.
+static bool data_scan_skim(struct slice answer, struct data_page *out) {
     struct codec_reader r;
     struct command_row row;
-    struct data_page page = {0};
+    *out = (struct data_page){0};
     codec_reader_init(&r, answer);
-    while (command_scan_row_decode(&r, &row, &page.more, &page.resume) == STATUS_OK && row.found) {
-        page.rows++;
+    while (command_scan_row_decode(&r, &row, &out->more, &out->resume) == STATUS_OK) {
+        if (!row.found) { return !out->more || out->resume.size >= SHARD_KEYSPACE_PREFIX_SIZE; }
+        out->rows++;
     }
-    return (uint32_t)page.rows;
+    return false;
+}
+
+// Takes the first answer of a short scan, or that of a probe. Returns whether the snapshot is now
+// confirmed. Otherwise the next call is a probe, or a PIN that starts the scan again.
+static bool data_scan_confirms(struct data_scan *state, const struct router_result *result) {
+    struct command_scan *probe = &state->probe;
+    if (state->probes == 0) {
+        *probe = state->request.scan;
+        probe->snapshot.at = state->certificate.timestamp;
+        probe->row_limit = (uint32_t)state->left;
+        probe->keys_only = !probe->tombstones;
+    }
+    struct data_page page;
+    const bool is_certain = result->uncertain.v == 0 && data_scan_skim(result->payload, &page);
+    if (is_certain && (!page.more || page.rows >= probe->row_limit)) {
+        data_scan_fix_snapshot(state, probe->snapshot.at);
+        state->is_tentative = false;
+        return true;
+    }
+    if (is_certain && state->probes < DATA_SCAN_PROBES_MAX &&
+        command_consistency_is_strong(probe->snapshot.consistency)) {
+        state->probes++;
+        probe->row_limit -= (uint32_t)page.rows;
+        data_scan_resume(state, probe, page.resume);
+        data_scan_keep_rest(state);
+        return false;
+    }
+    state->is_tentative = false;
+    state->request.pins = true;
+    buf_deinit(&state->kept);
+    rpc_pool_resize(rpc_call_of(state), RPC_POOL_REPLIES, &state->charged, 0);
+    return false;
+}
+
+static bool data_scan_is_probing(const struct data_scan *state) {
+    return state->is_tentative && state->probes > 0;
 }
 
 // Adapts rows_max to the free memory. Returns whether to fetch this answer again with fewer rows.
@@ -322,8 +367,9 @@ static bool data_scan_shrinks(struct data_scan *state, struct slice answer) {
         }
         return false;
     }
-    const uint32_t rows = data_scan_count_rows(answer);
-    if (rows <= 1) { return false; }
+    struct data_page page;
+    if (!data_scan_skim(answer, &page) || page.rows <= 1) { return false; }
+    const uint32_t rows = (uint32_t)page.rows;
     state->rows_max = rows / 2;
     while (state->rows_max > 1 && !data_scan_fits(state, answer.size / rows * state->rows_max)) {
         state->rows_max /= 2;
@@ -342,6 +388,10 @@ static void data_scan_done(struct router_call *router_call, const struct router_
     }
     if (state->cancelled) {
         data_scan_fail_status(state, STATUS_CANCELLED);
+    } else if (data_scan_is_probing(state) &&
+               (result->status == STATUS_OK || result->uncertain.v != 0)) {
+        (void)data_scan_confirms(state, result);
+        data_scan_post(state);
     } else if (result->status != STATUS_OK && data_scan_skip(state, result)) {
         data_scan_post(state);
     } else if (result->status != STATUS_OK) {
@@ -362,36 +412,51 @@ static void data_scan_done(struct router_call *router_call, const struct router_
         codec_reader_init(&state->rows, result->payload);
         state->offered = result->rows;
         rpc_call_ref(rpc_call_of(state));
-        data_scan_send(state);
+        if (!state->is_tentative || data_scan_confirms(state, result)) {
+            data_scan_send(state);
+        } else {
+            data_scan_post(state);
+        }
         state->offered = NULL;
         rpc_call_unref(rpc_call_of(state));
     }
 }
 
+// Sets the size of the next page, and the floor of a short scan's snapshot.
+static void data_scan_prepare(const struct data_scan *state, struct command_scan *scan) {
+    const struct data_config *config = &state->data->config;
+    scan->types = env_has_version(config->env, CLUSTER_VERSION_5);
+    if (state->far) { scan->row_limit *= COMMAND_SCAN_ROWS_MAX / scan->row_limit; }
+    if (state->rows_max > 0 && scan->row_limit > state->rows_max) {
+        scan->row_limit = state->rows_max;
+    }
+    const uint64_t allowed =
+        gateway_rate_page_rows(config->gateway, shard_keyspace_of(scan->start));
+    scan->row_limit = (uint32_t)min_u64(scan->row_limit, min_u64(allowed, state->left));
+    // An idle leader would choose an old timestamp, at which other shards may have no history.
+    if (state->is_tentative && command_consistency_is_strong(scan->snapshot.consistency)) {
+        const struct hlc_ts now = hlc_now(config->hlc, env_wall_us(config->env));
+        scan->snapshot.at_least = hlc_larger(scan->snapshot.at_least, now);
+    }
+}
+
 static void data_scan_page(struct data_scan *state) {
     struct data *data = state->data;
-    if (state->kept.size > 0) {
+    const bool is_probe = data_scan_is_probing(state);
+    if (state->kept.size > 0 && !is_probe) {
         data_scan_send(state);
         return;
     }
-    struct command_scan scan = state->request.scan;
+    struct command_scan scan = is_probe ? state->probe : state->request.scan;
     const uint32_t partial_ms = state->request.partial_ms;
     if (state->left == 0 ||
         (partial_ms != 0 && !state->request.pins && data__partial_is_due(&state->partial, &scan))) {
         data_scan_send_notice(state);
         return;
     }
-    scan.types = env_has_version(data->config.env, CLUSTER_VERSION_5);
-    if (state->far) { scan.row_limit *= COMMAND_SCAN_ROWS_MAX / scan.row_limit; }
-    if (state->rows_max > 0 && scan.row_limit > state->rows_max) {
-        scan.row_limit = state->rows_max;
-    }
-    scan.row_limit =
-        (uint32_t)min_u64(scan.row_limit, gateway_rate_page_rows(data->config.gateway,
-                                                                 shard_keyspace_of(scan.start)));
+    if (!is_probe) { data_scan_prepare(state, &scan); }
     state->asked_ns = data__now(data);
     data__timer_begin(&state->timer, state->asked_ns);
-    if (scan.row_limit > state->left) { scan.row_limit = (uint32_t)state->left; }
     struct codec_writer w = codec_rewrite(&state->payload);
     command_scan_encode(&w, &scan);
     ASSERT(w.status == STATUS_OK);
@@ -415,7 +480,7 @@ static void data_scan_page(struct data_scan *state) {
     // A refused scan resumes at its last row, and would cross the same empty shards again.
     const enum gateway_rate_mode mode =
         state->has_answer && state->page.rows == 0 ? GATEWAY_RATE_ONGOING : GATEWAY_RATE_NEW;
-    if (gateway_rate_takes(data->config.gateway, &state->call, mode)) { return; }
+    if (!is_probe && gateway_rate_takes(data->config.gateway, &state->call, mode)) { return; }
     gateway_start(data->config.gateway, &state->call);
 }
 
@@ -482,6 +547,11 @@ static enum status data_scan_decode(struct data_scan *state, struct slice reques
     return st;
 }
 
+static bool data_scan_is_short(const struct data_scan_request *request) {
+    return request->pins && request->limit <= request->scan.row_limit && request->partial_ms == 0 &&
+           !shard_key_is_strict(request->scan.start);
+}
+
 static void data_scan_start(void *ctx, struct rpc_call *call, struct slice request) {
     struct data_scan *state = rpc_call_state(call);
     struct data_refusal refusal;
@@ -502,6 +572,10 @@ static void data_scan_start(void *ctx, struct rpc_call *call, struct slice reque
         state->deadline_ns = data__answer_deadline(loop_monotonic_ns(), state->deadline_ns);
     }
     state->left = state->request.limit;
+    if (data_scan_is_short(&state->request)) {
+        state->request.pins = false;
+        state->is_tentative = true;
+    }
     rpc_call_ref(call);
     if (loop_post(state->data->config.loop, &state->task) != STATUS_OK) {
         struct rpc_error error = {.status = STATUS_OVERLOADED,

@@ -692,6 +692,61 @@ static void test_data_scan_bounds_and_limit(void **state) {
     assert_int_equal(some.pages, 1);  // the certificate of nothing
 }
 
+// Scans `limit` of 50 rows at one snapshot, from shards of 7 rows each.
+static void expect_calls(struct world *world, Lightcone__V1__ScanRequest request, uint32_t calls,
+                         uint32_t pins) {
+    const uint32_t calls_before = fake_node_started(world->node);
+    const uint32_t pins_before = fake_node_pins(world->node);
+    request.keyspace = KEYSPACE;
+    request.one_snapshot = 1;
+    fake_node_border(world->node, 7);
+    const struct scanned some = scan(world, &request);
+    assert_int_equal(some.code, 0);
+    assert_int_equal(some.rows, request.limit);
+    assert_string_equal(some.first, request.reverse ? "k049" : "k000");
+    char last[16];
+    const uint32_t index = request.reverse ? 50 - some.rows : some.rows - 1;
+    (void)snprintf(last, sizeof(last), "k%03u", index);
+    assert_string_equal(some.last, last);
+    assert_int_equal(fake_node_started(world->node) - calls_before, calls);
+    assert_int_equal(fake_node_pins(world->node) - pins_before, pins);
+}
+
+// Goal: the first shard is asked once, and each further one twice, for up to three shards.
+static void test_data_short_scan_asks_the_shards_that_it_reads(void **state) {
+    struct world *world = *state;
+    fill(world, 50);
+    Lightcone__V1__ScanRequest request = LIGHTCONE__V1__SCAN_REQUEST__INIT;
+    for (request.reverse = 0; request.reverse <= 1; request.reverse++) {
+        request.limit = 7;
+        expect_calls(world, request, 1, 0);
+        request.limit = 8;
+        expect_calls(world, request, 3, 0);
+        assert_int_equal(fake_node_snapshot(world->node).consistency, COMMAND_AT);
+        request.limit = 21;
+        expect_calls(world, request, 5, 0);
+        request.limit = 22;
+        expect_calls(world, request, 3 + 1 + 4, 1);
+    }
+}
+
+// Goal: the first page is discarded unless its snapshot is known to suit the later shards.
+static void test_data_short_scan_falls_back_to_a_pin(void **state) {
+    struct world *world = *state;
+    fill(world, 50);
+    Lightcone__V1__ScanRequest request = LIGHTCONE__V1__SCAN_REQUEST__INIT;
+    request.limit = 8;
+    fake_node_doubt(world->node, true);
+    expect_calls(world, request, 2 + 1 + 2, 1);
+    fake_node_doubt(world->node, false);
+    request.consistency = LIGHTCONE__V1__CONSISTENCY__CONSISTENCY_ANY;
+    expect_calls(world, request, 1 + 1 + 2, 1);
+    request.limit = 7;
+    expect_calls(world, request, 1, 0);
+    request.page_rows = 6;
+    expect_calls(world, request, 1 + 2, 1);
+}
+
 static void test_data_scan_refuses_bad_requests(void **state) {
     struct world *world = *state;
     Lightcone__V1__ScanRequest request = LIGHTCONE__V1__SCAN_REQUEST__INIT;
@@ -749,6 +804,8 @@ int main(void) {
         SERVED(test_data_garbage_is_answered),
         SERVED(test_data_scan_pages_over_borders),
         SERVED(test_data_scan_bounds_and_limit),
+        SERVED(test_data_short_scan_asks_the_shards_that_it_reads),
+        SERVED(test_data_short_scan_falls_back_to_a_pin),
         SERVED(test_data_scan_refuses_bad_requests),
         SERVED(test_data_scan_is_cancelled_with_its_client),
     };

@@ -51,6 +51,8 @@ struct gateway {
     atomic_uint_fast64_t begin;  // of the last commit
     atomic_uint keys_held;
     atomic_uint border;
+    atomic_bool doubt;
+    atomic_uint pins;
     atomic_uint fail_kind;
     atomic_int fail_status;
     atomic_uint fail_count;
@@ -438,6 +440,13 @@ static enum command_method fake_method(struct gateway *self, const struct router
                                                                : COMMAND_METHOD_CLOSED;
 }
 
+static bool fake_is_uncertain(struct gateway *self, const struct router_call *call) {
+    struct command_snapshot snapshot;
+    return atomic_load(&self->doubt) && call->kind == COMMAND_SCAN &&
+           command_snapshot_peek(call->payload, &snapshot) == STATUS_OK && snapshot.at.v != 0 &&
+           command_consistency_is_strong(snapshot.consistency);
+}
+
 static void fake_answer(struct gateway *self, struct router_call *call) {
     struct router_result result;
     if (fake_fails(self, call, &result)) {
@@ -448,6 +457,10 @@ static void fake_answer(struct gateway *self, struct router_call *call) {
     enum status st = STATUS_NOT_SUPPORTED;
     if (call->kind == COMMAND_READ) { st = fake_read(self, call->payload); }
     if (call->kind == COMMAND_SCAN) { st = fake_scan(self, call->payload); }
+    if (call->kind == COMMAND_PIN) {
+        atomic_fetch_add(&self->pins, 1);
+        st = STATUS_OK;
+    }
     if (call->kind == COMMAND_COMMIT) { st = fake_commit(self, call->payload, call->begin.v); }
     if (call->kind == COMMAND_TXN_STATUS) { st = fake_txn_status(self, call->payload); }
     if (call->kind == COMMAND_RESOLVE) { st = fake_settle(self, call->payload); }
@@ -465,6 +478,9 @@ static void fake_answer(struct gateway *self, struct router_call *call) {
     if (call->kind == COMMAND_COMMIT && atomic_load(&self->lose_count) > 0) {
         atomic_fetch_sub(&self->lose_count, 1);
         result = (struct router_result){.status = STATUS_UNKNOWN_OUTCOME};
+    }
+    if (fake_is_uncertain(self, call)) {
+        result = (struct router_result){STATUS_ABORTED_RETRY, .uncertain = {self->clock + 1}};
     }
     call->done(call, &result);
 }
@@ -753,6 +769,14 @@ uint64_t fake_node_begin(const struct fake_node *self) {
 
 void fake_node_border(struct fake_node *self, uint32_t rows) {
     atomic_store(&self->gateway.border, rows);
+}
+
+void fake_node_doubt(struct fake_node *self, bool doubt) {
+    atomic_store(&self->gateway.doubt, doubt);
+}
+
+uint32_t fake_node_pins(const struct fake_node *self) {
+    return atomic_load(&self->gateway.pins);
 }
 
 void fake_node_point_to(struct fake_node *self, const char *address) {

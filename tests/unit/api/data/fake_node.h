@@ -59,6 +59,10 @@ uint32_t fake_node_keys_held(const struct fake_node *self);
 uint64_t fake_node_begin(const struct fake_node *self);
 // Pages end after this many rows although more follow; 0 = no such border.
 void fake_node_border(struct fake_node *self, uint32_t rows);
+// Strong reads at a given timestamp find it uncertain.
+void fake_node_doubt(struct fake_node *self, bool doubt);
+// Calls that chose a snapshot for a whole range, which a real gateway asks all its shards for.
+uint32_t fake_node_pins(const struct fake_node *self);
 // What MapGet tells as the address of the leader; its own at first.
 void fake_node_point_to(struct fake_node *self, const char *address);
 // MapGet tells of a second replica of the shard, on node 2 at this address; NULL = of none.
