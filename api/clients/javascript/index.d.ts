@@ -277,6 +277,8 @@ export interface Database extends Resource {
   getRows(keys: readonly Key[], options?: ReadOptions): Promise<(Row | undefined)[]>;
   /** Yields rows in key order from a single snapshot. */
   scan(prefix?: Key, options?: ScanOptions & ReadOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  /** Like `scan`, but cheaper: yields nonempty arrays of plain pairs. A key or value that you keep may retain its whole page. */
+  scanPages(prefix?: Key, options?: ScanOptions & ReadOptions): AsyncGenerator<[key: Buffer, value: Buffer][], void, undefined>;
   /** Like `getRows`, but returns a `Missing` for each key whose shard cannot serve it. */
   getPartial(keys: readonly Key[], options?: PartialOptions): Promise<(Row | Missing | undefined)[]>;
   /** Like `scan`, but yields a `Missing` in place of each range that cannot be read. `limit` counts only rows. */
@@ -372,6 +374,8 @@ export interface Transaction {
   getRows(keys: readonly Key[], options?: GetOptions): Promise<(Row | undefined)[]>;
   /** Only the range that you iterate over can conflict. */
   scan(prefix?: Key, options?: ScanOptions): AsyncGenerator<ScannedRow, void, undefined>;
+  /** Like `Database.scanPages`. Every row of a page that you receive can conflict. */
+  scanPages(prefix?: Key, options?: ScanOptions): AsyncGenerator<[key: Buffer, value: Buffer][], void, undefined>;
   count(prefix?: Key, options?: RangeOptions): Promise<number>;
   put(key: Key, value: Data, expiry?: Expiry): Promise<void>;
   putJson<K extends Key>(key: K, value: ValueOf<K>, expiry?: Expiry): Promise<void>;

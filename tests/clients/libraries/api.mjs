@@ -17,7 +17,7 @@ const settle = async (result) => (result?.[Symbol.asyncIterator] ? take(result) 
 // The positional arguments of each call.
 const CALLS = {
   home: [], addElement: ['k', 'e'], removeElement: ['k', 'e'], elements: [Buffer.alloc(0)],
-  getPartial: [['k']], scanPartial: [''], getJson: ['k'], putJson: ['k', 1], clearRange: ['k', 'l'], clearPrefix: ['k'], watchKey: ['k'],
+  getPartial: [['k']], scanPartial: [''], scanPages: ['k'], getJson: ['k'], putJson: ['k', 1], clearRange: ['k', 'l'], clearPrefix: ['k'], watchKey: ['k'],
   backlog: ['mails'], deadLetters: ['mails', 'k'], requeueDeadLetters: ['mails', 'k'], dropDeadLetters: ['mails', 'k'], cancelMessages: ['mails', 'k'],
   get: ['k'], getMany: [['k']], getRow: ['k'], getRows: [['k']], scan: ['k'], count: ['k'], put: ['k', 'v'], delete: ['k'], deleteRange: ['k', 'l'],
   deletePrefix: ['k'], add: ['k', 1], increment: ['k', 1], setCounter: ['k', 1], commit: [[put('k', 'v')]], transact: [assert.fail],
@@ -35,7 +35,10 @@ test('scans and counts take bounds, across shards', async () => {
       ['', { start: 'b', end: 'i2' }, 'b i i1'], ['i', { start: 'a', end: 'z' }, 'i i1 i2'], ['i', { start: 'j' }, ''], ['', { limit: 3 }, 'a b i'],
       ['', { reverse: true, limit: 5 }, 'x i2 i1 i b'], ['i', { after: 'i' }, 'i1 i2'], ['', { after: 'i1', reverse: true, start: 'b' }, 'i b'],
       ['i', { after: 'i', reverse: true }, ''], ['', { after: 'i'.repeat(4096) }, 'x'], ['', { after: Buffer.alloc(4096, 0xff) }, ''],
-    ]) assert.equal(await keysOf(reader.scan(prefix, options)), expected);
+    ]) {
+      assert.equal(await keysOf(reader.scan(prefix, options)), expected);
+      assert.equal((await take(reader.scanPages(prefix, options))).flat().map(([key]) => key).join(' '), expected);
+    }
     assert.deepEqual([await reader.count(), await reader.count('i', { end: 'i2' }), await reader.count('i', { start: 'j' })], [6, 2, 0]);
   };
   await check(db);
@@ -54,6 +57,20 @@ test('a limited scan conflicts only with the range that it read', async () => {
       await txn.delete(seen.at(-1));
     });
     assert.deepEqual(seen.slice(0, 2), expected);
+  }
+});
+
+test('every row of a page that was received conflicts, but nothing beyond it', async () => {
+  for (const [written, runs] of [['s/2', 2], ['s/4', 1]]) {
+    let count = 0;
+    await fill(['s/1', 's/2', 's/3']);
+    await db.transact(async (txn) => {
+      await txn.scanPages('s/', { limit: 2 }).next();
+      await txn.put('s-done', '');
+      if ((count += 1) === 1) await fill([written]);
+    });
+    assert.deepEqual([written, count], [written, runs]);
+    await db.deletePrefix('s');
   }
 });
 

@@ -50,6 +50,7 @@ class CallsTest(JobCase):
         self.assertEqual(await db.transact(total), (list(range(200)), [b"x"]))
         await asyncio.gather(*(db.transact(increment) for _ in range(4)))
         self.assertEqual([row async for row in db.scan(limit=2, reverse=True)], [(b"x", b""), (b"i", b"4")])
+        self.assertEqual([page async for page in db.scan_pages(limit=2, reverse=True)], [[(b"x", b"")], [(b"i", b"4")]])
         for call in (db.get(""), db.transact(lambda txn: txn.put("", ""))):
             with self.assertRaises(lightcone.InvalidArgument):
                 await call

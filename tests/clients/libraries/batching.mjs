@@ -55,6 +55,17 @@ test('a scanned row is a plain pair with hidden fields', async () => {
   for (const name of ['key', 'value', 'expiresAt', 'version', 'others']) assert.deepEqual(pairs.map((it) => it[name]), rows.map((it) => it[name]));
 });
 
+test('pages have plain pairs, whichever other fields the rows have', async () => {
+  const stop = new AbortController();
+  await db.commit([put('page1', ''), put('page2', 'b'.repeat(300), { ttlMs: 3600000 }), put('page3', 'c')]);
+  const [page] = await take(db.scanPages('page'));
+  assert.deepEqual(page, await take(db.scan('page')));
+  assert.deepEqual(Reflect.ownKeys(page[1]), ['0', '1', 'length']);
+  const aborted = db.scanPages('', { signal: stop.signal });
+  stop.abort(new RangeError());
+  await assert.rejects(aborted.next(), RangeError);
+});
+
 test('a scan behaves as an async generator', async () => {
   await db.commit([...'12345'].map((n) => put(`g${n}`, n)));
   const stop = new AbortController();

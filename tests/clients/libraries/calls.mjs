@@ -51,9 +51,13 @@ test('scans have their prefix and all pages', async () => {
     const rows = keys.filter((key) => key.startsWith(prefix)).map((key) => [bytes(key), bytes(key)]);
     assert.deepEqual(await take(db.scan(bytes(prefix))), rows);
     assert.deepEqual(await db.transact((txn) => take(txn.scan(bytes(prefix)))), rows);
+    for (const pages of [await take(db.scanPages(bytes(prefix))), await db.transact((txn) => take(txn.scanPages(bytes(prefix))))]) {
+      assert.deepEqual([pages.flat(), pages.length], [rows, Math.ceil(rows.length / 1000)]);
+    }
   }
   await db.delete('bb');
   assert.deepEqual(await texts(db.scan('bb', { at: before })), [['bb', 'bb']]);
+  assert.deepEqual(await take(db.scanPages('bb', { at: before })), [[[bytes('bb'), bytes('bb')]]]);
 });
 
 test('errors name their cause', async () => {

@@ -55,8 +55,11 @@ class CallsTest(LibraryCase):
             rows = [(key, key) for key in keys if key.startswith(prefix)]
             self.assertEqual(list(self.db.scan(prefix)), rows)
             self.assertEqual(self.db.transact(lambda txn: list(txn.scan(prefix))), rows)
+            for pages in (list(self.db.scan_pages(prefix)), self.db.transact(lambda txn: list(txn.scan_pages(prefix)))):
+                self.assertEqual((sum(pages, []), all(pages)), (rows, True))
         self.db.delete("x")
         self.assertEqual(list(self.db.scan("x", at=before)), [(b"x", b"x")])
+        self.assertEqual(list(self.db.scan_pages("x", at=before)), [[(b"x", b"x")]])
 
     def test_errors_name_their_cause(self):
         def refused_in_the_middle(txn):

@@ -51,6 +51,7 @@ class CodecTest(unittest.TestCase):
         for rows in ((), *itertools.product(variants(1), variants(2))):
             page = Page(pb.ScanResponse(rows=rows, resume=b"next").SerializeToString())
             self.assertEqual((details(page.rows), page.response.resume), (details(row_of(row.key, row) for row in rows), b"next"))
+            self.assertEqual([(type(pair), *pair) for pair in page.pairs], [(tuple, row.key, row.value) for row in rows])
 
 
 class BatchCase(JobCase):

@@ -418,6 +418,18 @@ class EarlyExitTest(JobCase):
         self.assertEqual([self.attempts(1, "q2\0"), self.attempts(2, "q4", limit=3), self.attempts(4, "q7"), self.attempts(1, "q5", reverse=True)],
                          [1] * 4)
 
+    def test_every_row_of_a_received_page_conflicts_but_nothing_beyond_it(self) -> None:
+        def take(txn: lightcone.Transaction) -> None:
+            pages.append(next(txn.scan_pages("q", limit=2)))
+            txn.put("a", "")
+            if len(pages) == 1:
+                self.db.put(written, "")
+        self.db.commit(*(put(key, "") for key in ("q2", "q4", "q6")))
+        for written, runs in (("q4", 2), ("q7", 1)):
+            pages: list[list[tuple[bytes, bytes]]] = []
+            self.db.transact(take)
+            self.assertEqual(pages, [[(b"q2", b""), (b"q4", b"")]] * runs)
+
     def test_everything_that_was_read_conflicts(self):
         for count, written in ((1, "q1"), (1, "q2"), (2, "q25"), (1, "b"), (5, "q7")):
             self.assertGreater(self.attempts(count, written), 1, written)

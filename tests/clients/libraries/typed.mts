@@ -9,6 +9,7 @@ const said: 'taken' | 'yours' = await db.transact(buy, { traceparent: process.en
 try {
   const at: bigint = await db.commit([put('a', said), add('n', 1n, { min: 0 }), remove('b'), emit('mails', 'a')], { when: [absent('a')] });
   for await (const [key, value] of db.scan('a', { at })) key.equals(value);
+  for await (const page of db.scanPages('a', { at, limit: 5 })) page.map(([key, value]) => key.equals(value));
 } catch (error) {
   if (error instanceof UnknownOutcome) await db.settle(error.txnId, error.key);
   else if (error instanceof ConditionFailed) error.key.toString('hex');

@@ -12,6 +12,7 @@ const { Reader, Writer } = require('./protobuf.js');
 const SCHEMA = parse(schema).root.resolveAll().lookup('lightcone.v1');
 const EMPTY = Buffer.alloc(0);
 const DELIMITED = 2; // the wire type
+const [KEY_TAG, VALUE_TAG] = ['key', 'value'].map((name) => 8 * SCHEMA.lookupType('ScanRow').fields[name].id + DELIMITED);
 const DEFAULTS = { bool: 'false', string: "''", bytes: 'EMPTY' };
 const ENTRY = new Type('Entry').add(new Field('key', 1, 'string')).add(new Field('value', 2, 'string')); // of the schema's only kind of map
 
@@ -34,6 +35,27 @@ class LazyList {
   at(index) {
     this.#reader.at = this.#offsets.at(index) - this.#offsets[0];
     return this.#codec.read(this.#reader, this.#reader.open());
+  }
+
+  // Returns [key, value] for each row, as views of one buffer.
+  pairs() {
+    const reader = this.#reader;
+    const pairs = new Array(this.length);
+    for (let index = 0; index < pairs.length; index += 1) {
+      let key = EMPTY;
+      let value = EMPTY;
+      reader.at = this.#offsets[index] - this.#offsets[0];
+      const end = reader.open();
+      while (reader.at < end) {
+        const tag = reader.uint32();
+        if (tag === KEY_TAG) key = reader.sharedBytes();
+        else if (tag === VALUE_TAG) value = reader.sharedBytes();
+        else reader.skip(tag & 7);
+      }
+      reader.close(end);
+      pairs[index] = [key, value];
+    }
+    return pairs;
   }
 
   * [Symbol.iterator]() {

@@ -27,7 +27,7 @@ const { CALL, NO_OPTIONS, checkCallback, checkType, isRecord, optionsOf, pick, t
 const { PARTIAL, partialOf, partialRows } = require('./partial.js');
 const { RANGE, SCAN, Cursor, isEmpty, rangeOf, rangeOfKey } = require('./range.js');
 const { rowsOf, valuesOf } = require('./row.js');
-const { rows } = require('./scan.js');
+const { pairPages, rows } = require('./scan.js');
 const { parse } = require('./url.js');
 const { toBytes, toKey, toKeys } = require('./values.js');
 const { Watch } = require('./watch.js');
@@ -134,6 +134,11 @@ class Database {
   scan(prefix, ...rest) {
     const [call, options] = this.#call('scan', rest, [...SCAN, ...SNAPSHOT]);
     return rows(call, new Cursor(prefix, options), this.#readRequest(options));
+  }
+
+  scanPages(prefix, ...rest) {
+    const [call, options] = this.#call('scanPages', rest, [...SCAN, ...SNAPSHOT]);
+    return pairPages(call, new Cursor(prefix, options), this.#readRequest(options));
   }
 
   async getPartial(keys, ...rest) {

@@ -4,6 +4,7 @@
 
 const SHORT = 64; // V8 keeps up to this many bytes on its heap, and a loop copies them faster than a call.
 const KEPT_MAX = 64 << 10; // bytes that a writer keeps between messages
+const BareBuffer = Buffer[Symbol.species]; // skips the argument checks of `alloc` and `subarray`
 const word = new DataView(new ArrayBuffer(8));
 
 function copy(source, start, end, target) {
@@ -12,7 +13,7 @@ function copy(source, start, end, target) {
   return target;
 }
 
-const copyOf = (source, start, end) => copy(source, start, end, end - start > SHORT ? Buffer.allocUnsafe(end - start) : Buffer.alloc(end - start));
+const copyOf = (source, start, end) => copy(source, start, end, end - start > SHORT ? Buffer.allocUnsafe(end - start) : new BareBuffer(end - start));
 
 const malformed = () => new RangeError('the message is not valid protobuf');
 
@@ -20,10 +21,14 @@ class Reader {
   at = 0;
   #data;
   #view;
+  #memory;
+  #offset;
 
   constructor(data) {
     this.#data = data;
-    this.#view = new DataView(data.buffer, data.byteOffset, data.length);
+    this.#memory = data.buffer;
+    this.#offset = data.byteOffset;
+    this.#view = new DataView(this.#memory, this.#offset, data.length);
   }
 
   // Skips `size` bytes, and returns their offset.
@@ -96,6 +101,12 @@ class Reader {
   // Copies, so that a value that the application keeps does not retain the whole message.
   bytes() {
     return copyOf(this.#data, this.#take(this.uint32()), this.at);
+  }
+
+  // Like `bytes`, but shares the message's memory.
+  sharedBytes() {
+    const size = this.uint32();
+    return new BareBuffer(this.#memory, this.#offset + this.#take(size), size);
   }
 
   string() {

@@ -115,4 +115,11 @@ Object.setPrototypeOf(Rows.prototype, Object.getPrototypeOf(pages.prototype));
 
 const rows = (call, cursor, request) => new Rows(call, cursor, request);
 
-module.exports = { pages, rows };
+async function* pairPages(call, cursor, request) {
+  for await (const page of pages(call, cursor, request)) {
+    call.signal?.throwIfAborted();
+    if (page.rows.length > 0) yield page.rows.pairs();
+  }
+}
+
+module.exports = { pages, pairPages, rows };

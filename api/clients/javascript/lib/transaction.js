@@ -128,7 +128,8 @@ class Attempt {
     return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
   }
 
-  async* scan(cursor) {
+  // Yields single rows, or with `byPage` arrays of [key, value].
+  async* scan(cursor, byPage = false) {
     while (!cursor.isDone) {
       this.#checkOpen();
       const number = this.#scans;
@@ -138,10 +139,12 @@ class Attempt {
       requests.push({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
       const page = await this.#read(responses, requests.at(-1));
       cursor.advance(page.scanned.length, page);
-      for (const row of page.scanned) {
+      const { scanned } = page;
+      for (let seen = 0; seen < scanned.length;) {
         this.#checkReadable();
-        this.#used.set(number, this.#used.get(number) + 1);
-        yield pairOf(row);
+        seen = byPage ? scanned.length : seen + 1;
+        this.#used.set(number, seen);
+        yield byPage ? scanned.map(({ key, value }) => [key, value]) : pairOf(scanned[seen - 1]);
       }
       this.#checkReadable();
       this.#used.delete(number);
@@ -250,10 +253,13 @@ class Transaction {
     return this.#attempt.scan(new Cursor(prefix, optionsOf('txn.scan', rest, SCAN)));
   }
 
+  scanPages(prefix, ...rest) {
+    return this.#attempt.scan(new Cursor(prefix, optionsOf('txn.scanPages', rest, SCAN)), true);
+  }
+
   async count(prefix, ...rest) {
-    const rows = this.scan(prefix, optionsOf('txn.count', rest, RANGE));
     let count = 0;
-    while (!(await rows.next()).done) count += 1;
+    for await (const page of this.scanPages(prefix, optionsOf('txn.count', rest, RANGE))) count += page.length;
     return count;
   }
 

@@ -149,6 +149,7 @@ class Transaction(BaseTransaction):
     get_row = _read(Attempt.get_row)
     get_rows = _read(Attempt.get_rows)
     scan = _iterating(Attempt.scan)
+    scan_pages = _iterating(Attempt.scan_pages)
     count = _read(Attempt.count)
 
 
@@ -238,6 +239,7 @@ class Database(_Closing, BaseDatabase):
     get_row = awaitable(Client.get_row)
     get_rows = awaitable(Client.get_rows)
     scan = _iterating(Client.scan)
+    scan_pages = _iterating(Client.scan_pages)
     get_partial = awaitable(Client.get_partial)
     scan_partial = _iterating(Client.scan_partial)
     count = awaitable(Client.count)

@@ -2,17 +2,18 @@
 """One attempt of a transaction, on one Transact stream. Requests that are queued together share a round trip."""
 import dataclasses
 import inspect
-from collections.abc import Coroutine, Iterable, Iterator
-from typing import Any
+import itertools
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
+from typing import Any, Generic
 
 from . import batched, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
 from .errors import DeadlineExceeded, FailedPrecondition, LightconeError, from_detail
-from .row import Row, row_of, rows_of
+from .row import Pair, Row, row_of, rows_of
 from .scan import Remainder
-from .values import Key, expect, new_txn_id, to_key, to_keys
+from .values import Key, T, expect, new_txn_id, to_key, to_keys
 
 _PAGE_ROWS = 1000
 _WRITE_BYTES_MAX = 1 << 20
@@ -96,13 +97,18 @@ class Attempt:
     def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
              reverse: bool = False) -> Cursor[Row]:
         """Like `Database.scan`. Only the range that you iterate over can conflict."""
-        return _Scan(self, Remainder(prefix, start, end, after, limit, reverse))
+        return _Scan(self._fetch_rows, Remainder(prefix, start, end, after, limit, reverse))
+
+    def scan_pages(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None,
+                   limit: int | None = None, reverse: bool = False) -> Cursor[list[Pair]]:
+        """Like `Database.scan_pages`. Every row of a page that you receive can conflict."""
+        return _Scan(self._fetch_pairs, Remainder(prefix, start, end, after, limit, reverse))
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None) -> int:
         """Counts keys by scanning them, so any write to the range conflicts."""
-        scan, count = self.scan(prefix, start=start, end=end), 0
-        while (rows := await scan.next()) is not None:
-            count += len(rows)
+        scan, count = self.scan_pages(prefix, start=start, end=end), 0
+        while (pages := await scan.next()) is not None:
+            count += sum(map(len, pages))
         return count
 
     def write(self, mutation: pb.Mutation) -> None:
@@ -122,7 +128,15 @@ class Attempt:
             with self._monitor:
                 self._readers -= 1
 
-    async def fetch_page(self, rest: Remainder) -> Iterator[Row]:
+    async def _fetch_rows(self, rest: Remainder) -> Iterator[Row]:
+        number, rows = await self._fetch(rest)
+        return self._reveal(number, (row_of(row.key, row) for row in rows), 1)
+
+    async def _fetch_pairs(self, rest: Remainder) -> Iterator[list[Pair]]:
+        number, rows = await self._fetch(rest)
+        return self._reveal(number, [[(row.key, row.value) for row in rows]] if rows else [], len(rows))
+
+    async def _fetch(self, rest: Remainder) -> tuple[int, Sequence[pb.ScanRow]]:
         scan = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, _PAGE_ROWS), reverse=rest.reverse)
         with self._monitor:
             self._check_open()
@@ -130,18 +144,18 @@ class Attempt:
             self._scans, self._readers, self._used[number] = number + 1, self._readers + 1, 0
         page = await self._read(step)
         rest.advance(len(page.scanned), page)
-        return self._reveal(page, number)
+        return number, page.scanned[:]
 
-    def _reveal(self, page: pb.TransactRows, number: int) -> Iterator[Row]:
-        for row in (*page.scanned, None):
+    def _reveal(self, number: int, items: Iterable[T], rows_each: int) -> Iterator[T]:
+        for item in itertools.chain(items, [None]):
             with self._monitor:
                 if self._has_returned and (self.is_commit_sent or not self._is_over):  # The commit does not validate unread rows.
                     self._check_open()
-                if row is None:
+                if item is None:
                     del self._used[number]
                     return
-                self._used[number] += 1
-            yield row_of(row.key, row)
+                self._used[number] += rows_each
+            yield item
 
     async def commit(self, when: list[pb.Condition], note: str) -> pb.CommitResponse | None:
         """A transaction without writes and conditions needs no commit: it has read a single snapshot."""
@@ -264,19 +278,19 @@ class Attempt:
             return self._stream, steps
 
 
-class _Scan:
-    """Returns one row at a time, so that the attempt knows how far the function has read."""
+class _Scan(Generic[T]):
+    """Returns one item at a time, so that the attempt knows how far the function has read."""
 
-    def __init__(self, attempt: Attempt, remainder: Remainder) -> None:
-        self._attempt, self._remainder = attempt, remainder
-        self._page: Iterator[Row] = iter(())
+    def __init__(self, fetch: Callable[[Remainder], Awaitable[Iterator[T]]], remainder: Remainder) -> None:
+        self._fetch, self._remainder = fetch, remainder
+        self._page: Iterator[T] = iter(())
 
-    async def next(self) -> list[Row] | None:
-        while (row := next(self._page, None)) is None:
+    async def next(self) -> list[T] | None:
+        while (item := next(self._page, None)) is None:
             if self._remainder.is_empty:
                 return None
-            self._page = await self._attempt.fetch_page(self._remainder)
-        return [row]
+            self._page = await self._fetch(self._remainder)
+        return [item]
 
     def close(self) -> None:
         self._remainder.is_empty, self._page = True, iter(())

@@ -5,13 +5,13 @@ import contextlib
 from . import lightcone_pb2 as pb
 from . import mutations, outcome
 from .call import Call
-from .scan import Remainder, Scan
+from .scan import PairScan, Remainder
 from .values import key_after, new_txn_id
 
 _STEP_KEYS = 1000
 
 
-class _Keys(Scan):
+class _Keys(PairScan):
     def _resume(self) -> pb.ScanRequest:
         request = super()._resume()
         request.keys_only = True
@@ -23,12 +23,12 @@ async def clear(call: Call, bounds: pb.DeleteRange) -> int:
     while start and start < bounds.end:
         count = 0
         with contextlib.closing(_Keys(call.sequel(), Remainder(b"", start, bounds.end, limit=_STEP_KEYS), {"hlc": call.nodes.newest})) as keys:
-            while (page := await keys.next()) is not None:
-                if page:  # A page lies within one shard.
-                    request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(row.key) for row in page],
+            while (pages := await keys.next()) is not None:
+                for page in pages:  # A page lies within one shard.
+                    request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(key) for key, _ in page],
                                                hlc=call.nodes.newest)
                     await outcome.commit(call.sequel(), request, may_settle=True)
-                    count, start = count + len(page), key_after(page[-1].key)
+                    count, start = count + len(page), key_after(page[-1][0])
         total += count
         if count < _STEP_KEYS:
             break

@@ -23,9 +23,9 @@ from .lock import Ownership, acquire
 from .mirror import Replica
 from .nodes import Nodes
 from .partial import Missing, PartialScan, partial_fields, partial_rows
-from .row import Row, rows_of
+from .row import Pair, Row, rows_of
 from .runtime import Event, Runtime
-from .scan import Remainder, Scan
+from .scan import PairScan, Remainder, Scan
 from .subscription import Subscription
 from .url import parse
 from .values import Data, Key, expect, key_after, new_txn_id, range_of, to_bytes, to_int, to_key, to_keys, to_txn_id, watched_range
@@ -149,6 +149,14 @@ class Client:
         """
         return Scan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
                     snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+
+    def scan_pages(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None,
+                   limit: int | None = None, reverse: bool = False, at: Instant = 0, consistency: Level | None = None,
+                   max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,
+                   traceparent: str | None = None) -> Cursor[list[Pair]]:
+        """Like `scan`, but cheaper: yields nonempty lists of plain (key, value) tuples."""
+        return PairScan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
+                        snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
 
     async def get_partial(self, keys: Iterable[Key], *, shard_timeout: Duration = 3, at: Instant = 0, consistency: Level | None = None,
                           max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,

@@ -115,6 +115,7 @@ class Database(BaseDatabase):
     get_row = blocking(Client.get_row)
     get_rows = blocking(Client.get_rows)
     scan = iterating(Client.scan)
+    scan_pages = iterating(Client.scan_pages)
     get_partial = blocking(Client.get_partial)
     scan_partial = iterating(Client.scan_partial)
     count = blocking(Client.count)

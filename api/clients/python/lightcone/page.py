@@ -4,6 +4,7 @@
 Protobuf merges all occurrences of a singular message field. So if the schema declares one row with repeated fields, it collects the columns.
 """
 import itertools
+from collections.abc import Iterable
 from typing import Any
 
 from google.protobuf import descriptor_pb2  # type: ignore[import]
@@ -11,7 +12,7 @@ from google.protobuf.internal import builder  # type: ignore[import]
 
 from . import finalizing
 from . import lightcone_pb2 as pb
-from .row import Row, row_of
+from .row import Pair, Row, row_of
 
 _PACKAGE = "lightcone.columns"
 
@@ -44,21 +45,33 @@ BatchResponse, BatchReply = _MESSAGES["BatchResponse"], _MESSAGES["BatchReply"] 
 
 
 class Page:
+    """Empty fields are not encoded, but every row has a key. So a column lines up with the keys if it is as long, or empty."""
+
     def __init__(self, encoded: bytes) -> None:
         self.response: pb.ScanResponse = _MESSAGES["ScanResponse"].FromString(encoded)  # for all fields except `rows`
-        rows = _join(self.response.rows)
-        self.rows = [row_of(row.key, row) for row in pb.ScanResponse.FromString(encoded).rows] if rows is None else rows
+        self._encoded = encoded
+        self._columns: Any = self.response.rows
+        self.count = len(self._columns.key)
 
+    def _pairs(self) -> Iterable[Pair]:
+        keys, values = self._columns.key[:], self._columns.value[:]
+        if len(values) in (0, self.count):
+            return zip(keys, values or itertools.repeat(b""))
+        return ((row.key, row.value) for row in pb.ScanResponse.FromString(self._encoded).rows)
 
-def _join(columns: Any) -> list[Row] | None:
-    """Returns None unless the columns line up. Empty fields are not encoded, but every row has a key."""
-    keys, values, versions, expiries = columns.key[:], columns.value[:], columns.version[:], columns.expires_at[:]
-    if columns.others or not {len(values), len(versions), len(expiries)} <= {0, len(keys)}:
-        return None
-    create: Any = tuple.__new__
-    rows: list[Row] = list(map(create, itertools.repeat(Row), zip(keys, values or itertools.repeat(b""))))
-    for row, version in zip(rows, versions):
-        row.version = version
-    for row, expires_at in zip(rows, expiries):
-        row.expires_at = expires_at
-    return rows
+    @property
+    def pairs(self) -> list[Pair]:
+        return list(self._pairs())
+
+    @property
+    def rows(self) -> list[Row]:
+        versions, expiries = self._columns.version[:], self._columns.expires_at[:]
+        if self._columns.others or not {len(self._columns.value), len(versions), len(expiries)} <= {0, self.count}:
+            return [row_of(row.key, row) for row in pb.ScanResponse.FromString(self._encoded).rows]
+        create: Any = tuple.__new__
+        rows: list[Row] = list(map(create, itertools.repeat(Row), self._pairs()))
+        for row, version in zip(rows, versions):
+            row.version = version
+        for row, expires_at in zip(rows, expiries):
+            row.expires_at = expires_at
+        return rows

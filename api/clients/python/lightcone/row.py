@@ -7,6 +7,8 @@ from . import lightcone_pb2 as pb
 from .errors import InvalidArgument
 from .homes import Other, others_of
 
+Pair = tuple[bytes, bytes]
+
 
 class _Pair(NamedTuple):
     key: bytes

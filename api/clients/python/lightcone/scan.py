@@ -7,7 +7,7 @@ from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Resumable
 from .page import Page
-from .row import Row
+from .row import Pair, Row
 from .values import Key, expect, range_of, to_int
 
 _SMALL_PAGE_ROWS = 32  # also the ratio between page sizes
@@ -81,7 +81,7 @@ class Pages(Resumable):
         self.timestamp = self.timestamp or response.header.certificate.timestamp
         self._snapshot = {"at": self.timestamp, "hlc": self._snapshot["hlc"]}
         self._call.nodes.observe(self.timestamp)
-        self._remainder.advance(len(page.rows), response)
+        self._remainder.advance(page.count, response)
         self._cursor = response.cursor
         if self._request.page_rows:
             self._grow_if_fast()
@@ -92,3 +92,10 @@ class Scan(Pages):
     async def next(self) -> list[Row] | None:
         page = await self._next_page()
         return None if page is None else page.rows
+
+
+class PairScan(Pages):
+    async def next(self) -> list[list[Pair]] | None:
+        if (page := await self._next_page()) is None:
+            return None
+        return [page.pairs] if page.count else []

@@ -78,6 +78,7 @@ class Transaction(BaseTransaction):
     get_row = blocking(Attempt.get_row)
     get_rows = blocking(Attempt.get_rows)
     scan = iterating(Attempt.scan)
+    scan_pages = iterating(Attempt.scan_pages)
     count = blocking(Attempt.count)
 
 

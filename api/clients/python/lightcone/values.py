@@ -107,12 +107,15 @@ def prefix_range(prefix: Key) -> tuple[bytes, bytes]:
 
 def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None = None, reverse: bool = False) -> tuple[bytes, bytes] | None:
     """Intersects a prefix, [start, end) and the keys beyond a cursor. Returns None if no key can match."""
-    first, last, cursor = (b"" if key is None else to_key(key, name) for key, name in ((start, "start"), (end, "end"), (after, "`after` key")))
+    first = b"" if start is None else to_key(start, "start")
+    last = b"" if end is None else to_key(end, "end")
+    cursor = b"" if after is None else to_key(after, "`after` key")
     if last and first > last:
         raise InvalidArgument("start is greater than end; start is the lower bound, even in a reverse scan")
     low, high = prefix_range(prefix)
-    for name, bound, is_lower in (("start", first, True), ("end", last, False), ("after", cursor, not reverse)):
-        _check_bound(name, bound, is_lower, low, high)
+    if low or high:
+        for name, bound, is_lower in (("start", first, True), ("end", last, False), ("after", cursor, not reverse)):
+            _check_bound(name, bound, is_lower, low, high)
     if cursor and not reverse:
         if not (following := key_after(cursor)):
             return None
