@@ -26,6 +26,12 @@ async function openLightcone() {
       for await (const row of db.scan('', { start, limit: SCAN_ROWS })) rows.push(row);
       return rows;
     },
+    async scanPages(start) {
+      const rows = [];
+      for await (const page of db.scanPages('', { start, limit: SCAN_ROWS })) rows.push(...page);
+      return rows;
+    },
+    keyOf: (row) => row[0],
     transact: (body) => db.transact(body),
     close: () => db.close(),
   };
@@ -60,19 +66,24 @@ async function openPostgres() {
       }
     }
   }
-  return { ...callsOf(pool), transact, close: () => pool.end() };
+  const calls = callsOf(pool);
+  return { ...calls, scanPages: calls.scan, keyOf: (row) => row.key, transact, close: () => pool.end() };
 }
 
 const store = await (url.startsWith('lightcone:') ? openLightcone() : openPostgres());
+
+async function scan(read) {
+  const first = below(keyCount - SCAN_ROWS + 1);
+  const rows = await read(keys[first]);
+  expect(rows.length, SCAN_ROWS);
+  expect(String(store.keyOf(rows.at(-1))), keys[first + SCAN_ROWS - 1]);
+}
+
 const call = {
   get: async () => expect(String(await store.get(keys[below(keyCount)])), 'v'),
   put: () => store.put(keys[below(keyCount)], 'v'),
-  async scan() {
-    const first = below(keyCount - SCAN_ROWS + 1);
-    const rows = await store.scan(keys[first]);
-    expect(rows.length, SCAN_ROWS);
-    expect(String(rows.at(-1).key), keys[first + SCAN_ROWS - 1]);
-  },
+  scan: () => scan(store.scan),
+  scan_pages: () => scan(store.scanPages),
   transfer() {
     const from = below(keyCount);
     const to = (from + 1 + below(keyCount - 1)) % keyCount;

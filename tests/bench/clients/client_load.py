@@ -5,6 +5,7 @@ usage: client_load.py blocking|asyncio URL OPERATION KEYS OUTSTANDING WARMUP SEC
 """
 import asyncio
 import contextlib
+import itertools
 import json
 import random
 import sys
@@ -47,11 +48,17 @@ def blocking_lightcone(db: Any) -> dict[str, Callable[[], None]]:
         rows = list(db.scan(start=first, limit=SCAN_ROWS))
         expect((len(rows), rows[-1].key.decode()), (SCAN_ROWS, last))
 
+    def scan_pages() -> None:
+        first, last = any_span()
+        rows = list(itertools.chain.from_iterable(db.scan_pages(start=first, limit=SCAN_ROWS)))
+        expect((len(rows), rows[-1][0].decode()), (SCAN_ROWS, last))
+
     def transfer() -> None:
         changes = any_transfer()
         db.transact(lambda txn: [txn.put(key, str(int(txn.get(key)) + amount)) for key, amount in changes])
 
-    return {"get": lambda: expect(db.get(any_key()), b"v"), "put": lambda: db.put(any_key(), "v"), "scan": scan, "transfer": transfer}
+    return {"get": lambda: expect(db.get(any_key()), b"v"), "put": lambda: db.put(any_key(), "v"),
+            "scan": scan, "scan_pages": scan_pages, "transfer": transfer}
 
 
 def blocking_postgres(connection: Any) -> dict[str, Callable[[], None]]:
@@ -75,7 +82,8 @@ def blocking_postgres(connection: Any) -> dict[str, Callable[[], None]]:
         sql("commit")
 
     return {"get": lambda: expect(sql("select value from items where key = %s", any_key()), [("v",)]),
-            "put": lambda: expect(sql("update items set value = %s where key = %s", "v", any_key()), 1), "scan": scan, "transfer": transfer}
+            "put": lambda: expect(sql("update items set value = %s where key = %s", "v", any_key()), 1),
+            "scan": scan, "scan_pages": scan, "transfer": transfer}
 
 
 def async_lightcone(db: Any) -> dict[str, Callable[[], Awaitable[None]]]:

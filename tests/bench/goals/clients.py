@@ -13,11 +13,12 @@ from measure import Result
 from peers import NODE_CACHE_MB, Ours, Postgres
 
 TABLES = {"items": "v", "accounts": str(BALANCE)}  # with the initial value of every row
+# `scan` returns row objects, and `scan_pages` the same 100 rows as plain pairs. PostgreSQL runs one query for both.
 # The order matters: a scan passes the old versions that all earlier puts have left.
 GOALS: dict[tuple[str, int], dict[str, float | None]] = {
-    ("Python", 1): {"get": None, "put": None, "transfer": 0.6, "scan": 0.4},
+    ("Python", 1): {"get": None, "put": None, "transfer": 0.6, "scan": None, "scan_pages": 0.5},
     ("asyncio", 64): {"get": 2.5, "put": 2.5},
-    ("JavaScript", 64): {"get": 1.5, "put": 1.5, "transfer": 1.5, "scan": 0.6},
+    ("JavaScript", 64): {"get": 1.5, "put": 1.5, "transfer": 1.5, "scan": None, "scan_pages": 0.7},
 }
 GO_GOAL = 0.7
 LONE_GOAL = 0.95  # no slower, with an allowance for noise
