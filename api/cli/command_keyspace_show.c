@@ -196,9 +196,9 @@ const struct cli_command commands_keyspace_show = {
     .summary = "show a keyspace's size, settings and placement",
     .details =
         "The size counts the flushed, compressed files of one replica per shard, each rounded down "
-        "to a whole MiB. Commits are estimated from the last seconds. Placement problems are "
-        "reported as in `op why keyspace`. For an active-active keyspace, the command also shows "
-        "how far each home lags behind the others.",
+        "to a whole MiB. Commit attempts are sampled over the last few seconds. Placement problems "
+        "are reported as in `op why keyspace`. For an active-active keyspace, the command also "
+        "shows how far each home lags behind the others.",
     .examples = "  lightcone keyspace show users\n",
     .operand_min = 1,
     .operand_max = 1,

@@ -113,7 +113,7 @@ static const char *obstacle(const struct node_load *self, const struct hot *hot,
     const struct catalog *catalog = self->core->catalog;
     if (hot->verdict == HEAT_HOT_KEY) { return "hot_key"; }
     if (hot->verdict == HEAT_SEQUENTIAL) { return "sequential"; }
-    if (hot->verdict == HEAT_SPANNING || operations_keeps_whole(self->operations, shard->id)) {
+    if (hot->verdict == HEAT_SPANNING || operations_blocks_split(self->operations, shard->id)) {
         return "spanning";
     }
     if (!catalog_setting(catalog, CATALOG_KEY_SPLITS) ||

@@ -10,6 +10,13 @@
 #include "controlplane/operations/operations_internal.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
+
+enum { MARGIN_PERCENT = 112 };
+
+static int64_t rest_ns(const struct operations *self) {
+    return operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
+}
 
 // --- Membership
 
@@ -57,7 +64,7 @@ static struct operations_shard *next_of(struct operations *self,
     return known->affinity.next != 0 ? &self->shards[known->affinity.next] : NULL;
 }
 
-// --- Judging a group
+// --- Evaluating a group
 
 struct group {
     uint32_t count;
@@ -67,10 +74,7 @@ struct group {
     uint64_t leaders;  // and of those that could lead any
     bool is_spread;    // a member is in its cooldown after an overload
     bool had_host;
-    struct {
-        uint32_t count;
-        double load;
-    } led[CATALOG_NODES_MAX + 1];  // by position; the last is for unknown leaders
+    uint32_t led[CATALOG_NODES_MAX + 1];  // members by their leader's position; the last = unknown
 };
 
 static void add_member(const struct operations *self, const struct operations_shard *known,
@@ -87,55 +91,70 @@ static void add_member(const struct operations *self, const struct operations_sh
     group->leaders |= leaders;
     group->is_spread |= self->now_ns < known->affinity.spread_until_ns;
     group->had_host |= known->affinity.host.v != 0;
-    group->led[leader].count++;
-    group->led[leader].load += known->report.load;
+    group->led[leader]++;
 }
 
-// Estimates the busiest loop as if the members were alike, and all committed with each other.
-static bool spreading_relieves(const struct group *group) {
-    const uint32_t available = operations__count(group->leaders);
-    const double members = group->count;
-    const double nodes = available < group->count ? available : group->count;
-    if (nodes < 2) { return false; }
+// Estimates the busiest loop if the group were spread as `members` equal shards, which all commit
+// with each other. Returns it as a percentage of the host's.
+static double spread_percent(const struct group *group, uint32_t members) {
+    const double nodes = (double)min_u64(operations__count(group->leaders), members);
+    if (nodes < 2) { return 100; }
     const double remote = (members - members / nodes) / (members - 1);
-    const double busiest = (group->cost.base + remote * group->cost.crossing) / nodes;
-    return busiest * 100 <= group->cost.base * HEAT_RELIEF_PERCENT;
+    return 100 * (1 + remote * group->cost.crossing / group->cost.base) / nodes;
+}
+
+// A group is spread for the same reasons for which a shard splits, and its members may then split
+// too. Once it is spread, it needs a margin and a cooldown to return. A brief peak moves nothing.
+static bool update_spread(struct operations *self, struct operations_shard *root,
+                          const struct group *group) {
+    const bool may_split = catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0;
+    const uint32_t members =
+        (uint32_t)max_u64(group->count, may_split ? operations__count(group->leaders) : 0);
+    const double margin = group->is_spread ? MARGIN_PERCENT / 100.0 : 1;
+    const bool relieves = spread_percent(group, members) <= HEAT_RELIEF_PERCENT * margin;
+    if (!relieves || group->load * margin < operations_hot_load(self)) {
+        root->affinity.calm_ns = self->now_ns;
+        return relieves && group->is_spread;
+    }
+    const bool is_gathered =
+        group->had_host &&
+        group->led[operations__node_position(self, root->affinity.host)] == group->count;
+    if (is_gathered && self->now_ns - root->affinity.calm_ns < operations__patience_ns(self)) {
+        return false;
+    }
+    for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
+        known->affinity.spread_until_ns = self->now_ns + rest_ns(self);
+    }
+    return true;
 }
 
 // Chooses the node that leads the most members, so gathering only confirms the choice. Ties go by
-// the root's membership, whose order all nodes know. Returns NULL if no node can lead them all.
-static const struct operations_node *host_of(const struct operations *self,
-                                             const struct operations_shard *root,
-                                             const struct group *group) {
+// the root's membership, whose order all nodes know. Returns 0 if no node can lead them all.
+static struct node_id host_of(const struct operations *self, const struct operations_shard *root,
+                              const struct group *group) {
     const struct shard_descriptor *shard = catalog_shard(self->catalog, root->id);
     uint32_t best = self->node_count;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const uint32_t at = operations__node_position(
             self, shard->replicas[(root->id.v + i) % shard->replica_count].node);
         if (at < self->node_count && (group->hosts & operations__bit(at)) != 0 &&
-            (best == self->node_count || group->led[at].count > group->led[best].count)) {
+            (best == self->node_count || group->led[at] > group->led[best])) {
             best = at;
         }
     }
-    return best < self->node_count ? &self->nodes[best] : NULL;
-}
-
-// A group that was spread returns only to a host with a margin.
-static bool crowds(const struct operations *self, const struct group *group,
-                   const struct operations_node *host) {
-    const double load = host->load.busy + group->load - group->led[host - self->nodes].load;
-    return load * 100 >= OPERATIONS_BUSY_LOAD * (group->is_spread ? HEAT_RELIEF_PERCENT : 100);
+    return best < self->node_count ? self->nodes[best].id : (struct node_id){0};
 }
 
 static void set_host(const struct operations *self, struct operations_affinity *member,
                      struct node_id host) {
     if (!node_id_equal(member->host, host)) { member->host_ns = self->now_ns; }
     member->host = host;
+    if (host.v != 0) { member->rests_until_ns = self->now_ns + rest_ns(self); }
 }
 
-// Keeps the left neighbor whole for a while, in case the split's estimate was wrong.
-static void judge_boundary(struct operations *self, struct operations_shard *right,
-                           bool is_costly) {
+// Keeps the left neighbor from splitting again for a while, in case the split's estimate was wrong.
+static void evaluate_boundary(struct operations *self, struct operations_shard *right,
+                              bool is_costly) {
     const struct shard_descriptor *left = NULL;
     if (is_costly && right->affinity.split_by_load) {
         left = catalog_shard_before(self->catalog,
@@ -145,30 +164,25 @@ static void judge_boundary(struct operations *self, struct operations_shard *rig
     if (known == NULL || known->affinity.root != right->affinity.root) {
         right->affinity.harmless_ns = self->now_ns;
     } else if (operations__is_harmful(self, right->id)) {
-        known->affinity.whole_until_ns =
-            self->now_ns + operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
+        known->affinity.no_split_until_ns = self->now_ns + rest_ns(self);
     }
 }
 
 // A group that has a host keeps it down to half of the load that earned it one.
-static void judge_group(struct operations *self, struct operations_shard *root) {
+static void evaluate_group(struct operations *self, struct operations_shard *root) {
     struct group group = {.hosts = UINT64_MAX};
     for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
         add_member(self, known, &group);
     }
     const bool matters = operations__is_significant(self, group.load * (group.had_host ? 2 : 1));
-    const bool relieves = spreading_relieves(&group);
-    const struct operations_node *host = matters ? host_of(self, root, &group) : NULL;
-    const bool is_crowded = host != NULL && relieves && crowds(self, &group, host);
-    const bool gathers = host != NULL && !is_crowded && !(relieves && group.is_spread);
+    const bool is_costly = matters && group.cost.crossing >= group.cost.base &&
+                           spread_percent(&group, group.count) > HEAT_RELIEF_PERCENT;
+    const bool gathers = !update_spread(self, root, &group) && matters;
+    const struct node_id host = gathers ? host_of(self, root, &group) : (struct node_id){0};
     root->affinity.hosts = group.hosts;
     for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
-        if (is_crowded) {
-            known->affinity.spread_until_ns =
-                self->now_ns + operations__setting_ns(self, CATALOG_KEY_PLACEMENT_REST_MS);
-        }
-        set_host(self, &known->affinity, gathers ? host->id : (struct node_id){0});
-        judge_boundary(self, known, matters && !relieves && group.cost.crossing >= group.cost.base);
+        set_host(self, &known->affinity, host);
+        evaluate_boundary(self, known, is_costly);
     }
 }
 
@@ -178,7 +192,7 @@ void operations__find_groups(struct operations *self) {
         struct operations_shard *known = &self->shards[i];
         if (known->affinity.root != i) { continue; }
         if (known->affinity.next != 0) {
-            judge_group(self, known);
+            evaluate_group(self, known);
         } else {
             set_host(self, &known->affinity, (struct node_id){0});
             known->affinity.harmless_ns = self->now_ns;
@@ -194,7 +208,7 @@ bool operations__is_harmful(const struct operations *self, struct shard_id right
                                           operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS);
 }
 
-bool operations_keeps_whole(const struct operations *self, struct shard_id shard) {
+bool operations_blocks_split(const struct operations *self, struct shard_id shard) {
     const struct operations_affinity *affinity = &operations__shard(self, shard)->affinity;
-    return affinity->host.v != 0 || self->now_ns < affinity->whole_until_ns;
+    return affinity->host.v != 0 || self->now_ns < affinity->no_split_until_ns;
 }

@@ -11,9 +11,8 @@
 #define OPERATIONS_SECOND INT64_C(1000000000)
 enum {
     OPERATIONS_TEXT_SIZE = 240,
-    OPERATIONS_WINDOW = 256,        // shards for which a round searches nodes, for each cause
-    OPERATIONS_INCOMING_MAX = 2,    // replicas on their way to one node
-    OPERATIONS_BUSY_LOAD = 800000,  // a loop with this load has no time to spare
+    OPERATIONS_WINDOW = 256,      // shards for which a round searches nodes, for each cause
+    OPERATIONS_INCOMING_MAX = 2,  // replicas on their way to one node
 };
 
 // Times are signed: another node may have heard something before this node's clock began.
@@ -66,8 +65,10 @@ struct operations_affinity {
     struct node_id host;  // that should lead the group; 0 = the shard is balanced on its own
     int64_t host_ns;      // since when
     uint64_t hosts;       // of a root: the positions of the nodes that could lead all members
+    int64_t calm_ns;      // of a root: when the group last had no reason to spread
     int64_t spread_until_ns;
-    int64_t whole_until_ns;
+    int64_t rests_until_ns;  // no balancing by count, so that a pause in the load moves nothing
+    int64_t no_split_until_ns;
     int64_t harmless_ns;  // when the boundary at its start was last seen to do no harm
 };
 
@@ -190,6 +191,8 @@ void operations__find_groups(struct operations *self);
 bool operations__is_harmful(const struct operations *self, struct shard_id right);
 
 // --- operations_leaders.c ---
+// Returns how long a reason to move a leader by load must last.
+int64_t operations__patience_ns(const struct operations *self);
 // Returns the positions in `nodes` of the fit voters in the shard's best leader region.
 uint64_t operations__best_leaders(const struct operations *self,
                                   const struct shard_descriptor *shard);

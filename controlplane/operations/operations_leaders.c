@@ -20,10 +20,11 @@ enum {
     PERCENT = 100,
     FEWER_MIN = 2,
     EVEN_WITHIN_S = 300,
-    SHED_MAX = 64,          // transfers per round
-    SHED_GAP_PERCENT = 10,  // a round ends once it has moved this much of the gap
-    FIT_PERCENT = 75,       // of the gap; a busier shard would mostly reverse it
-    GAIN_MIN_PERCENT = 10,  // of this node's load must be movable
+    SHED_MAX = 64,             // transfers per round
+    SHED_GAP_PERCENT = 10,     // a round ends once it has moved this much of the gap
+    FIT_PERCENT = 75,          // of the gap; a busier shard would mostly reverse it
+    GAIN_MIN_PERCENT = 10,     // of this node's load must be movable
+    SPARE_BELOW_PERCENT = 80,  // of a loop's time
 };
 
 void operations_tolerate_fault(struct operations *self, bool tolerates) {
@@ -152,6 +153,15 @@ static bool rests(const struct operations *self, const struct shard_descriptor *
            operations__node(self, known->previous)->unfit_ns < known->led_ns - NOTICE_NS;
 }
 
+// Only an operator hands a leader to a worse region; a later policy overrules that.
+static bool is_pinned(const struct operations *self, const struct shard_descriptor *shard,
+                      const struct operations_shard *known, uint32_t rank) {
+    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
+    const struct catalog_node *previous = catalog_node(self->catalog, known->previous);
+    return rests(self, shard, known) && previous != NULL && rank_of(keyspace, previous) < rank &&
+           keyspace->policy.version <= known->led_version;
+}
+
 // Returns whether the shard's leader may be rebalanced, and the rank of this node's region.
 static bool is_movable(const struct operations *self, const struct shard_descriptor *shard,
                        uint32_t *out_rank) {
@@ -178,14 +188,15 @@ static bool is_settled(const struct operations *self) {
            operations__setting_ns(self, CATALOG_KEY_PLACEMENT_SETTLE_MS);
 }
 
-static int64_t patience_ns(const struct operations *self) {
+int64_t operations__patience_ns(const struct operations *self) {
     return operations__setting_ns(self, CATALOG_KEY_RANGES_BUSY_MS) / 2;
 }
 
 // Load cannot wait for placement.rest_ms, so it ends a cooldown after ranges.busy_ms.
 static bool yields_to_load(const struct operations *self, const struct shard_descriptor *shard,
                            const struct operations_shard *known) {
-    return !rests(self, shard, known) || self->now_ns - known->led_ns >= 2 * patience_ns(self);
+    return !rests(self, shard, known) ||
+           self->now_ns - known->led_ns >= 2 * operations__patience_ns(self);
 }
 
 // --- By affinity
@@ -212,14 +223,14 @@ static void gather(struct operations *self, const struct operations_replicas *re
         const struct operations_shard *known = &self->shards[i];
         const struct node_id host = known->affinity.host;
         if (!known->led_here || host.v == 0 || node_id_equal(host, self->self) ||
-            self->now_ns - known->affinity.host_ns < patience_ns(self) ||
-            self->now_ns - known->led_ns < patience_ns(self)) {
+            self->now_ns - known->affinity.host_ns < operations__patience_ns(self) ||
+            self->now_ns - known->led_ns < operations__patience_ns(self)) {
             continue;
         }
         const struct shard_descriptor *shard = catalog_shard(self->catalog, known->id);
         uint32_t rank = 0;
-        if (is_movable(self, shard, &rank) && yields_to_load(self, shard, known) &&
-            hand_over(self, replicas, known->id, host)) {
+        if (is_movable(self, shard, &rank) && !is_pinned(self, shard, known, rank) &&
+            yields_to_load(self, shard, known) && hand_over(self, replicas, known->id, host)) {
             MARK("operations.gather");
             count++;
         }
@@ -262,7 +273,9 @@ struct node_id operations_spare_voter(const struct operations *self,
     uint32_t busy = 0;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct operations_node *node = operations__node(self, shard->replicas[i].node);
-        if (node->load.busy >= OPERATIONS_BUSY_LOAD) { busy |= 1U << i; }
+        if (node->load.busy >= SPARE_BELOW_PERCENT * OPERATIONS_LOAD_PER_PERCENT) {
+            busy |= 1U << i;
+        }
     }
     const struct node_id to = least_loaded(self, shard, busy);
     const uint32_t half = operations__rate(operations__shard(self, shard->id)) / 2;
@@ -358,7 +371,7 @@ static void shed_load(struct operations *self, const struct operations_replicas 
         self->even_ns = self->now_ns;
         return;
     }
-    if (self->now_ns - self->even_ns < patience_ns(self) ||
+    if (self->now_ns - self->even_ns < operations__patience_ns(self) ||
         self->now_ns - self->shed_ns < SHED_EVERY_NS || !is_settled(self)) {
         return;
     }
@@ -400,27 +413,20 @@ static void even_out(struct operations *self, const struct operations_replicas *
                      const struct shard_descriptor *shard, struct quota *quota) {
     uint32_t rank = 0;
     if (!is_movable(self, shard, &rank)) { return; }
-    const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     const struct operations_shard *known = operations__shard(self, shard->id);
-    const bool resting = rests(self, shard, known);
-    // Only an operator hands a leader to a worse region; a later policy overrules that.
-    const struct catalog_node *previous = catalog_node(self->catalog, known->previous);
-    if (resting && previous != NULL && rank_of(keyspace, previous) < rank &&
-        keyspace->policy.version <= known->led_version) {
-        return;
-    }
+    if (is_pinned(self, shard, known, rank)) { return; }
     struct successor next = steady_successor(self, shard, 0, BY_COUNT);
     if (next.node.v != 0 && next.rank < rank) {
         if (quota->by_region == BY_REGION_MAX) { return; }
         quota->by_region += hand_over(self, replicas, shard->id, next.node);
         return;
     }
-    if (known->affinity.host.v != 0) { return; }
+    if (known->affinity.host.v != 0 || self->now_ns < known->affinity.rests_until_ns) { return; }
     const uint32_t overloaded = overloaded_by(self, shard, operations__rate(known));
     if (overloaded != 0) { next = steady_successor(self, shard, overloaded, BY_COUNT); }
     if (next.node.v == 0 || next.rank > rank) { return; }
     const uint32_t leads = operations__node(self, self->self)->health.leads;
-    if (resting || !is_settled(self) || leads < next.weight + FEWER_MIN ||
+    if (rests(self, shard, known) || !is_settled(self) || leads < next.weight + FEWER_MIN ||
         (uint64_t)leads * PERCENT < (uint64_t)next.weight * MORE_PERCENT ||
         quota->by_number > (leads - next.weight) / 2 / EVEN_WITHIN_S) {
         return;

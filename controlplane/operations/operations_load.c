@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#define RATE_MIN 0.01  // per second; a moving average would never reach zero
 enum {
     AVERAGE_SECONDS = 5,  // time constant of the moving averages
     MEASURED_SECONDS_MIN = 2,
@@ -40,7 +41,7 @@ static void average_meter(struct operations_meter *meter) {
     for (uint32_t k = 0; k < HEAT_CLASS_COUNT; k++) {
         struct operations_average part = {meter->rates[k], meter->rate.seconds};
         average_in(&part, meter->counted[k]);
-        meter->rates[k] = part.value;
+        meter->rates[k] = part.value < RATE_MIN ? 0 : part.value;
         sum += meter->counted[k];
     }
     average_in(&meter->rate, sum);

@@ -16,7 +16,7 @@ struct operations_usage {
     uint64_t size;  // in bytes
     uint32_t load;
     uint32_t rate;    // requests per second
-    double commits;   // per second, of those whose home it is; 0 unless recently reported
+    double commits;   // per second, with their first key here; 0 unless recently reported
     double crossing;  // those of them that involve other shards
 };
 struct operations_usage operations_usage_of(const struct operations *self,
@@ -32,8 +32,8 @@ struct node_id operations_spare_voter(const struct operations *self,
                                       const struct shard_descriptor *shard);
 
 // Returns whether a split by load would separate keys that commit together: the shard is led with
-// its partners, or has just been merged back.
-bool operations_keeps_whole(const struct operations *self, struct shard_id shard);
+// its partners, or a recent split of it proved harmful.
+bool operations_blocks_split(const struct operations *self, struct shard_id shard);
 // Tells the other nodes that this boundary may be removed again if it proves harmful.
 void operations_note_load_split(struct operations *self, struct shard_id right);
 

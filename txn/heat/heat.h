@@ -51,7 +51,7 @@ uint64_t heat_slowest_ns(const struct heat *self, uint64_t now_ns, struct shard_
 enum {
     HEAT_COST_READ = 1,
     HEAT_COST_WRITE = 3,
-    HEAT_COST_CROSSING = 10,   // on top, at each participant of a commit that involves another node
+    HEAT_COST_CROSSING = 12,   // on top, at each participant of a commit that involves another node
     HEAT_RELIEF_PERCENT = 75,  // dividing a load must leave the busiest loop at most this much
 };
 

@@ -181,6 +181,11 @@ static void test_node_load_merges_a_harmful_split_back(void **state) {
     (void)expect_reason("spanning");
 }
 
+static struct operations_usage usage_at(uint32_t node) {
+    return operations_usage_of(node_core_operations(fleet->nodes[node].core),
+                               catalog_shard(fleet_catalog(fleet, node), (struct shard_id){LEFT}));
+}
+
 static void test_node_load_leads_manual_splits_together(void **state) {
     (void)state;
     set(CATALOG_KEY_RANGES_BUSY_MS, UINT64_C(4) * SECOND);
@@ -196,10 +201,10 @@ static void test_node_load_leads_manual_splits_together(void **state) {
     assert_int_equal(mark_count("operations.gather"), 1);
     assert_int_equal(leader_of(LEFT), leader_of(RIGHT));
     assert_int_equal(data_shards(), 2);
-    const struct operations_usage usage =
-        operations_usage_of(node_core_operations(fleet->nodes[3].core),
-                            catalog_shard(fleet_catalog(fleet, 3), (struct shard_id){LEFT}));
+    const struct operations_usage usage = usage_at(3);
     assert_in_range((uint64_t)(100 * usage.crossing / usage.commits), 75, 85);
+    fleet_run(fleet, 70 * SECOND);
+    assert_true(usage_at(leader_of(LEFT)).commits <= 0);
 }
 
 // The middle is at key 40. Three tenants have the keys from 0, 30 and 70.

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-enum { FIRST = CATALOG_FIRST_DATA_SHARD, MINUTE = 60, TRANSFERS = 50, MOSTLY_LOCAL = 2 };
+enum { FIRST = CATALOG_FIRST_DATA_SHARD, MINUTE = 60, TRANSFERS = 50, TPCC = 8 };
 #define TWELVE "aaaaaaaaaaaa"
 
 static struct world *world;
@@ -71,6 +71,7 @@ static void test_affinity_gathers_on_three_nodes_even_when_saturated(void **stat
     assert_int_equal(leaders_of(FIRST, 8), 1);
     assert_int_equal(run(70 * MINUTE), 0);
     load(FIRST, 8, 0, 0);
+    assert_int_equal(run(25 * MINUTE), 0);
     (void)run(10 * MINUTE);
     assert_int_equal(leaders_of(FIRST, 8), 3);
 }
@@ -80,7 +81,7 @@ static void test_affinity_ignores_light_or_mostly_local_loads(void **state) {
     start("aaa", 9, CLUSTER_VERSION_AFFINITY);
     load(FIRST, 9, 100, TRANSFERS);
     assert_int_equal(run(5 * MINUTE), 0);
-    load(FIRST, 9, 6000, MOSTLY_LOCAL);
+    load(FIRST, 9, 6000, TPCC);
     assert_int_equal(run(5 * MINUTE), 0);
 }
 
@@ -105,6 +106,36 @@ static void test_affinity_yields_to_region_preferences(void **state) {
     assert_int_equal(leaders_of(FIRST, 8), 1);
     assert_int_equal(run(70 * MINUTE), 0);
     assert_int_equal(world_leads(world, 3), 0);
+}
+
+static void test_affinity_leaves_a_leader_where_an_operator_put_it(void **state) {
+    (void)state;
+    start("aab", 8, CLUSTER_VERSION_AFFINITY);
+    assert_int_equal(world_alter(world, &(struct catalog_policy){.leaders = "a"}), STATUS_OK);
+    load(FIRST, 8, 6000, TRANSFERS);
+    (void)run(5 * MINUTE);
+    world->shards[FIRST].leader = 3;
+    world->shards[FIRST].term++;
+    assert_int_equal(run(25 * MINUTE), 0);
+    (void)run(10 * MINUTE);
+    assert_int_equal(leaders_of(FIRST, 8), 1);
+}
+
+static bool may_split(void) {
+    return !operations_blocks_split(world->nodes[world->shards[FIRST].leader].operations,
+                                    (struct shard_id){FIRST});
+}
+
+static void test_affinity_lets_a_hot_pair_split_if_that_gains(void **state) {
+    (void)state;
+    start("aaa", 2, CLUSTER_VERSION_AFFINITY);
+    load(FIRST, 2, 6000, TRANSFERS);
+    (void)run(2 * MINUTE);
+    assert_false(may_split());
+    load(FIRST, 2, 6000, TPCC);
+    (void)run(2 * MINUTE);
+    assert_true(may_split());
+    assert_int_equal(leaders_of(FIRST, 2), 2);
 }
 
 static void test_affinity_moves_groups_as_a_whole(void **state) {
@@ -160,6 +191,13 @@ static void test_affinity_on_twelve_nodes_needs_a_common_voter(void **state) {
     assert_int_equal(run(70 * MINUTE), 0);
 }
 
+static void test_affinity_on_twelve_nodes_leaves_a_large_group_spread(void **state) {
+    (void)state;
+    start(TWELVE, 48, CLUSTER_VERSION_AFFINITY);
+    load(FIRST, 48, 2000, TRANSFERS);
+    assert_int_equal(run(10 * MINUTE), 0);
+}
+
 // Node 1 is a voter of all eight shards, whose other voters are spread over the cluster.
 static void start_star(void) {
     start(TWELVE, 8, CLUSTER_VERSION_AFFINITY);
@@ -181,14 +219,18 @@ static void start_star(void) {
 static void test_affinity_on_twelve_nodes_spreads_a_busy_group(void **state) {
     (void)state;
     start_star();
-    load(FIRST, 8, 4000, TRANSFERS);
+    load(FIRST, 8, 1500, TRANSFERS);
     (void)run(2 * MINUTE);
     assert_int_equal(world_leads(world, 1), 8);
+    load(FIRST, 8, 9500, TRANSFERS);
+    assert_int_equal(run(15), 0);
+    load(FIRST, 8, 1500, TRANSFERS);
+    assert_int_equal(run(5 * MINUTE), 0);
     load(FIRST, 8, 9500, TRANSFERS);
     (void)run(3 * MINUTE);
     assert_in_range(leaders_of(FIRST, 8), 6, 8);
     assert_int_equal(run(70 * MINUTE), 0);
-    load(FIRST, 8, 4000, TRANSFERS);
+    load(FIRST, 8, 1500, TRANSFERS);
     assert_int_equal(run(25 * MINUTE), 0);
     (void)run(10 * MINUTE);
     assert_int_equal(world_leads(world, 1), 8);
@@ -198,7 +240,7 @@ static void test_affinity_does_not_flap_at_its_thresholds(void **state) {
     (void)state;
     start_star();
     static const uint32_t LOADS[][2] = {
-        {250, TRANSFERS}, {7700, TRANSFERS}, {5800, TRANSFERS}, {3000, 6}};
+        {250, TRANSFERS}, {2450, TRANSFERS}, {2150, TRANSFERS}, {1500, 5}};
     for (size_t i = 0; i < sizeof(LOADS) / sizeof(LOADS[0]); i++) {
         load(FIRST, 8, LOADS[i][0], LOADS[i][1]);
         assert_in_range(run(120 * MINUTE), 0, 8);
@@ -217,6 +259,10 @@ int main(void) {
         cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_needs_a_common_voter, teardown),
         cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_spreads_a_busy_group, teardown),
         cmocka_unit_test_teardown(test_affinity_does_not_flap_at_its_thresholds, teardown),
+        cmocka_unit_test_teardown(test_affinity_leaves_a_leader_where_an_operator_put_it, teardown),
+        cmocka_unit_test_teardown(test_affinity_lets_a_hot_pair_split_if_that_gains, teardown),
+        cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_leaves_a_large_group_spread,
+                                  teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
