@@ -103,15 +103,20 @@ static double spread_percent(const struct group *group, uint32_t members) {
     return 100 * (1 + remote * group->cost.crossing / group->cost.base) / nodes;
 }
 
-// A group is spread for the same reasons for which a shard splits, and its members may then split
-// too. Once it is spread, it needs a margin and a cooldown to return. A brief peak moves nothing.
+static void set_spread_until(struct operations *self, struct operations_shard *root,
+                             int64_t until_ns) {
+    for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
+        known->affinity.spread_until_ns = until_ns;
+    }
+}
+
+// A group is spread for the same reasons for which a shard splits. It returns after a cooldown, or
+// once spreading clearly relieves nothing. A gathered group first waits out a brief peak.
 static bool update_spread(struct operations *self, struct operations_shard *root,
                           const struct group *group) {
-    const bool may_split = catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0;
-    const uint32_t members =
-        (uint32_t)max_u64(group->count, may_split ? operations__count(group->leaders) : 0);
     const double margin = group->is_spread ? MARGIN_PERCENT / 100.0 : 1;
-    const bool relieves = spread_percent(group, members) <= HEAT_RELIEF_PERCENT * margin;
+    const bool relieves = spread_percent(group, group->count) <= HEAT_RELIEF_PERCENT * margin;
+    if (!relieves) { set_spread_until(self, root, 0); }
     if (!relieves || group->load * margin < operations_hot_load(self)) {
         root->affinity.calm_ns = self->now_ns;
         return relieves && group->is_spread;
@@ -122,9 +127,7 @@ static bool update_spread(struct operations *self, struct operations_shard *root
     if (is_gathered && self->now_ns - root->affinity.calm_ns < operations__patience_ns(self)) {
         return false;
     }
-    for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
-        known->affinity.spread_until_ns = self->now_ns + rest_ns(self);
-    }
+    set_spread_until(self, root, self->now_ns + rest_ns(self));
     return true;
 }
 
@@ -182,6 +185,7 @@ static void evaluate_group(struct operations *self, struct operations_shard *roo
     root->affinity.hosts = group.hosts;
     for (struct operations_shard *known = root; known != NULL; known = next_of(self, known)) {
         set_host(self, &known->affinity, host);
+        known->affinity.may_split = spread_percent(&group, group.count + 1) <= HEAT_RELIEF_PERCENT;
         evaluate_boundary(self, known, is_costly);
     }
 }
@@ -210,5 +214,6 @@ bool operations__is_harmful(const struct operations *self, struct shard_id right
 
 bool operations_blocks_split(const struct operations *self, struct shard_id shard) {
     const struct operations_affinity *affinity = &operations__shard(self, shard)->affinity;
-    return affinity->host.v != 0 || self->now_ns < affinity->no_split_until_ns;
+    return (affinity->host.v != 0 && !affinity->may_split) ||
+           self->now_ns < affinity->no_split_until_ns;
 }

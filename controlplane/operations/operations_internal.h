@@ -65,6 +65,7 @@ struct operations_affinity {
     struct node_id host;  // that should lead the group; 0 = the shard is balanced on its own
     int64_t host_ns;      // since when
     uint64_t hosts;       // of a root: the positions of the nodes that could lead all members
+    bool may_split;       // with one more member, spreading the group would relieve its host
     int64_t calm_ns;      // of a root: when the group last had no reason to spread
     int64_t spread_until_ns;
     int64_t rests_until_ns;  // no balancing by count, so that a pause in the load moves nothing

@@ -108,6 +108,20 @@ static void test_affinity_yields_to_region_preferences(void **state) {
     assert_int_equal(world_leads(world, 3), 0);
 }
 
+// Spreading leaves the busiest loop 80% of the load with 22% prepares, and 88% with 28%.
+static void test_affinity_does_not_follow_a_mix_that_wanders(void **state) {
+    (void)state;
+    start("aaa", 8, CLUSTER_VERSION_AFFINITY);
+    load(FIRST, 8, 6000, TPCC);
+    assert_int_equal(run(2 * MINUTE), 0);
+    uint32_t transfers = 0;
+    for (uint32_t i = 0; i < 10; i++) {
+        load(FIRST, 8, 6000, i % 2 == 0 ? 28 : 22);
+        transfers += run(3 * MINUTE);
+    }
+    assert_int_equal(transfers, 5);
+}
+
 static void test_affinity_leaves_a_leader_where_an_operator_put_it(void **state) {
     (void)state;
     start("aab", 8, CLUSTER_VERSION_AFFINITY);
@@ -135,7 +149,7 @@ static void test_affinity_lets_a_hot_pair_split_if_that_gains(void **state) {
     load(FIRST, 2, 6000, TPCC);
     (void)run(2 * MINUTE);
     assert_true(may_split());
-    assert_int_equal(leaders_of(FIRST, 2), 2);
+    assert_int_equal(leaders_of(FIRST, 2), 1);
 }
 
 static void test_affinity_moves_groups_as_a_whole(void **state) {
@@ -263,6 +277,7 @@ int main(void) {
         cmocka_unit_test_teardown(test_affinity_lets_a_hot_pair_split_if_that_gains, teardown),
         cmocka_unit_test_teardown(test_affinity_on_twelve_nodes_leaves_a_large_group_spread,
                                   teardown),
+        cmocka_unit_test_teardown(test_affinity_does_not_follow_a_mix_that_wanders, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
