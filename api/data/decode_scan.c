@@ -15,6 +15,7 @@ struct data_scan_fields {
     bool reverse;
     bool keys_only;
     bool one_snapshot;
+    bool ends_at_limit;
     bool home_state;
 };
 
@@ -44,6 +45,9 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
         break;
     case 19:
         out->home_state = proto_get_bool(r, field);
+        break;
+    case 22:
+        out->ends_at_limit = proto_get_bool(r, field);
         break;
     case 20:
         out->cursor = proto_get_bytes(r, field);
@@ -119,6 +123,7 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
         .hlc = fields.common.hlc,
         .cursor = fields.cursor,
         .one_snapshot = fields.one_snapshot,
+        .ends_at_limit = fields.ends_at_limit,
         .shows_records = fields.common.is_raw && !fields.keys_only && shard_has_records(keyspace),
     };
     if (fields.common.has_partial_fields) {

@@ -548,8 +548,8 @@ static enum status data_scan_decode(struct data_scan *state, struct slice reques
 }
 
 static bool data_scan_is_short(const struct data_scan_request *request) {
-    return request->pins && request->limit <= request->scan.row_limit && request->partial_ms == 0 &&
-           !shard_key_is_strict(request->scan.start);
+    return request->pins && request->ends_at_limit && request->limit <= request->scan.row_limit &&
+           request->partial_ms == 0 && !shard_key_is_strict(request->scan.start);
 }
 
 static void data_scan_start(void *ctx, struct rpc_call *call, struct slice request) {

@@ -55,7 +55,7 @@ func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterato
 		return noItems[Row](err)
 	}
 	request := &pb.ScanRequest{Start: []byte(r.start), End: []byte(r.end), Limit: o.limit, Reverse: o.reverse, KeysOnly: o.clearing,
-		OneSnapshot: true, Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
+		OneSnapshot: true, EndsAtLimit: true, Consistency: s.level, At: s.at, MaxStalenessUs: s.staleness}
 	f, page, count := newFeed(db.newCall(ctx), "Data/Scan", request), &pb.ScanResponse{More: true}, uint64(0)
 	return iterate(f.close, func(row *Row) (bool, *Error) {
 		for len(page.Rows) == 0 {

@@ -18,8 +18,8 @@ KEYS = [b"%02d/%d" % (shard, row) for shard in range(SHARDS) for row in range(4)
 SPLITS = [b"%02d" % shard for shard in range(1, SHARDS)]
 
 
-def scan(node: Any, **fields: Any) -> list[Any]:
-    return list(node.data_service.Scan(pb.ScanRequest(keyspace="t", one_snapshot=True, **fields), timeout=30))
+def scan(node: Any, ends_at_limit: bool = True, **fields: Any) -> list[Any]:
+    return list(node.data_service.Scan(pb.ScanRequest(keyspace="t", one_snapshot=True, ends_at_limit=ends_at_limit, **fields), timeout=30))
 
 
 def commit(node: Any, value: bytes, *keys: bytes) -> None:
@@ -51,6 +51,7 @@ class RequestsTest(unittest.TestCase):
                 self.assertEqual(len({page.header.certificate.timestamp for page in pages}), 1)
                 self.assertEqual(self.requests(lambda: scan(self.node, limit=limit, reverse=reverse)), requests)
         self.assertGreater(self.requests(lambda: scan(self.node, limit=13)), 2 * SHARDS)
+        self.assertGreater(self.requests(lambda: scan(self.node, ends_at_limit=False, limit=1)), 2 * SHARDS)
 
     def test_clients_ask_one_shard(self) -> None:
         db = self.enterContext(lightcone.connect(f"lightcone://{self.node.rpc}/t"))

@@ -17,7 +17,7 @@ async function* pages(call, cursor, request) {
   function resume() {
     isResumed = token?.length > 0;
     if (isResumed) return { ...sent, cursor: token, pageRows: request.pageRows, partialToken: request.partialToken };
-    sent = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true }, request, cursor.range);
+    sent = Object.assign({ limit: cursor.left === Infinity ? 0 : cursor.left, oneSnapshot: true, endsAtLimit: true }, request, cursor.range);
     return sent;
   }
   call.signal?.throwIfAborted();

@@ -199,13 +199,14 @@ message ScanRequest {
   bool home_state = 19;
   bytes cursor = 20;
   bool raw = 21;
+  bool ends_at_limit = 22;
 }
 message CountRequest {
   string keyspace = 1;
   uint32 keyspace_id = 2;
   bytes start = 3;
   bytes end = 4;
-  reserved 5 to 8, 14, 16 to 20;
+  reserved 5 to 8, 14, 16 to 20, 22;
   Consistency consistency = 9;
   fixed64 at_least = 10;
   fixed64 hlc = 11;

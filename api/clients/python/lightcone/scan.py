@@ -50,7 +50,7 @@ class Pages(Resumable):
         else:
             rest = self._remainder
             self._request = pb.ScanRequest(keyspace=self._call.keyspace, start=rest.start, end=rest.end, limit=rest.limit, reverse=rest.reverse,
-                                           page_rows=self._request.page_rows, one_snapshot=True, **self._snapshot)
+                                           page_rows=self._request.page_rows, one_snapshot=True, ends_at_limit=True, **self._snapshot)
         return self._request
 
     def _shrink(self) -> bool:

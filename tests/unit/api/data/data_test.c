@@ -699,6 +699,7 @@ static void expect_calls(struct world *world, Lightcone__V1__ScanRequest request
     const uint32_t pins_before = fake_node_pins(world->node);
     request.keyspace = KEYSPACE;
     request.one_snapshot = 1;
+    request.ends_at_limit = 1;
     fake_node_border(world->node, 7);
     const struct scanned some = scan(world, &request);
     assert_int_equal(some.code, 0);
