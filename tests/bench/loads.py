@@ -50,6 +50,8 @@ WORKLOADS = {workload.name: workload for workload in [
     Workload("transfer-library", "Bank transfer, library", "txn_load --op=transfer", 64, BANK, reads=True, writes=True, library=True),
     Workload("transfer-gets", "Separate gets, unary", "txn_load --op=transfer-gets", 64, BANK, reads=True, writes=True),
     Workload("transfer-hot", "Hot transfer, unary", "txn_load --op=transfer-hot", 64, BANK, reads=True, writes=True, contended=True),
+    Workload("transfer-hot-library", "Hot transfer, library", "txn_load --op=transfer-hot", 64, BANK,
+             reads=True, writes=True, contended=True, library=True),
     Workload("zipf", "Zipf 0.99, unary", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True),
     Workload("zipf-library", "Zipf 0.99, library", "txn_load --op=zipf", 64, ZIPF, reads=True, writes=True, contended=True, library=True),
     *(Workload(f"ycsb-{mix}", f"YCSB {mix.upper()}", f"app_load --op=ycsb-{mix}", 64, YCSB, reads=True, writes=mix != "c") for mix in "abcdef"),
@@ -71,11 +73,12 @@ GROUPS = {
     "ycsb": [name for name in WORKLOADS if name.startswith("ycsb")],
     "basic": ["get", "get-unary", "put", "put-unary"],
 }
+UNARY = {"transfer": None, "transfer-gets": None}
 LAYOUTS = {
     "default": Layout("default keyspace", presplit=False, settles=True,
-                      goals={"transfer": 3.5, "zipf": 4.5, "transfer-hot": 3.5, "transfer-gets": None, "put2": 5, "put10": 3.5}),
+                      goals={"transfer-library": 3.5, "zipf-library": 4.5, "transfer-hot-library": 3.5, "put2": 5, "put10": 3.5, **UNARY}),
     "8": Layout("8 shards", presplit=True, settles=True,
-                goals={"transfer": 2.3, "zipf": 1.2, "transfer-hot": 2.3, "transfer-gets": None, "put2": 2, "put10": 1.5}),
+                goals={"transfer-library": 2.3, "zipf-library": 1.2, "transfer-hot-library": 2.3, "put2": 2, "put10": 1.5, **UNARY}),
     "new": Layout("8 new shards", presplit=True, settles=False, goals={"put": 4, "get": 5}),
 }
 # The load that is most likely to cause a harmful split, because only a third of its requests can span shards.

@@ -101,7 +101,7 @@ def print_goals(rows: list[Result], goals: list[Goal]) -> None:
 def print_layout(rows: list[Result]) -> int:
     """Returns the number of missed goals."""
     groups, missed = by_workload(rows), 0
-    print(f"\n{describe_layout(rows[0]):<50}{'per second':>10}  {'beside':<9}{'ratio':>6}  {'range':<13}{'goal':<15}placement")
+    print(f"\n{describe_layout(rows[0]):<52}{'per second':>10}  {'beside':<9}{'ratio':>6}  {'range':<13}{'goal':<15}placement")
     for load, goal in LAYOUTS[rows[0]["layout"]].goals.items():
         for versus, bound in (("etcd", goal), ("baseline", 1)):
             if versus not in (targets := groups.get((load, WORKLOADS[load].outstanding), {})):
@@ -110,7 +110,7 @@ def print_layout(rows: list[Result]) -> int:
             value = statistics.median(values)
             verdict = "" if bound is None else f">= {bound:<4} {'met' if value >= bound else 'MISSED'}"
             missed += bound is not None and value < bound
-            print(f"  {WORKLOADS[load].title.partition(',')[0]:<26}{ours['mode']:<6}{ours['outstanding']:>4} in flight"
+            print(f"  {WORKLOADS[load].title.partition(',')[0]:<26}{ours['mode']:<8}{ours['outstanding']:>4} in flight"
                   f"{median(ours, 'ops_s'):>12,.0f}  {versus:<9}{value:6.2f}  {f'{min(values):.2f}-{max(values):.2f}':<13}"
                   f"{verdict:<15}{describe_placement(ours)}")
     return missed + print_memory(rows)
@@ -118,7 +118,8 @@ def print_layout(rows: list[Result]) -> int:
 
 def print_layouts(rows: list[Result]) -> None:
     missed = sum(print_layout(group) for group in by_layout(rows))
-    print("\nunary: one gRPC call per request, which is how etcd is always called; batch: the C library's Batch stream")
+    print("\nunary: one gRPC call per request, which is how etcd is always called; library: lc_txn_run;"
+          " batch: the C library's Batch stream")
     print_totals(rows, missed)
 
 
