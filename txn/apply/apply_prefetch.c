@@ -48,7 +48,10 @@ static void prefetch_commit(struct apply *self, struct shard_id id, struct slice
     for (uint32_t i = 0; i < reader.read_count; i++) {
         struct command_span read;
         if (command_commit_next_read(&reader, &read) != STATUS_OK) { return; }
-        prefetch(self, read.start, read.end);
+        if (read.end.size > 0 ||
+            !apply__recent_proves(self, apply__shard(self, id), read.start, reader.snapshot)) {
+            prefetch(self, read.start, read.end);
+        }
     }
     for (uint32_t i = 0; i < reader.condition_count; i++) {
         struct command_condition condition;

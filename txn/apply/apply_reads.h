@@ -128,6 +128,9 @@ void apply__recent_note(struct apply *self, const struct apply_shard *shard, str
                         struct hlc_ts ts);
 // Returns true only if the key has neither a version nor an expiry time above the snapshot.
 bool apply__recent_is_unchanged(struct apply *self, struct slice key, struct hlc_ts snapshot);
+// The same outside of an entry, where it does not start the recording.
+bool apply__recent_proves(struct apply *self, const struct apply_shard *shard, struct slice key,
+                          struct hlc_ts snapshot);
 
 // --- Prefetching ---
 

@@ -25,6 +25,12 @@ bool apply__recent_is_unchanged(struct apply *self, struct slice key, struct hlc
         shard->recording = true;
         shard->unrecorded = MUTANT(RECENT_IGNORES_STORE) ? HLC_ZERO : shard->timestamp;
     }
+    return apply__recent_proves(self, shard, key, snapshot);
+}
+
+bool apply__recent_proves(struct apply *self, const struct apply_shard *shard, struct slice key,
+                          struct hlc_ts snapshot) {
+    if (!shard->recording) { return false; }
     const struct hlc_ts written = hlc_larger(shard->unrecorded, *slot_of(self, key));
     const struct hlc_ts expiry =
         MUTANT(RECENT_IGNORES_EXPIRY) ? HLC_ZERO : apply_expiry_bound(self, shard->id);

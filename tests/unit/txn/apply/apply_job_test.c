@@ -224,6 +224,36 @@ static void test_entries_behind_a_deferred_one_are_read_in_parallel(void **state
     assert_string_equal(fixture_get(&f, "k099"), "new");
 }
 
+// Returns whether a commit that has read the key at `snapshot` makes the shard prefetch it.
+static bool prefetches_read(struct slice key, struct hlc_ts snapshot) {
+    const struct command_span read = {.start = key};
+    const struct command_mutation write = {COMMAND_PUT, .key = key};
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(&w, &(struct command_commit){fixture_id(1), snapshot, .read_count = 1,
+                                                       .mutation_count = 1, .reads = &read,
+                                                       .mutations = &write});
+    m->foresee(m->ctx, ONE,
+               &(struct log_entry){.kind = LOG_ENTRY_COMMAND, .payload = buf_slice(&f.payload)}, 1);
+    fake_jobs_finish(&jobs);
+    struct mvcc_version version;
+    return apply_try_read(f.apply, key, HLC_MAX, &version) == STATUS_OK;
+}
+
+static void test_a_read_that_is_known_to_be_valid_is_not_prefetched(void **state) {
+    (void)state;
+    const struct hlc_ts before = f.clock;
+    (void)apply__recent_is_unchanged(f.apply, SLICE_LITERAL("\0\0\0\1k"),
+                                     before);  // starts recording
+    put(50);
+    put(51);
+    add_entry(1, OPS(EXISTS("k001")));
+    make_cold();
+    (void)apply_cold(1);
+    assert_true(prefetches_read(SLICE_LITERAL("\0\0\0\1k050"), before));
+    assert_false(prefetches_read(SLICE_LITERAL("\0\0\0\1k051"), f.clock));
+    fake_jobs_finish(&jobs);
+}
+
 static void test_an_entry_may_read_more_than_any_cache_holds(void **state) {
     (void)state;
     enum { KEYS = 24 };
@@ -401,6 +431,7 @@ int main(void) {
         TEST(test_a_delete_in_a_home_keeps_no_old_values),
         TEST(test_a_join_keeps_no_values_that_it_removes),
         TEST(test_a_record_that_misses_is_read_once),
+        TEST(test_a_read_that_is_known_to_be_valid_is_not_prefetched),
         TEST(test_an_id_that_misses_overtakes_the_prefetches),
         TEST(test_a_removed_replica_leaves_no_page),
         TEST(test_middle_of_a_job_counts_while_the_range_stays),
