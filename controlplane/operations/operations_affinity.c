@@ -4,7 +4,7 @@
 // Each leader reports one partner per shard, and a group is a connected component of those reports.
 // All nodes hear the same heartbeats, so they choose the same host without a message.
 //
-// Groups are judged as a whole. Moving one shard at a time to its partners would never start from
+// A group is evaluated as a unit. Moving one shard at a time to its partners would never start from
 // an even spread, and no single shard would gain by leaving an overloaded host.
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/operations/operations_internal.h"
