@@ -408,6 +408,7 @@ void sim_node_crash(struct sim_node *self) {
 
 // Nothing of the core may be touched again, not even to free it.
 void sim_node_fell(struct sim_node *self) {
+    (void)engine_forbid_blocking(false);  // its turn did not end
     enum { FALLS_MAX = 60 };
     struct sim_world *world = self->world;
     if (self->touched) {
