@@ -90,7 +90,6 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignore
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
-    proto_put_uint(&w, 22, self->options.one_snapshot ? 1 : 0);  // ends_at_limit
     proto_put_uint(&w, 19, self->home_state);
     lc__put_raw(&w, self->client, self->options.keyspace);
     if (self->partial.on_missing != NULL) {

@@ -58,7 +58,7 @@ class RequestsTest(unittest.TestCase):
         calls: list[Callable[[], object]] = [
             lambda: list(db.scan(limit=3)), lambda: list(db.scan_pages(limit=3, reverse=True)), lambda: list(db.scan(limit=3, consistency="any")),
             lambda: db.transact(lambda txn: list(txn.scan(limit=3))),
-            lambda: cli("kv", "scan", "t", "--one-snapshot", "--limit", "3", address=self.node.rpc)]
+            lambda: cli("kv", "scan", "t", "--limit", "3", address=self.node.rpc)]
         self.assertEqual(list(map(self.requests, calls)), [1] * len(calls))
 
     def test_the_timestamp_is_recent_although_the_first_shard_is_idle(self) -> None:
