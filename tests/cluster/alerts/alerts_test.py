@@ -222,6 +222,7 @@ class IncidentTest(unittest.TestCase):
             address=self.cluster.addresses)
         wait(lambda: "lightcone_home_lag_seconds" in page(self.nodes[0], "/metrics")[1])
         cli("--certs", str(self.cluster.root), "bench", "--op", "mixed", "--seconds", "2", "--keys", "1000", address=self.cluster.addresses)
+        wait(lambda: "lightcone_txn_cross_shard_percent" in page(self.nodes[0], "/metrics")[1])
         text = page(self.nodes[0], "/metrics")[1]
         promtool("check", "metrics", text=text)
         scraped = set(re.findall(r"^# TYPE (\w+)", text, re.M))

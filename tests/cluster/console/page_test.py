@@ -83,7 +83,7 @@ class DevelopmentClusterTest(PageCase):
         browser.shows("#operations", "No operations in progress")
         self.round_trips_stand_beside_the_light_floor()
         browser.shows("[data-disk='4']", r"^4 [\d.]+ \S*B [\d.]+ .iB [\d.]+ .iB \d+ %$")
-        browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB 3 – survive \w+")
+        browser.shows("[data-keyspace=bench]", r"^bench 24 0 MiB – 3 – survive \w+")
         self.keys_are_text()
         self.load_and_backlog_show()
         self.lightcone("node", "drain", 4)
