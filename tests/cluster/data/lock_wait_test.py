@@ -59,22 +59,25 @@ class LockWaitTest(CommandCase):
 class LaggingReplicaTest(unittest.TestCase):
     def test_a_release_is_heard_from_the_leader(self):
         """The observer's own replica never learns of the release, because its log cannot sync."""
-        def is_held_at_follower():
-            request = pb.ReadRequest(keyspace="t", keys=[b"k"], consistency=pb.CONSISTENCY_ANY)
-            return follower.data_service.Read(request, timeout=60).rows[0].found
+        def replica(node):
+            replicas = leader.admin.ShardShow(pb.ShardShowRequest(shard=shard), timeout=60).replicas
+            return next(each for each in replicas if each.node == ids[node])
         cluster = Cluster(3, TOLERATE_SLOW_DISK)
         leader, _, follower = cluster.nodes
         follower.environment = {"LD_PRELOAD": slow_sync_library(cluster.directory.name)}
         self.enterContext(cluster).found().create("t", shards=1)
-        transfer(cluster, cluster.shards("t", leader)[0].id, next(number for number, node in cluster.node_ids().items() if node is leader))
+        shard, ids = cluster.shards("t", leader)[0].id, {node: number for number, node in cluster.node_ids().items()}
+        transfer(cluster, shard, ids[leader])
         put(leader, "t", b"k", b"f" * 32, timeout=60)
-        wait(is_held_at_follower, 60, "the lock at the follower")
+        locked = replica(leader).commit
+        wait(lambda: replica(follower).applied >= locked, 60, "the lock at the follower")
         states = follower.data_service.Observe(pb.ObserveRequest(keyspace="t", key=b"k"), timeout=60)
         self.addCleanup(states.cancel)
         self.assertTrue(next(states).HasField("holder"))
         follower.data.with_suffix(".sync_ms").write_text("600000")
         for _ in range(300):  # more than a leader sends without an acknowledgment
             put(leader, "t", b"filler", b"", timeout=60)
+        before_release = replica(leader).last
         leader.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[{"delete": {"key": b"k"}}]), timeout=60)
         next(state for state in states if not state.HasField("holder"))
-        self.assertTrue(is_held_at_follower(), "the follower has caught up, so the test shows nothing")
+        self.assertIn(replica(follower).applied, range(locked, before_release + 1), "the follower has caught up, so the test shows nothing")
