@@ -40,6 +40,7 @@ struct node_splits {
     struct timer check_timer;
     struct node_split_call halving;
     struct shard_id shard;        // that is being halved
+    uint64_t epoch;               // that it had when the search began
     struct job *search;           // for its quartiles; may be NULL
     struct apply_quartiles keys;  // found by it, while `sample` waits for the next check
     struct heat_search *sample;   // of its requests; may be NULL
@@ -238,7 +239,8 @@ static void split_by_size(struct node_splits *self) {
         // The start of a scan may not be a valid key.
         if (command_key_check(bytes_slice(key), &err) != STATUS_OK) { key = keys->middle; }
     }
-    if (replica != NULL && is_too_large(self, replica) &&
+    if (replica != NULL && replica_descriptor(replica)->epoch == self->epoch &&
+        is_too_large(self, replica) &&
         catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
         halve(self, bytes_ref(key));
     }
@@ -255,6 +257,7 @@ static void on_quartiles(void *ctx, struct apply_quartiles keys) {
     if (keys.middle == NULL) { return; }
     if (shard != NULL && node_core__measures_load(core) &&
         operations_usage_of(node_core__operations(core), shard).rate > 0) {
+        MARK("node.size_split_sampled");
         self->sample = heat_search_start(core->heat, self->shard);
     } else {
         split_by_size(self);
@@ -290,6 +293,7 @@ static void on_check(void *ctx) {
             replica_is_in_use(replica) || self->position % stride == self->round % stride;
         if (!due || !is_too_large(self, replica)) { continue; }
         self->shard = replica_shard(replica);
+        self->epoch = replica_descriptor(replica)->epoch;
         self->search = apply_middle_start(core->apply, self->shard, on_quartiles, self);
         return;
     }

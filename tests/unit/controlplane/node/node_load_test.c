@@ -227,6 +227,27 @@ static void test_node_load_splits_by_size_between_tenants(void **state) {
                             KEY("00030")));
 }
 
+// The middle of the whole is key 80, which the manual split gives to the right half.
+static void test_node_load_discards_the_keys_of_a_shard_that_has_split(void **state) {
+    (void)state;
+    set(CATALOG_KEY_RANGES_BUSY_PERCENT, 100);
+    set(CATALOG_KEY_RANGES_SIZE_MAX_MB, 1);
+    set(CATALOG_KEY_SPLITS, 0);
+    for (uint32_t i = 0; i < 160; i += 2) {
+        put_pair(i, i + 1, 18000);
+    }
+    for (uint32_t i = 0; mark_count("node.size_split_sampled") == 0; i++) {
+        assert_in_range(i, 0, 5000);
+        if (i == 600) { set(CATALOG_KEY_SPLITS, 1); }
+        put_pair(0, 1, 0);
+    }
+    assert_int_equal(split(KEY("00070")), STATUS_OK);
+    fleet_run(fleet, 20 * SECOND);
+    const struct shard_descriptor *holder =
+        catalog_shard_holding(fleet_catalog(fleet, 1), KEY("00080"));
+    assert_true(slice_equal(bytes_slice(holder->start), KEY("00070")));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
@@ -243,6 +264,8 @@ int main(void) {
                                         teardown),
         cmocka_unit_test_setup_teardown(test_node_load_splits_by_size_between_tenants, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_node_load_discards_the_keys_of_a_shard_that_has_split,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
