@@ -242,6 +242,7 @@ static void add_sizes(struct node_operations *self, struct operations_heartbeat 
     }
     if (!node_core__measures_load(core)) { return; }
     for (uint32_t i = 0; i < out->size_count; i++) {
+        if (!operations_needs_partner(self->operations, out->sizes[i].shard)) { continue; }
         out->sizes[i].partner =
             heat_partner(core->heat, env_now(core->config.env), out->sizes[i].shard);
     }

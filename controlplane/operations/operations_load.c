@@ -89,9 +89,9 @@ struct operations_cost operations__cost(const double rates[HEAT_CLASS_COUNT]) {
 
 // --- Heartbeats
 
-// A shard has a partner if leading two such shards on two nodes would relieve neither. It keeps it
-// down to half of that share of cross-shard commits.
-static bool needs_partner(const struct operations_shard *known) {
+// A shard keeps its partner down to half of the share of cross-shard commits that earned it one.
+bool operations_needs_partner(const struct operations *self, struct shard_id shard) {
+    const struct operations_shard *known = operations__shard(self, shard);
     const struct operations_cost cost = operations__cost(known->meter.rates);
     const double crossing = cost.crossing * (known->report.partner.v != 0 ? 2 : 1);
     return (cost.base + crossing) / 2 * 100 > cost.base * HEAT_RELIEF_PERCENT;
@@ -131,7 +131,6 @@ void operations_report_load(const struct operations *self, struct operations_hea
         const struct operations_shard *known = operations__shard(self, item->shard);
         item->rate = operations__rate(known);
         memcpy(item->rates, known->meter.rates, sizeof(item->rates));
-        if (!needs_partner(known)) { item->partner.v = 0; }
         if (!operations__is_measured(known) || known->meter.epoch != item->epoch) {
             item->epoch = 0;
         }

@@ -55,6 +55,8 @@ bool operations_is_prominent(const struct operations *self, struct shard_id shar
 // Lists those shards, and returns their number.
 uint32_t operations_prominent(const struct operations *self,
                               struct shard_id out[OPERATIONS_PROMINENT_MAX]);
+// Returns whether leading two shards like this one on two nodes would relieve neither.
+bool operations_needs_partner(const struct operations *self, struct shard_id shard);
 // Adds the load to a heartbeat whose `sizes` have their shard, size, epoch and partner.
 void operations_report_load(const struct operations *self, struct operations_heartbeat *beat);
 

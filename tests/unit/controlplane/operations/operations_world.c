@@ -243,8 +243,10 @@ static void beat(struct world *self, uint32_t id) {
             (struct operations_size){{i},
                                      self->shards[i].mib,
                                      .size = (uint64_t)self->shards[i].mib << 20,
-                                     .epoch = shard->epoch,
-                                     .partner = {self->shards[i].partner}};
+                                     .epoch = shard->epoch};
+        if (operations_needs_partner(self->nodes[id].operations, shard->id)) {
+            told.sizes[told.size_count - 1].partner.v = self->shards[i].partner;
+        }
     }
     if (catalog_cluster_version(self->catalog) >= CLUSTER_VERSION_SHARD_LOAD) {
         operations_report_load(self->nodes[id].operations, &told);
