@@ -377,6 +377,13 @@ enum status catalog__put_shard(struct catalog *self, const struct shard_descript
     return STATUS_OK;
 }
 
+void catalog__store_shard(struct catalog *self, const struct shard_descriptor *shard) {
+    struct shard_descriptor stamped = *shard;  // keys are borrowed
+    stamped.map_version = self->version;
+    const enum status st = catalog__put_shard(self, &stamped);
+    ASSERT(st == STATUS_OK);
+}
+
 // --- The whole ----------------------------------------------------------------------------------
 
 uint64_t catalog_digest(const struct catalog *self) {

@@ -51,13 +51,6 @@ static bool fits(const struct catalog *self, const struct shard_map *shards) {
     return covers;
 }
 
-static void put(struct catalog *self, const struct shard_descriptor *shard) {
-    struct shard_descriptor stamped = *shard;  // keys are borrowed
-    stamped.map_version = self->version;
-    const enum status st = catalog__put_shard(self, &stamped);
-    ASSERT(st == STATUS_OK);  // they were counted
-}
-
 enum status catalog_adopt_shards(struct catalog *self, const struct shard_map *shards,
                                  struct err *err) {
     if (!fits(self, shards)) {
@@ -77,14 +70,14 @@ enum status catalog_adopt_shards(struct catalog *self, const struct shard_map *s
         const struct shard_descriptor *old = &self->shards[i - 1];
         if (!is_replaced(old, shards) || shard_map_by_id(shards, old->id) != NULL) { continue; }
         const struct shard_descriptor tombstone = catalog__tombstone(self, old);
-        put(self, &tombstone);
+        catalog__store_shard(self, &tombstone);
     }
     for (const struct shard_descriptor *it = next_in(shards, NULL); it != NULL;
          it = next_in(shards, it)) {
         ASSERT(it->start != NULL);
         const uint32_t keyspace = shard_keyspace_of(bytes_slice(it->start));
         self->next_shard = max_u64(self->next_shard, it->id.v + 1);
-        put(self, it);
+        catalog__store_shard(self, it);
         if (shard_recovery_is_pending(it, &(struct shard_recovery){0})) {
             catalog__detach_homes(self, keyspace);
         }
@@ -182,7 +175,7 @@ void catalog_begin_generation(struct catalog *self, const struct catalog_rebuild
     self->removals.version = self->version;
     struct shard_map *group = shard_map_create();
     catalog_rebuild_keep(group, catalog_shard(self, SHARD_CATALOG), &order->recovery);
-    put(self, shard_map_by_id(group, SHARD_CATALOG));
+    catalog__store_shard(self, shard_map_by_id(group, SHARD_CATALOG));
     shard_map_destroy(group);
 }
 

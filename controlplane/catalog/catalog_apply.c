@@ -115,20 +115,14 @@ static enum status catalog_apply_register(struct catalog *self,
 
 // --- RAISE_VERSION ------------------------------------------------------------------------------
 
-static bool catalog_is_named(const struct catalog_raise_version *command, struct node_id node) {
-    for (uint32_t i = 0; i < command->node_count; i++) {
-        if (node_id_equal(command->nodes[i], node)) { return true; }
-    }
-    return false;
-}
-
 static enum status catalog_apply_raise(struct catalog *self,
                                        const struct catalog_raise_version *command,
                                        struct err *err) {
     if (command->cluster_version <= self->cluster_version) { return STATUS_OK; }
     for (uint32_t i = 0; i < self->node_count; i++) {
         const struct catalog_node *node = &self->nodes[i];
-        if (node->state != CATALOG_NODE_DECOMMISSIONED && !catalog_is_named(command, node->id)) {
+        if (node->state != CATALOG_NODE_DECOMMISSIONED &&
+            !catalog_is_among(node->id, command->nodes, command->node_count)) {
             return err_set(err, STATUS_FAILED_PRECONDITION,
                            "nodes: node %u joined during the upgrade, and its support for cluster "
                            "version %u was not checked",

@@ -4,10 +4,8 @@
 // node of another version may have proposed it).
 #include "controlplane/catalog/catalog_internal.h"
 #include "controlplane/catalog/catalog_options.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

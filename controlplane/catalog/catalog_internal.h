@@ -92,6 +92,8 @@ NODISCARD enum status catalog__refuse_record_ttl(struct err *err);
 // CORRUPT when another keyspace has the name.
 NODISCARD enum status catalog__put_keyspace(struct catalog *self,
                                             const struct catalog_keyspace *keyspace);
+// Stores a copy under the current version. The caller has made sure that the shard fits.
+void catalog__store_shard(struct catalog *self, const struct shard_descriptor *shard);
 // An ABSORBED descriptor moves the shard to the absorbed list.
 NODISCARD enum status catalog__put_shard(struct catalog *self,
                                          const struct shard_descriptor *descriptor);

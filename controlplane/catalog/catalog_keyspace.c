@@ -27,10 +27,7 @@ bool catalog__is_placed_creation(const struct catalog_create_keyspace *command) 
 }
 
 static bool is_unfit(const struct catalog_create_keyspace *command, struct node_id node) {
-    for (uint32_t i = 0; i < command->unfit_count; i++) {
-        if (node_id_equal(command->unfit[i], node)) { return true; }
-    }
-    return false;
+    return catalog_is_among(node, command->unfit, command->unfit_count);
 }
 
 static enum tier tier_of(const struct catalog *self, const struct catalog_create_keyspace *command,
@@ -139,11 +136,7 @@ static struct bytes *catalog_boundary(const struct catalog_create_keyspace *comm
         user_key = slice_make(even, sizeof(even));
     }
     struct bytes *key = bytes_create(SHARD_KEYSPACE_PREFIX_SIZE + user_key.size);
-    catalog_put_big_endian(key->data, i == count ? keyspace + 1 : keyspace,
-                           SHARD_KEYSPACE_PREFIX_SIZE);
-    if (user_key.size > 0) {
-        memcpy(key->data + SHARD_KEYSPACE_PREFIX_SIZE, user_key.data, user_key.size);
-    }
+    (void)shard_full_key(i == count ? keyspace + 1 : keyspace, user_key, key->data);
     return key;
 }
 

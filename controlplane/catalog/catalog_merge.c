@@ -159,12 +159,6 @@ enum status catalog_plan_merge_check(const struct catalog *self, struct shard_id
 
 // --- Applying ---
 
-static void store(struct catalog *self, struct shard_descriptor *changed) {
-    changed->map_version = self->version;
-    const enum status st = catalog__put_shard(self, changed);
-    ASSERT(st == STATUS_OK);  // no shard is added
-}
-
 static enum status absorb(struct catalog *self, const struct catalog__merge *command,
                           struct err *err) {
     const enum status st = check_shard(self, command->shard, err);
@@ -186,8 +180,8 @@ static enum status absorb(struct catalog *self, const struct catalog__merge *com
     if (merged.merge == SHARD_MERGE_PLANNED) { merged.merge = SHARD_MERGE_NONE; }
     self->version++;
     struct shard_descriptor absorbed = catalog__tombstone(self, right);
-    store(self, &merged);
-    store(self, &absorbed);
+    catalog__store_shard(self, &merged);
+    catalog__store_shard(self, &absorbed);
     bytes_unref(merged.recovery);
     catalog__limit_absorbed(self);
     return STATUS_OK;
@@ -205,6 +199,6 @@ enum status catalog__apply_merge(struct catalog *self, const struct catalog__mer
     if (changed.merge >= command->state && !MUTANT(CEDED_PLANNED_AGAIN)) { return STATUS_OK; }
     changed.merge = command->state;
     self->version++;
-    store(self, &changed);
+    catalog__store_shard(self, &changed);
     return STATUS_OK;
 }

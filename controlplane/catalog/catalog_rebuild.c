@@ -29,9 +29,7 @@ void catalog_rebuild_get(struct codec_reader *r, struct catalog_rebuild *out) {
 }
 
 bool catalog_rebuild_is_former(const struct catalog_rebuild *self, struct node_id node) {
-    for (uint32_t i = 0; i < self->kept.count; i++) {
-        if (node_id_equal(self->kept.nodes[i], node)) { return false; }
-    }
+    if (catalog_is_among(node, self->kept.nodes, self->kept.count)) { return false; }
     return node.v != 0 && node.v < self->first_new_node &&
            !node_id_equal(node, self->recovery.survivor);
 }
@@ -151,13 +149,6 @@ static enum status complete(const struct catalog *self, const struct catalog__re
 
 // --- Applying ---
 
-static void put_shard(struct catalog *self, const struct shard_descriptor *shard) {
-    struct shard_descriptor stamped = *shard;  // keys are borrowed
-    stamped.map_version = self->version;
-    const enum status st = catalog__put_shard(self, &stamped);
-    ASSERT(st == STATUS_OK);  // they were counted
-}
-
 static bool always(const void *ctx, const struct shard_descriptor *shard) {
     (void)ctx;
     (void)shard;
@@ -181,10 +172,10 @@ static void replace_shards(struct catalog *self, const struct shard_map *shards)
     }
     // The routing map would refuse a shard that returns to an earlier epoch.
     shard_map_drop(self->map, always, NULL);
-    put_shard(self, shard_map_by_id(shards, SHARD_CATALOG));
+    catalog__store_shard(self, shard_map_by_id(shards, SHARD_CATALOG));
     for (const struct shard_descriptor *it = next_in(shards, NULL); it != NULL;
          it = next_in(shards, it)) {
-        put_shard(self, it);
+        catalog__store_shard(self, it);
     }
     catalog__prune_absorbed(self);
     self->removals.version = self->version;  // deletes the stored records of dropped shards

@@ -16,12 +16,16 @@ void catalog_gone_decode(struct codec_reader *r, struct catalog_gone *out) {
     out->count = catalog__get_nodes(r, out->nodes);
 }
 
+bool catalog_is_among(struct node_id node, const struct node_id *nodes, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        if (node_id_equal(nodes[i], node)) { return true; }
+    }
+    return false;
+}
+
 bool catalog_gone_has(const struct catalog *catalog, const struct catalog_gone *self,
                       struct node_id node) {
-    for (uint32_t i = 0; i < self->count; i++) {
-        if (node_id_equal(self->nodes[i], node)) { return true; }
-    }
-    return catalog_node_is_gone(catalog, node);
+    return catalog_is_among(node, self->nodes, self->count) || catalog_node_is_gone(catalog, node);
 }
 
 enum status catalog_gone_check(const struct catalog *catalog, const struct catalog_gone *self,

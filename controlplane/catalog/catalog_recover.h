@@ -10,6 +10,8 @@
 #include "controlplane/catalog/catalog.h"
 #include "dataplane/shard/shard_recovery.h"
 
+bool catalog_is_among(struct node_id node, const struct node_id *nodes, uint32_t count);
+
 // Nodes that an operator declares permanently lost.
 struct catalog_gone {
     uint32_t count;

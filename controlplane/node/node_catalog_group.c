@@ -37,10 +37,7 @@ uint32_t node_core__group(const struct node_core *self, struct node_id out[SHARD
 bool node_core__is_member(const struct node_core *self, struct node_id node) {
     struct node_id voters[SHARD_REPLICAS_MAX];
     const uint32_t count = node_core__group(self, voters);
-    for (uint32_t i = 0; i < count; i++) {
-        if (node_id_equal(voters[i], node)) { return true; }
-    }
-    return false;
+    return catalog_is_among(node, voters, count);
 }
 
 static void on_applied(void *ctx) {

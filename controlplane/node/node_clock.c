@@ -19,7 +19,6 @@
 
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_detour.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"

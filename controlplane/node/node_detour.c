@@ -101,10 +101,8 @@ static void update(const struct node_detours *self, struct link *link) {
 }
 
 static bool reports_broken(const struct link *link, struct node_id target) {
-    for (uint32_t i = 0; link->report != NULL && i < link->report->count; i++) {
-        if (node_id_equal(link->report->nodes[i], target)) { return true; }
-    }
-    return false;
+    return link->report != NULL &&
+           catalog_is_among(target, link->report->nodes, link->report->count);
 }
 
 static bool can_forward(const struct link *link, struct node_id target) {

@@ -4,7 +4,6 @@
 #include "controlplane/catalog/catalog_range.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/node_core_internal.h"
-#include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_operations.h"
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"

@@ -18,7 +18,6 @@
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"

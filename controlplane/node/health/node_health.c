@@ -3,6 +3,7 @@
 // overtakes it on a crowded link. A connection proves nothing: a frozen process keeps it open.
 #include "controlplane/node/health/node_health.h"
 
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/replica/replica_room.h"
@@ -82,10 +83,7 @@ void node_health_hearing(const struct node_core *self, struct node_hearing *out)
 }
 
 bool node_hearing_has(const struct node_hearing *self, struct node_id node) {
-    for (uint32_t i = 0; i < self->count; i++) {
-        if (node_id_equal(self->others[i], node)) { return true; }
-    }
-    return node_id_equal(self->self, node);
+    return catalog_is_among(node, self->others, self->count) || node_id_equal(self->self, node);
 }
 
 static struct shard_quorum count_heard(const struct node_hearing *hearing,

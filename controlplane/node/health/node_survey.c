@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gauges hold counts and the largest lags, never a shard's name: 10 000 shards add no series.
 // `shard list --worst` asks node_survey_shard for the names.
+#include "controlplane/catalog/catalog_recover.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health_internal.h"
 #include "dataplane/base/minmax.h"
@@ -20,13 +21,6 @@ static uint64_t excess(uint64_t a, uint64_t b) {
     return a > b ? a - b : 0;
 }
 
-static bool is_among(struct node_id node, const struct node_id *nodes, uint32_t count) {
-    for (uint32_t i = 0; i < count; i++) {
-        if (node_id_equal(nodes[i], node)) { return true; }
-    }
-    return false;
-}
-
 // A member that is away is short, and adds no lag: one incident raises one alert.
 static void survey_members(const struct replica *leader, uint64_t last,
                            const struct node_hearing *hearing, struct node_trouble *out) {
@@ -36,7 +30,8 @@ static void survey_members(const struct replica *leader, uint64_t last,
     for (uint32_t i = 0; i < members->count; i++) {
         const struct node_id node = members->members[i].node;
         if (node_id_equal(node, hearing->self)) { continue; }
-        if (node_hearing_has(hearing, node) && !is_among(node, incomplete, incomplete_count)) {
+        if (node_hearing_has(hearing, node) &&
+            !catalog_is_among(node, incomplete, incomplete_count)) {
             out->replication_lag =
                 max_u64(out->replication_lag, excess(last, replica_match(leader, node)));
             out->is_behind |= !replica_keeps_up(leader, node);
@@ -107,8 +102,8 @@ static void add_voters(struct node_survey *self, const struct shard_descriptor *
         voters++;
         if (!node_hearing_has(hearing, node)) { continue; }
         heard++;
-        full += is_among(node, disks->full, disks->full_count);
-        impaired += is_among(node, disks->impaired, disks->impaired_count);
+        full += catalog_is_among(node, disks->full, disks->full_count);
+        impaired += catalog_is_among(node, disks->impaired, disks->impaired_count);
     }
     if (heard - impaired < max_u64(voters, wanted)) { note(&self->under_replicated, shard->id); }
     // Full followers store entries only until their reserve is used up, which no heartbeat shows.

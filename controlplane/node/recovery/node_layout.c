@@ -92,10 +92,7 @@ const struct node_copy *node_layout_best(struct node_layout *self, struct shard_
 }
 
 static bool has_answered(const struct node_layout *self, struct node_id node) {
-    for (uint32_t i = 0; i < self->answered->count; i++) {
-        if (node_id_equal(self->answered->nodes[i], node)) { return true; }
-    }
-    return false;
+    return catalog_is_among(node, self->answered->nodes, self->answered->count);
 }
 
 // A node without a replica opens one when it is asked, unless it or the catalog knows better.

@@ -133,9 +133,7 @@ static void add_answer(struct node_plan *self, const struct node_answer *answer,
 bool node_plan__is_missing(const struct node_plan *self, const struct catalog *catalog,
                            struct node_id node) {
     const struct catalog_node *known = catalog_node(catalog, node);
-    for (uint32_t i = 0; i < self->answered.count; i++) {
-        if (node_id_equal(self->answered.nodes[i], node)) { return false; }
-    }
+    if (catalog_is_among(node, self->answered.nodes, self->answered.count)) { return false; }
     return !catalog_gone_has(catalog, &self->gone, node) &&
            (known == NULL || known->state != CATALOG_NODE_DECOMMISSIONED) &&
            !catalog_rebuild_is_former(&node_host(self->core)->recovery->order, node);
