@@ -6,7 +6,6 @@
 
 #include "api/access/access.h"
 #include "api/admin/admin_internal.h"
-#include "api/admin/admin_keyspace.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/assert.h"

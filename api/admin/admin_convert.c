@@ -46,10 +46,11 @@ Lightcone__V1__ReplicaHealth admin__health(enum raft_health health) {
                                   : LIGHTCONE__V1__REPLICA_HEALTH__REPLICA_HEALTH_WHOLE;
 }
 
-static ProtobufCBinaryData bytes_field(struct admin_call *call, const struct bytes *bytes) {
-    ProtobufCBinaryData data = {.len = bytes->size, .data = admin__alloc(call, bytes->size)};
-    if (bytes->size > 0) { memcpy(data.data, bytes->data, bytes->size); }
-    return data;
+ProtobufCBinaryData admin__bytes(struct admin_call *call, struct slice bytes) {
+    ASSERT(bytes.size == 0 || bytes.data != NULL);
+    ProtobufCBinaryData out = {bytes.size, admin__alloc(call, bytes.size)};
+    if (bytes.size > 0) { memcpy(out.data, bytes.data, bytes.size); }
+    return out;
 }
 
 static Lightcone__V1__NodeState node_state(enum catalog_node_state state) {
@@ -141,8 +142,8 @@ Lightcone__V1__ShardReplica *admin__replica(struct admin_call *call,
 Lightcone__V1__Shard *admin__shard(struct admin_call *call, const struct shard_descriptor *shard) {
     Lightcone__V1__Shard *out = ADMIN_NEW(call, shard);
     out->id = shard->id.v;
-    out->start = bytes_field(call, shard->start);
-    out->end = bytes_field(call, shard->end);
+    out->start = admin__bytes(call, bytes_slice(shard->start));
+    out->end = admin__bytes(call, bytes_slice(shard->end));
     out->epoch = shard->epoch;
     out->config_epoch = shard->config_epoch;
     out->version = shard->map_version;

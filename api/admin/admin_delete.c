@@ -3,7 +3,6 @@
 //
 // Each is answered when every node that can be heard goes by it.
 
-#include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "controlplane/node/node_operations.h"

@@ -22,8 +22,7 @@ static Lightcone__V1__Grant *grant_of(struct admin_call *call, const struct cata
     } else if (grant->keyspace == CATALOG_ALL_KEYSPACES && grant->role <= CATALOG_ROLE_WRITER) {
         out->keyspace = admin__text(call, "*");
     }
-    out->prefix = (ProtobufCBinaryData){grant->prefix_size, admin__alloc(call, grant->prefix_size)};
-    memcpy(out->prefix.data, grant->prefix, grant->prefix_size);
+    out->prefix = admin__bytes(call, slice_make(grant->prefix, grant->prefix_size));
     out->by = admin__text(call, grant->by);
     out->at = grant->at.v;
     return out;

@@ -125,6 +125,7 @@ void *admin__alloc(struct admin_call *call, size_t size);
 #define ADMIN_NEW(call, type) admin__new(call, &lightcone__v1__##type##__descriptor)
 void *admin__new(struct admin_call *call, const ProtobufCMessageDescriptor *type);
 char *admin__text(struct admin_call *call, const char *text);
+ProtobufCBinaryData admin__bytes(struct admin_call *call, struct slice bytes);
 void admin__add_warning(struct admin_call *call, char ***warnings, size_t *count, const char *text);
 // Copies a text of the request into an array. INVALID_ARGUMENT: it is too long, or not printable.
 NODISCARD enum status admin__take_text(const char *field, const char *text, char *out, size_t size,

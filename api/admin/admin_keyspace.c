@@ -295,8 +295,6 @@ bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinary
         return false;
     }
     uint8_t *full = admin__alloc(call, SHARD_KEYSPACE_PREFIX_SIZE + key.len);
-    shard_keyspace_prefix(keyspace, full);
-    if (key.len > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.len); }
-    *out = slice_make(full, SHARD_KEYSPACE_PREFIX_SIZE + key.len);
+    *out = shard_full_key(keyspace, slice_make(key.data, key.len), full);
     return true;
 }

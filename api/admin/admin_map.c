@@ -3,13 +3,9 @@
 // an operator gets only the shards with keys that it may read, cut down to those keys.
 #include "api/admin/admin_access.h"
 
-#include <string.h>
-
 static ProtobufCBinaryData full_key(struct admin_call *call, uint32_t keyspace, struct slice key) {
     uint8_t *full = admin__alloc(call, SHARD_KEYSPACE_PREFIX_SIZE + key.size);
-    shard_keyspace_prefix(keyspace, full);
-    if (key.size > 0) { memcpy(full + SHARD_KEYSPACE_PREFIX_SIZE, key.data, key.size); }
-    return (ProtobufCBinaryData){SHARD_KEYSPACE_PREFIX_SIZE + key.size, full};
+    return (ProtobufCBinaryData){shard_full_key(keyspace, key, full).size, full};
 }
 
 // Returns NULL for a shard that the caller has no use for.

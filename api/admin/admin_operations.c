@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_operations.c - what differs and why, and orders about nodes.
 
-#include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"

@@ -9,7 +9,6 @@
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/loop/clock.h"
 #include "dataplane/shard/shard_quorum.h"
 
 #include <inttypes.h>

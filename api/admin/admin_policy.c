@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // admin_policy.c - the policy of a keyspace is shown and changed, and its retention, ttl and name.
 
-#include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/catalog/catalog_orders.h"
 

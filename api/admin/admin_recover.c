@@ -4,7 +4,6 @@
 // A confirmation plans again, and proceeds only if the plan has the token that the operator saw.
 // Below cluster version 12 the planner is node_plan_legacy.c, and from then on node_plan.c.
 
-#include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/node/recovery/node_recovery.h"
 #include "dataplane/base/assert.h"

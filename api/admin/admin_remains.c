@@ -10,10 +10,7 @@
 // The end of a keyspace is the prefix of the next, so its user key is empty.
 static ProtobufCBinaryData user_key(struct admin_call *call, const struct bytes *full) {
     ASSERT(full != NULL);
-    const struct slice key = shard_user_key(bytes_slice(full));
-    ProtobufCBinaryData out = {key.size, admin__alloc(call, key.size)};
-    if (key.size > 0) { memcpy(out.data, key.data, key.size); }
-    return out;
+    return admin__bytes(call, shard_user_key(bytes_slice(full)));
 }
 
 static bool is_of(const struct node_range *range, uint32_t keyspace) {

@@ -5,14 +5,11 @@
 #include "api/admin/admin_access.h"
 #include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_merge.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/port/job.h"
 #include "dataplane/replica/replica_recover.h"
 #include "storage/mvcc/mvcc.h"
 #include "txn/apply/apply_remnant.h"
-
-#include <string.h>
 
 enum { ROWS_MAX = 10000, PAGE_SIZE_MAX = 2 << 20, ROW_OVERHEAD = 40 };
 
@@ -34,24 +31,17 @@ struct page {
     size_t size;
 };
 
-static ProtobufCBinaryData copy_of(struct admin_call *call, struct slice bytes) {
-    ASSERT(bytes.size == 0 || bytes.data != NULL);
-    ProtobufCBinaryData out = {bytes.size, admin__alloc(call, bytes.size)};
-    if (bytes.size > 0) { memcpy(out.data, bytes.data, bytes.size); }
-    return out;
-}
-
 static bool add_row(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct page *self = ctx;
     if (shard_key_is_progress(key)) { return true; }
     if (command_key_is_reserved(key)) { return false; }
     if (self->response.n_rows == ROWS_MAX || self->size >= PAGE_SIZE_MAX) {
-        self->response.resume = copy_of(self->call, shard_user_key(key));
+        self->response.resume = admin__bytes(self->call, shard_user_key(key));
         return false;
     }
     Lightcone__V1__ScanRow *row = ADMIN_NEW(self->call, scan_row);
-    row->key = copy_of(self->call, shard_user_key(key));
-    row->value = copy_of(self->call, version->value);
+    row->key = admin__bytes(self->call, shard_user_key(key));
+    row->value = admin__bytes(self->call, version->value);
     row->version = version->ts.v;
     row->expires_at = version->expires.v;
     if (version->kind >= MVCC_TYPED) {
@@ -142,7 +132,8 @@ static void on_rows(struct job *job) {
         // The client asks again. An empty `resume` would mean the end, and no row has an empty key.
         const struct slice start = shard_user_key(self->start);
         self->response.n_rows = 0;
-        self->response.resume = copy_of(self->call, start.size > 0 ? start : slice_make("", 1));
+        self->response.resume =
+            admin__bytes(self->call, start.size > 0 ? start : slice_make("", 1));
     }
     admin__reply(self->call, &self->response.base);
 }
@@ -160,13 +151,13 @@ static void start_page(struct admin_call *call, struct slice start, struct slice
     };
     self->response.held = find_copy(admin__core(call), start, &self->end, &self->copy);
     if (!slice_equal(self->end, end)) {
-        self->response.resume = copy_of(call, shard_user_key(self->end));
+        self->response.resume = admin__bytes(call, shard_user_key(self->end));
     }
     if (!self->response.held) {
         admin__reply(call, &self->response.base);
         return;
     }
-    self->end.data = copy_of(call, self->end).data;  // it may belong to a descriptor
+    self->end.data = admin__bytes(call, self->end).data;  // it may belong to a descriptor
     if (jobs_submit(node_jobs(call->admin->node), &self->job) != STATUS_OK) {
         admin__fail(call, STATUS_OVERLOADED, NULL,
                     "too many reads are waiting for this node's disk (read.waiting_max)");

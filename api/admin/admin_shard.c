@@ -8,7 +8,6 @@
 #include "dataplane/base/assert.h"
 
 #include <assert.h>
-#include <string.h>
 
 enum { ADMIN_SHARDS_DEFAULT = 1000, ADMIN_SHARDS_MAX = 10000 };
 
@@ -67,11 +66,7 @@ void admin__shard_list(struct admin_call *call) {
         at = at->end->size == 0 ? NULL : shard_map_at_or_after(map, bytes_slice(at->end));
     }
     response.more = at != NULL;
-    if (at != NULL) {
-        response.resume =
-            (ProtobufCBinaryData){at->start->size, admin__alloc(call, at->start->size)};
-        memcpy(response.resume.data, at->start->data, at->start->size);
-    }
+    if (at != NULL) { response.resume = admin__bytes(call, bytes_slice(at->start)); }
     admin__reply(call, &response.base);
 }
 

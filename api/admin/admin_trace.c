@@ -4,9 +4,8 @@
 #include "api/admin/admin_internal.h"
 
 #include <assert.h>
-#include <string.h>
 
-enum { TRACE_EVENTS_MAX = 2000, HOLDER_SHOWN_SIZE = 8 };
+enum { TRACE_EVENTS_MAX = 2000, HOLDER_SHOWN_SIZE = sizeof(uint64_t) };
 
 // The numbers are the same by intent.
 static_assert((int)TRACE_APPLIED == (int)LIGHTCONE__V1__TRACE_KIND__TRACE_KIND_APPLIED, "kinds");
@@ -37,9 +36,7 @@ static const char *reason_name(enum command_txn_reason reason) {
 
 static void fill_holder(struct admin_call *call, uint64_t first, Lightcone__V1__TraceEvent *out) {
     uint8_t *bytes = admin__alloc(call, HOLDER_SHOWN_SIZE);
-    for (uint32_t i = 0; i < HOLDER_SHOWN_SIZE; i++) {
-        bytes[i] = (uint8_t)(first >> (8 * (HOLDER_SHOWN_SIZE - 1 - i)));
-    }
+    codec_store_be64(bytes, first);
     out->holder = (ProtobufCBinaryData){HOLDER_SHOWN_SIZE, bytes};
 }
 

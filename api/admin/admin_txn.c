@@ -54,14 +54,8 @@ Lightcone__V1__TxnState admin__txn_state(enum command_txn_state state) {
 
 // --- Locks of a holder ---
 
-static ProtobufCBinaryData bytes_of(struct admin_call *call, struct slice bytes) {
-    ProtobufCBinaryData out = {.len = bytes.size, .data = admin__alloc(call, bytes.size)};
-    if (bytes.size > 0) { memcpy(out.data, bytes.data, bytes.size); }
-    return out;
-}
-
 ProtobufCBinaryData admin__txn_id(struct admin_call *call, struct txn_id txn) {
-    return bytes_of(call, slice_make(txn.v, sizeof(txn.v)));
+    return admin__bytes(call, slice_make(txn.v, sizeof(txn.v)));
 }
 
 struct locks {
@@ -72,7 +66,7 @@ struct locks {
 
 static ProtobufCBinaryData key_of(struct admin_call *call, struct slice key) {
     const size_t size = key.size < KEY_SHOWN_SIZE_MAX ? key.size : KEY_SHOWN_SIZE_MAX;
-    return bytes_of(call, slice_make(key.data, size));
+    return admin__bytes(call, slice_make(key.data, size));
 }
 
 static void add_lock(struct locks *self, Lightcone__V1__LockMode mode, struct slice start,

@@ -3,7 +3,6 @@
 // release can be started again on every node.
 
 #include "api/admin/admin_internal.h"
-#include "dataplane/base/assert.h"
 
 #include <inttypes.h>
 #include <stdio.h>

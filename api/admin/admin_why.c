@@ -7,8 +7,6 @@
 
 #include "api/admin/admin_internal.h"
 
-#include <string.h>
-
 enum {
     WHY_LOCKS = 64,
     WHY_WAITERS = 256,
@@ -34,8 +32,7 @@ static Lightcone__V1__TxnParticipant *participant_of(struct why *self, struct sl
     const struct shard_map *map = catalog_shard_map(node_core_catalog(admin__core(call)));
     const struct shard_descriptor *shard = shard_map_find(map, anchor);
     Lightcone__V1__TxnParticipant *out = ADMIN_NEW(call, txn_participant);
-    out->anchor = (ProtobufCBinaryData){anchor.size, admin__alloc(call, anchor.size)};
-    memcpy(out->anchor.data, anchor.data, anchor.size);
+    out->anchor = admin__bytes(call, anchor);
     if (shard == NULL) { return out; }
     out->shard = shard->id.v;
     out->leader = shard->leader.v;
