@@ -4,6 +4,7 @@
 // stand under keyspace 0, and take a second search. Homes share the grants of their serial number.
 #include "api/access/access_table.h"
 
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -78,18 +79,12 @@ static void add_range(struct ranges *self, struct access_span span) {
 // Returns the first range of the keyspace that ends behind the key, or NULL.
 static const struct access_span *range_from(const struct ranges *self, uint32_t keyspace,
                                             struct slice key) {
-    uint32_t low = 0;
-    for (uint32_t high = self->count; low < high;) {
-        const uint32_t middle = low + (high - low) / 2;
-        const struct access_span *it = &self->items[middle];
-        if (it->keyspace < keyspace ||
-            (it->keyspace == keyspace && !shard_before_end(key, it->end))) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < self->count && self->items[low].keyspace == keyspace ? &self->items[low] : NULL;
+    uint32_t at = 0;
+    ARRAY_LOWER_BOUND(
+        at, self->count,
+        self->items[at].keyspace < keyspace ||
+            (self->items[at].keyspace == keyspace && !shard_before_end(key, self->items[at].end)));
+    return at < self->count && self->items[at].keyspace == keyspace ? &self->items[at] : NULL;
 }
 
 // The same over the keyspace's own grants and those on all keyspaces: the one that starts first.

@@ -11,6 +11,7 @@
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/system_time.h"
+#include "dataplane/codec/codec.h"
 
 #include <string.h>
 #include <time.h>
@@ -27,10 +28,7 @@ struct bench_slot {
 };
 
 void bench_key(uint64_t i, uint8_t out[BENCH_KEY_SIZE]) {
-    uint64_t spread = hash64_u64(i + 1);
-    for (int k = 0; k < BENCH_KEY_SIZE; k++) {
-        out[k] = (uint8_t)(spread >> (56 - 8 * k));
-    }
+    codec_store_be64(out, hash64_u64(i + 1));
 }
 
 struct slice bench_value(const struct bench *self, struct prng *prng) {

@@ -2,8 +2,8 @@
 // Reads back what a journal says was acknowledged. Reads go in waves: a wave is sent as a whole,
 // and the next one begins when all of it was answered, which keeps the memory bounded and the order
 // of reports that of the journal.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/journal.h"
 #include "api/cli/formats/lines.h"
@@ -82,13 +82,10 @@ static void send_wave(struct verify *self) {
 }
 
 static void show_bad(struct verify *self, const struct verify_entry *entry) {
+    ARENA_SCOPE;
     if (self->missing + self->different > VERIFY_SHOWN_MAX) { return; }
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, buf_slice(&entry->key), TEXT_LINE);
-    cli_warn(self->cli, "%s: %.*s", entry->verdict == VERIFY_MISSING ? "missing" : "different",
-             (int)text.size, (const char *)text.data);
-    buf_deinit(&text);
+    cli_warn(self->cli, "%s: %s", entry->verdict == VERIFY_MISSING ? "missing" : "different",
+             arena_escape(buf_slice(&entry->key)));
 }
 
 static enum cli_exit check_wave(struct verify *self) {

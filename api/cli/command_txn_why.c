@@ -2,6 +2,7 @@
 // Why a transaction has not ended, or how it did: what every node knows of it, put together by
 // shard. Which shards it touches is in what it prepared anywhere; once it is resolved everywhere,
 // only the records tell.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
@@ -265,6 +266,7 @@ static void say_obstacles(const struct why *self) {
 }
 
 static void say_wait(const struct why *self, uint32_t node, const Lightcone__V1__TxnWaiter *wait) {
+    ARENA_SCOPE;
     char id[TXN_SHOW_ID_SIZE];
     char text[TEXT_SIZE];
     const char *holder = txn_show_id(wait->holder, id);
@@ -276,13 +278,9 @@ static void say_wait(const struct why *self, uint32_t node, const Lightcone__V1_
     }
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
-    struct buf escaped;
-    buf_init(&escaped, TEXT_BUF_MAX);
     txn_show_key(&self->names, wait->queued_key, &key);
-    text_escape(&escaped, buf_slice(&key), TEXT_LINE);
-    say(self, "It is queued on node %" PRIu32 " for %.*s, behind %s (%s so far).", node,
-        (int)escaped.size, (const char *)escaped.data, holder, waited);
-    buf_deinit(&escaped);
+    say(self, "It is queued on node %" PRIu32 " for %s, behind %s (%s so far).", node,
+        arena_escape(buf_slice(&key)), holder, waited);
     buf_deinit(&key);
 }
 
@@ -302,19 +300,16 @@ static void say_waits(const struct why *self) {
 }
 
 static void say_held(const struct why *self) {
+    ARENA_SCOPE;
     struct buf key;
     size_t said = 0;
     buf_init(&key, TEXT_BUF_MAX);
     for (size_t i = 0; i < self->gather.count; i++) {
         const Lightcone__V1__TxnWhyResponse *answer = answer_at(self, i);
         for (size_t k = 0; answer != NULL && k < answer->n_held && said < SENTENCES_MAX; k++) {
-            struct buf text;
-            buf_init(&text, TEXT_BUF_MAX);
             buf_reset(&key);
             txn_show_key(&self->names, answer->held[k]->key, &key);
-            text_escape(&text, buf_slice(&key), TEXT_LINE);
-            say(self, "It has locked %.*s for update.", (int)text.size, (const char *)text.data);
-            buf_deinit(&text);
+            say(self, "It has locked %s for update.", arena_escape(buf_slice(&key)));
             said++;
         }
     }

@@ -12,7 +12,6 @@
 #include "api/cli/session/json_fields.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 // A node waits for its peers before it tells the cluster's status, and longer for distant ones.
 enum { DEV_STATUS_MS = 3000 };

@@ -93,8 +93,7 @@ void homes_print_lag(struct cli *cli, const Lightcone__V1__KeyspaceHomesResponse
             add_row(&table, home, home->sources[k]);
         }
     }
-    table_print(&table, cli->out, cli_style(cli));
-    table_deinit(&table);
+    cli_print_table(cli, &table);
 }
 
 static json_t *lag_json(const Lightcone__V1__KeyspaceHomesResponse *list) {

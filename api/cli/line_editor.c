@@ -50,19 +50,11 @@ static void catch_interrupts(struct line_editor *self) {
 
 void line_editor_candidate(struct line_editor *self, const char *text) {
     const struct slice candidate = slice_from_string(text);
-    if (candidate.size < self->word.size ||
-        memcmp(candidate.data, self->word.data, self->word.size) != 0) {
-        return;
-    }
+    if (!slice_has_prefix(candidate, self->word)) { return; }
     if (self->count == 0) {
         text_add(&self->common, candidate);
     } else {
-        size_t same = 0;
-        while (same < self->common.size && same < candidate.size &&
-               self->common.data[same] == candidate.data[same]) {
-            same++;
-        }
-        self->common.size = same;
+        self->common.size = slice_common_prefix_size(buf_slice(&self->common), candidate);
     }
     self->count++;
     text_add(&self->list, candidate);

@@ -3,6 +3,7 @@
 // need them use a client library.
 #include "api/cli/statement.h"
 
+#include "api/cli/base/arena.h"
 #include "api/cli/base/args.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
@@ -292,22 +293,11 @@ static enum status run_scan(const struct statement *self, struct lc_txn *txn,
 }
 
 static enum status refuse(const struct statement *self, const struct lc_row *row, struct err *err) {
+    ARENA_SCOPE;
     enum { SHOWN = 80 };
-    struct buf key;
-    struct buf value;
-    buf_init(&key, TEXT_BUF_MAX);
-    buf_init(&value, TEXT_BUF_MAX);
-    text_escape(&key, self->words[1], TEXT_LINE);
-    text_add(&key, slice_make("", 1));
-    if (row != NULL) { text_escape(&value, row->value, TEXT_LINE); }
-    text_add(&value, slice_make("", 1));
-    const enum status st =
-        err_set(err, STATUS_CONDITION_FAILED, "assertion failed: '%.*s' %s%.*s%s", SHOWN,
-                (const char *)key.data, row != NULL ? "has the value '" : "has no value", SHOWN,
-                (const char *)value.data, row != NULL ? "'" : "");
-    buf_deinit(&key);
-    buf_deinit(&value);
-    return st;
+    return err_set(err, STATUS_CONDITION_FAILED, "assertion failed: '%.*s' %s%.*s%s", SHOWN,
+                   arena_escape(self->words[1]), row != NULL ? "has the value '" : "has no value",
+                   SHOWN, row != NULL ? arena_escape(row->value) : "", row != NULL ? "'" : "");
 }
 
 static enum status run_assert(const struct statement *self, struct lc_txn *txn, struct err *err) {

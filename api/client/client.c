@@ -244,8 +244,7 @@ static enum status lc_first_map(struct lc_client *self, struct err *err) {
         }
         if (st != STATUS_UNAVAILABLE && st != STATUS_DEADLINE_EXCEEDED) { break; }
         lc__standby_resolve(node, lc__now_ns());
-        const struct timespec pause = {.tv_nsec = LC_FIRST_MAP_PAUSE_NS};
-        (void)nanosleep(&pause, NULL);
+        system_sleep_ns(LC_FIRST_MAP_PAUSE_NS);
     }
     return st;
 }

@@ -319,9 +319,7 @@ void rpc_stop(struct rpc_server *self, uint32_t drain_ms) {
     // What arrives once the core shuts down is told CANCELLED, which says nothing of a commit: most
     // clients shall hear our own refusal, and go elsewhere.
     const uint32_t refuse_ms = drain_ms / 10;
-    const struct timespec pause = {.tv_sec = refuse_ms / 1000,
-                                   .tv_nsec = (long)(refuse_ms % 1000) * 1000000};
-    (void)nanosleep(&pause, NULL);
+    system_sleep_ns(refuse_ms * UINT64_C(1000000));
     for (uint32_t i = 0; i < self->listener_count; i++) {
         grpc_server_shutdown_and_notify(self->listeners[i].core, self->pollers[0].cq,
                                         &self->shutdown_tag);

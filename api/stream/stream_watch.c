@@ -14,8 +14,6 @@
 #include "txn/command/command_meta.h"
 #include "txn/watch/watch_batch.h"
 
-#include <string.h>
-
 enum { INTERVAL_MS = 10000, INTERVAL_MS_MIN = 200, CHANGE_OVERHEAD = 32 };
 enum { RESCAN_PAUSE_NS = 200000000 };
 // One more change, with its key, writers and two of the largest records, must fit in gRPC's limit.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/arena.h"
 
+#include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -35,6 +36,14 @@ void *arena_own(void *object, void (*destroy)(void *object)) {
 
 void *arena_alloc(size_t count, size_t size) {
     return arena_own(mem_alloc_array(count > 0 ? count : 1, size), mem_free);
+}
+
+const char *arena_escape(struct slice bytes) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, bytes, TEXT_LINE);
+    (void)text_string(&text);
+    return arena_own(text.data, mem_free);
 }
 
 size_t arena_mark(void) {

@@ -9,6 +9,8 @@
 // See:        api/cli/README.md "Calling a node"; tests/unit/api/cli/arena_test.c
 #pragma once
 
+#include "dataplane/base/bytes.h"
+
 #include <stddef.h>
 
 // Takes ownership of `object`, and returns it.
@@ -16,6 +18,8 @@ void *arena_own(void *object, void (*destroy)(void *object));
 // Returns zeroed memory.
 void *arena_alloc(size_t count, size_t size);
 
+// Returns the bytes as text, escaped as in TEXT_LINE.
+const char *arena_escape(struct slice bytes);
 size_t arena_mark(void);
 // Destroys the objects added since `mark`, except `keep`, which may be NULL.
 void arena_release(size_t mark, const void *keep);

@@ -2,6 +2,7 @@
 #include "api/cli/base/cli.h"
 
 #include "api/cli/base/json_report.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/reason.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
@@ -109,8 +110,7 @@ void cli_release_reports(struct cli *cli) {
 
 static void report_json(struct cli *cli, const struct cli_error *error, const char *message) {
     json_t *body = json_object();
-    cli_json_string(body, "status",
-                    error->status_name != NULL ? error->status_name : status_name(error->status));
+    cli_json_string(body, "status", status_name(error->status));
     cli_json_bytes(body, "message", slice_from_string(message));
     if (error->field != NULL && error->field[0] != '\0') {
         cli_json_string(body, "field", error->field);
@@ -310,12 +310,7 @@ void cli_json_bytes(json_t *object, const char *name, struct slice bytes) {
     }
     char encoded_name[64];
     (void)snprintf(encoded_name, sizeof(encoded_name), "%s_base64", name);
-    struct buf encoded;
-    buf_init(&encoded, TEXT_BUF_MAX);
-    text_base64(&encoded, bytes);
-    (void)json_object_set_new(object, encoded_name,
-                              json_stringn((const char *)encoded.data, encoded.size));
-    buf_deinit(&encoded);
+    (void)json_object_set_new(object, encoded_name, json_text_encoded(bytes, text_base64));
 }
 
 void cli_json_timestamp(json_t *object, const char *name, uint64_t timestamp) {

@@ -83,7 +83,6 @@ struct cli {
 // What went wrong, as people and programs want to know it. Only status or message is needed.
 struct cli_error {
     enum status status;
-    const char *status_name;   // as the server spelt it; NULL = the name of status
     const char *field;         // NULL or empty = none
     uint64_t limit;            // 0 = none
     const char *message;       // NULL or empty = the text of status

@@ -2,6 +2,7 @@
 // Jansson validates and converts all that is not plain. Plain strings bypass it, for speed.
 #include "api/cli/base/json_text.h"
 
+#include "api/cli/base/arena.h"
 #include "api/cli/base/text.h"
 
 #include <string.h>
@@ -133,20 +134,16 @@ bool json_text_dump(struct buf *out, const json_t *value, size_t flags) {
     return json_dump_callback(value, add_dumped, out, flags) == 0;
 }
 
-json_t *json_text_hex(struct slice bytes) {
+json_t *json_text_encoded(struct slice bytes, void (*encode)(struct buf *, struct slice)) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    text_hex(&text, bytes);
+    encode(&text, bytes);
     json_t *json = json_string(text_string(&text));
     buf_deinit(&text);
     return json;
 }
 
 json_t *json_text_escaped(struct slice bytes) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, bytes, TEXT_LINE);
-    json_t *value = json_string(text_string(&text));
-    buf_deinit(&text);
-    return value;
+    ARENA_SCOPE;
+    return json_string(arena_escape(bytes));
 }

@@ -3,9 +3,9 @@
 
 #include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
+#include "dataplane/base/system_time.h"
 
 #include <string.h>
-#include <time.h>
 
 struct wait wait_start(uint64_t limit_ms, uint32_t pause_ms) {
     return (struct wait){
@@ -46,6 +46,5 @@ bool wait_again_because(struct wait *self, struct cli *cli, const char *reason) 
 }
 
 void wait_pause(uint64_t ms) {
-    const struct timespec pause = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};
-    (void)nanosleep(&pause, NULL);
+    system_sleep_ns(ms * 1000000);
 }

@@ -5,11 +5,12 @@
 // lane, and commits from before may still hold its keys.
 #include "api/cli/bulk/pipeline.h"
 
+#include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/reason.h"
-#include "api/cli/base/text.h"
 #include "api/cli/bulk/batch.h"
 #include "api/cli/formats/keyset.h"
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -162,11 +163,8 @@ static bool is_refused_delete(const struct pipeline *self, const struct lc_resul
 }
 
 static void name_key(struct err *err, struct slice key) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, key, TEXT_LINE);
-    err_wrap(err, "key '%.80s'", text_string(&text));
-    buf_deinit(&text);
+    ARENA_SCOPE;
+    err_wrap(err, "key '%.80s'", arena_escape(key));
 }
 
 static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
@@ -307,16 +305,10 @@ static void *run_sender(void *ctx) {
 // --- Lanes
 
 static size_t place_of(const struct pipeline *self, struct slice key) {
-    size_t low = 0;
-    for (size_t high = self->lane_count - 1; low < high;) {
-        const size_t middle = high - (high - low) / 2;
-        if (slice_compare(key, bytes_slice(self->lanes[middle]->start)) < 0) {
-            high = middle - 1;
-        } else {
-            low = middle;
-        }
-    }
-    return low;
+    size_t at = 0;
+    ARRAY_LOWER_BOUND(at, self->lane_count - 1,
+                      slice_compare(bytes_slice(self->lanes[at + 1]->start), key) <= 0);
+    return at;
 }
 
 // Without a trunk the lane is its own.

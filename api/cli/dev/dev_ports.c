@@ -24,7 +24,7 @@ static uint16_t port_of(const struct dev_node *node, enum dev_port_use use) {
     return ports[use];
 }
 
-static struct sockaddr_in loopback(uint16_t port) {
+struct sockaddr_in dev_ports_loopback(uint16_t port) {
     return (struct sockaddr_in){
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
@@ -34,7 +34,7 @@ static int try_listen(uint16_t port) {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) { return errno; }
     const int on = 1;
-    const struct sockaddr_in address = loopback(port);
+    const struct sockaddr_in address = dev_ports_loopback(port);
     // Binds as the node does: a port whose last connections are just closing counts as free.
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     const bool ok =
@@ -47,7 +47,7 @@ static int try_listen(uint16_t port) {
 bool dev_ports_accepts(uint16_t port) {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) { return false; }
-    const struct sockaddr_in address = loopback(port);
+    const struct sockaddr_in address = dev_ports_loopback(port);
     const bool ok = connect(fd, (const struct sockaddr *)&address, sizeof(address)) == 0;
     (void)close(fd);
     return ok;

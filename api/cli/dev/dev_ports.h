@@ -8,6 +8,8 @@
 
 #include "api/cli/dev/dev_cluster.h"
 
+#include <netinet/in.h>
+
 // Each use has a range of DEV_PORTS_APART ports, in this order from the cluster's first port.
 enum dev_port_use {
     DEV_PORT_CLIENTS,
@@ -34,5 +36,6 @@ NODISCARD enum status dev_ports_check(const struct dev_node *node, enum dev_port
                                       struct err *err);
 // Checks the ports on which the node's own process listens.
 NODISCARD enum status dev_ports_check_node(const struct dev_node *node, struct err *err);
+struct sockaddr_in dev_ports_loopback(uint16_t port);
 // Whether the port of 127.0.0.1 takes a connection.
 bool dev_ports_accepts(uint16_t port);

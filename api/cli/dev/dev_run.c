@@ -7,7 +7,6 @@
 #include "dataplane/base/system_time.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
 #include <libgen.h>
 #include <limits.h>

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
@@ -70,13 +71,11 @@ static const char *why_unfit(const Etcdpb__KeyValue *kv) {
 }
 
 static void warn_unfit(const struct etcd_copy *self, const Etcdpb__KeyValue *kv) {
+    ARENA_SCOPE;
     const bool is_cut = kv->key.len > KEY_SHOWN_MAX;
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_escape(&text, slice_make(kv->key.data, is_cut ? KEY_SHOWN_MAX : kv->key.len), TEXT_LINE);
-    cli_warn_always(self->source->cli, "cannot import key \"%s%s\": %s", text_string(&text),
+    const struct slice shown = slice_make(kv->key.data, is_cut ? KEY_SHOWN_MAX : kv->key.len);
+    cli_warn_always(self->source->cli, "cannot import key \"%s%s\": %s", arena_escape(shown),
                     is_cut ? "..." : "", why_unfit(kv));
-    buf_deinit(&text);
 }
 
 // A key that does not fit fails the final comparison, unless it is gone by then.

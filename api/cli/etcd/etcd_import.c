@@ -3,7 +3,6 @@
 // Replaying the changes since its start makes it one.
 #include "api/cli/base/arena.h"
 #include "api/cli/base/interrupt.h"
-#include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/etcd/etcd_import_internal.h"
 #include "api/cli/etcd/etcd_target.h"
@@ -40,14 +39,11 @@ static bool may_be_expiry(const Etcdpb__Event *event) {
 }
 
 static enum status refuse_writer(struct import *self, const Etcdpb__KeyValue *kv) {
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, etcd_source_slice(kv->key), TEXT_LINE);
+    ARENA_SCOPE;
     (void)err_set(&self->err, STATUS_FAILED_PRECONDITION,
                   "a client still writes to etcd (key \"%.120s\"): stop all writers, or their next "
                   "changes would be lost",
-                  text_string(&key));
-    buf_deinit(&key);
+                  arena_escape(etcd_source_slice(kv->key)));
     return self->err.status;
 }
 

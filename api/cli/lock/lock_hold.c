@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The standard streams are the command's: nothing is printed on stdout when there is one.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
 #include "api/cli/lock/lock.h"
@@ -48,27 +49,22 @@ enum cli_exit lock_hold_open(struct cli *cli, struct buf *key, struct session *o
 // --- Taking
 
 static bool on_waiting(void *ctx, const struct lc_holder *holder) {
+    ARENA_SCOPE;
     struct holding *self = ctx;
     if (holder->found && strcmp(holder->owner, self->awaited) != 0) {
         memcpy(self->awaited, holder->owner, sizeof(self->awaited));
-        struct buf text;
-        buf_init(&text, TEXT_BUF_MAX);
-        text_escape(&text, slice_from_string(holder->text), TEXT_LINE);
         cli_warn(self->cli, "waiting for %.100s, held by %s%s%s", self->cli->args.operands[1],
-                 holder->owner, holder->text[0] == '\0' ? "" : " ", text_string(&text));
-        buf_deinit(&text);
+                 holder->owner, holder->text[0] == '\0' ? "" : " ",
+                 arena_escape(slice_from_string(holder->text)));
     }
     return !interrupt_came();
 }
 
 // The message ends with the holder's text, which must not start a line of its own.
 static void report_busy(struct cli *cli, const struct err *err) {
-    struct buf line;
-    buf_init(&line, TEXT_BUF_MAX);
-    text_escape(&line, slice_from_string(err->message), TEXT_LINE);
-    (void)cli_fail_text(cli, err->status,
-                        cli->format == CLI_JSON ? err->message : text_string(&line), NULL);
-    buf_deinit(&line);
+    ARENA_SCOPE;
+    const char *line = arena_escape(slice_from_string(err->message));
+    (void)cli_fail_text(cli, err->status, cli->format == CLI_JSON ? err->message : line, NULL);
 }
 
 // Leaves self->lock NULL unless it is taken: giving up may have the exit code 0.

@@ -2,6 +2,7 @@
 #include "api/cli/session/json_fields.h"
 
 #include "api/cli/base/json_text.h"
+#include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/assert.h"
 
@@ -118,7 +119,7 @@ static json_t *element_json(const struct item *item, const ProtobufCFieldDescrip
         return item->list != NULL ? json_of(message, item->list) : admin_json_message(message);
     }
     if (has_style(item, "hex")) {
-        return type == PROTOBUF_C_TYPE_BYTES ? json_text_hex(bytes_at(array, i))
+        return type == PROTOBUF_C_TYPE_BYTES ? json_text_encoded(bytes_at(array, i), text_hex)
                                              : json_sprintf("%016" PRIx64, number);
     }
     ASSERT(type != PROTOBUF_C_TYPE_BYTES);

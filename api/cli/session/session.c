@@ -265,21 +265,18 @@ static void copy_text(char *out, size_t size, struct slice text) {
 
 // "...; in conflict: 'key' with 0123..."
 static void add_conflict(char *message, size_t size, const struct lc_result *result) {
+    ARENA_SCOPE;
     char txn[2 * LC_TXN_ID_SIZE + 1];
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, result->conflict_key, TEXT_LINE);
+    const char *key = arena_escape(result->conflict_key);
     session_txn_text(result->holder, txn);
     if (message[0] == '\0') { (void)snprintf(message, size, "%s", status_text(result->status)); }
     const size_t used = strlen(message);
-    const int shown = (int)(key.size < SESSION_KEY_SHOWN ? key.size : SESSION_KEY_SHOWN);
     if (result->status == STATUS_CONDITION_FAILED || result->status == STATUS_FAILED_PRECONDITION) {
-        (void)snprintf(message + used, size - used, " (key '%.*s')", shown, (const char *)key.data);
+        (void)snprintf(message + used, size - used, " (key '%.*s')", SESSION_KEY_SHOWN, key);
     } else {
         (void)snprintf(message + used, size - used, "; conflict on '%.*s' with transaction %s",
-                       shown, (const char *)key.data, txn);
+                       SESSION_KEY_SHOWN, key, txn);
     }
-    buf_deinit(&key);
 }
 
 enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, const char *hint) {

@@ -19,12 +19,7 @@ json_t *backup_json_from_number(uint64_t v) {
 }
 
 json_t *backup_json_from_bytes(struct slice bytes) {
-    struct buf text;
-    buf_init(&text, TEXT_BUF_MAX);
-    text_base64(&text, bytes);
-    json_t *string = json_string(text_string(&text));
-    buf_deinit(&text);
-    return string;
+    return json_text_encoded(bytes, text_base64);
 }
 
 uint64_t backup_json_number(const json_t *object, const char *name) {

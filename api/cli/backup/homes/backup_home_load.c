@@ -4,8 +4,8 @@
 // beside the source, and writes only the difference.
 #include "api/cli/backup/homes/backup_homes_internal.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
 #include "api/cli/session/home.h"
 #include "txn/command/command_merge.h"
@@ -49,13 +49,10 @@ static void decide_stock(struct loading *self, struct backup_row *row) {
 
 // A stock is negative if a removed home and its heir have both sold the same share.
 static void empty_if_oversold(const struct loading *self, struct backup_row *row) {
+    ARENA_SCOPE;
     if (!row->stock || !slice_has_prefix(row->value, SLICE_LITERAL("-"))) { return; }
-    struct buf key;
-    buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, row->key, TEXT_LINE);
     cli_warn_always(self->load->cli, "warning: stock %s was oversold to %.*s, and is restored as 0",
-                    text_string(&key), (int)row->value.size, (const char *)row->value.data);
-    buf_deinit(&key);
+                    arena_escape(row->key), (int)row->value.size, (const char *)row->value.data);
     row->value = SLICE_LITERAL("0");
 }
 

@@ -127,14 +127,13 @@ enum status backup_revocations_read(const struct session *session, json_t *objec
     Lightcone__V1__RevocationListResponse *list =
         CALL(session, RevocationList, NULL, err, BACKUP_CATALOG);
     if (list == NULL) { return err->status == STATUS_NOT_SUPPORTED ? STATUS_OK : err->status; }
-    json_t *saved = json_array();
+    json_t *saved = cli_json_array(object, "revocations");
     for (size_t i = 0; i < list->n_revocations; i++) {
         const Lightcone__V1__Revocation *it = list->revocations[i];
         (void)json_array_append_new(saved, json_pack("{s:s,s:s,s:I}", "subject", it->subject,
                                                      "key_sha256", it->key_sha256, "older_than_s",
                                                      (json_int_t)it->older_than_s));
     }
-    (void)json_object_set_new(object, "revocations", saved);
     return STATUS_OK;
 }
 

@@ -85,11 +85,7 @@ const struct backup_manifest *backup_home_newest(const struct backup_inventory *
 
 // A log that cannot be listed fails the restore that needs it.
 uint64_t backup_home_reach(const struct backup_manifest *backup, uint64_t until) {
-    struct backup_log log;
-    (void)!backup_log_open(&log, backup, &(struct err){0});
-    const uint64_t reach = backup_log_reach(&log, backup->timestamp);
-    backup_log_deinit(&log);
-    return min_u64(reach, until);
+    return min_u64(backup_reach(backup), until);
 }
 
 static const json_t *positions_of(const struct backup_manifest *backup) {

@@ -3,6 +3,7 @@
 // (two for each pair of nodes), so each expiry looks at all of them.
 #include "api/cli/dev/relay/relay.h"
 
+#include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/relay/relay_link.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -59,7 +60,7 @@ static void on_signal(uv_signal_t *handle, int number) {
 
 static enum status listen_on(struct relay *self, uint32_t index, struct err *err) {
     const struct relay_wire *wire = &self->links.config->wires[index];
-    const struct sockaddr_in address = relay_link_loopback(wire->port);
+    const struct sockaddr_in address = dev_ports_loopback(wire->port);
     uv_tcp_t *listener = &self->listeners[index];
     int result = uv_tcp_init(&self->loop, listener);
     listener->data = (void *)wire;

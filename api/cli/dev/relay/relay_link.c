@@ -4,6 +4,7 @@
 // LIMIT: no loss, jitter or bandwidth; connecting takes no time, and a refusal is told at once.
 #include "api/cli/dev/relay/relay_link.h"
 
+#include "api/cli/dev/dev_ports.h"
 #include "api/cli/dev/relay/relay.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -272,7 +273,7 @@ static void init_way(struct relay_link *link, struct way *way, uv_loop_t *loop) 
 
 void relay_links_accept(struct relay_links *self, uv_stream_t *listener,
                         const struct relay_wire *wire) {
-    const struct sockaddr_in target = relay_link_loopback(wire->target_port);
+    const struct sockaddr_in target = dev_ports_loopback(wire->target_port);
     struct relay_link *link = mem_alloc(sizeof(*link));
     *link = (struct relay_link){.owner = self,
                                 .wire = wire,
@@ -299,9 +300,4 @@ void relay_links_close(struct relay_links *self) {
     for (struct relay_link *link = self->list; link != NULL; link = link->next) {
         close_link(link);
     }
-}
-
-struct sockaddr_in relay_link_loopback(uint16_t port) {
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }

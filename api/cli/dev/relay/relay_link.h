@@ -30,5 +30,3 @@ void relay_links_accept(struct relay_links *self, uv_stream_t *listener,
 void relay_links_deliver(struct relay_links *self);
 // Drops all links with their bytes in flight; the loop must run once more.
 void relay_links_close(struct relay_links *self);
-
-struct sockaddr_in relay_link_loopback(uint16_t port);

@@ -29,7 +29,7 @@ static json_t *enum_json(const ProtobufCEnumDescriptor *type, int number) {
 
 static json_t *bytes_json(const char *field, ProtobufCBinaryData bytes) {
     if (strcmp(field, "cluster_id") != 0) { return text_json(bytes.len == 0, ""); }
-    return json_text_hex(slice_make(bytes.data, bytes.len));
+    return json_text_encoded(slice_make(bytes.data, bytes.len), text_hex);
 }
 
 // NOLINTBEGIN(misc-no-recursion): the schema has no recursive messages.
