@@ -240,8 +240,7 @@ static void split_by_size(struct node_splits *self) {
         if (command_key_check(bytes_slice(key), &err) != STATUS_OK) { key = keys->middle; }
     }
     if (replica != NULL && replica_descriptor(replica)->epoch == self->epoch &&
-        is_too_large(self, replica) &&
-        catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
+        is_too_large(self, replica) && catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
         halve(self, bytes_ref(key));
     }
     end_search(self);
