@@ -25,6 +25,22 @@ config_setting(
 )
 
 config_setting(
+    name = "amd64_release",
+    define_values = {"lto": "yes"},
+    values = {"cpu": "k8"},
+)
+
+# deploy/release/bazel-arm64 only replaces the compiler, so Bazel still reports the host's CPU.
+config_setting(
+    name = "cross_release",
+    define_values = {
+        "cross": "yes",
+        "lto": "yes",
+    },
+    values = {"cpu": "k8"},
+)
+
+config_setting(
     name = "static_grpc",
     define_values = {"grpc": "static"},
 )

@@ -39,8 +39,15 @@ def _unless_special(options):
         "//conditions:default": options,
     })
 
-_WHOLE_PROGRAM_COPTS = _unless_special(["-flto", "-ffat-lto-objects"])
-_WHOLE_PROGRAM_LINKOPTS = _unless_special(["-flto=auto", "-O2"])
+# GCC would clear and copy small structs with `rep stos` and `rep movs`, which are slow to start.
+_TUNING = select({
+    "//deploy/bazel:amd64_release": ["-mstringop-strategy=libcall"],
+    "//deploy/bazel:cross_release": [],
+    "//conditions:default": [],
+})
+
+_WHOLE_PROGRAM_COPTS = _unless_special(["-flto", "-ffat-lto-objects"]) + _TUNING
+_WHOLE_PROGRAM_LINKOPTS = _unless_special(["-flto=auto", "-O2"]) + _TUNING
 _PLAIN_LINKOPTS = _unless_special(["-fno-lto"])
 
 def _if_static_grpc(items):
