@@ -66,8 +66,9 @@ static bool accepts(const struct write_buffer *self, size_t cost) {
 // One batch, because the store may flush between any two.
 static enum status store_table(struct write_buffer *self, const struct write_table *table) {
     for (enum engine_family family = 0; family < ENGINE_FAMILY_COUNT; family++) {
-        for (const struct write_entry *entry = write_table_seek(table, family, SLICE_EMPTY);
-             entry != NULL; entry = write_entry_next(entry)) {
+        for (const struct write_entry *entry = write_table_seek(table, family, SLICE_EMPTY), *next;
+             entry != NULL; entry = next) {
+            next = write_entry_read_ahead(entry);
             struct write_record record;
             const bool found = write_entry_read(entry, UINT32_MAX, &record);
             ASSERT(found);

@@ -63,6 +63,8 @@ const struct write_entry *write_table_before(const struct write_table *self,
                                              enum engine_family family, struct slice key);
 // Returns NULL at the end of the family.
 const struct write_entry *write_entry_next(const struct write_entry *self);
+// Like write_entry_next, and prefetches what a walk over the whole table will need.
+const struct write_entry *write_entry_read_ahead(const struct write_entry *self);
 struct slice write_entry_key(const struct write_entry *self);
 // Returns false if the key was first written after `sequence`.
 bool write_entry_read(const struct write_entry *self, uint32_t sequence, struct write_record *out);

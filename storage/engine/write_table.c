@@ -18,6 +18,8 @@ enum {
     BRANCHING = 4,
     CHUNKS_PER_TABLE = 64,
     BYTES_PER_FILTER_WORD = 1024,
+    CACHE_LINE_SIZE = 64,
+    PREFETCHED_LINES = 3,  // of a value
     HINT_COUNT = 128,
     HINT_PREFIX_SIZE = 9,  // the kind and the shard or space of an ENGINE_LOCAL key
 };
@@ -66,7 +68,10 @@ struct write_table {
     atomic_size_t *memory;
     size_t chunk_size;
     struct chunk *chunks;
-    struct arena entries;  // apart from the values, so that searches touch fewer cache lines
+    // By how often searches visit them, so that those touch fewer cache lines and pages.
+    struct arena tall_versions;
+    struct arena short_versions;
+    struct arena other_entries;
     struct arena values;
     struct path hints[HINT_COUNT];  // of the last insert with each prefix; zeros if none
 };
@@ -96,8 +101,10 @@ static void *allocate(struct write_table *self, struct arena *arena, size_t size
 
 static struct write_entry *entry_create(struct write_table *self, enum engine_family family,
                                         struct slice key, uint8_t height) {
+    struct arena *versions = height > 1 ? &self->tall_versions : &self->short_versions;
     struct write_entry *entry =
-        allocate(self, &self->entries, sizeof(*entry) + height * sizeof(entry->next[0]) + key.size);
+        allocate(self, family == ENGINE_VERSION ? versions : &self->other_entries,
+                 sizeof(*entry) + height * sizeof(entry->next[0]) + key.size);
     atomic_init(&entry->newest, NULL);
     entry->key_size = (uint32_t)key.size;
     entry->height = height;
@@ -187,6 +194,19 @@ static struct write_entry *next_at(const struct write_entry *self, int level) {
 
 const struct write_entry *write_entry_next(const struct write_entry *self) {
     return next_at(self, 0);
+}
+
+const struct write_entry *write_entry_read_ahead(const struct write_entry *self) {
+    const struct write_entry *next = next_at(self, 0);
+    if (next == NULL) { return NULL; }
+    const char *value = (const char *)atomic_load_explicit(&next->newest, memory_order_relaxed);
+    for (size_t line = 0; line < PREFETCHED_LINES; line++) {
+        __builtin_prefetch(value + line * CACHE_LINE_SIZE);
+    }
+    for (int level = 0; level < next->height; level++) {
+        __builtin_prefetch(next_at(next, level));
+    }
+    return next;
 }
 
 bool write_entry_read(const struct write_entry *self, uint32_t sequence, struct write_record *out) {
@@ -279,6 +299,8 @@ static struct path *hint_of(struct write_table *self, struct slice key) {
 static struct write_entry *find_or_insert(struct write_table *self, enum engine_family family,
                                           struct slice key) {
     const uint8_t height = next_height(self);
+    const struct probe probe = probe_of(self, family, key);
+    __builtin_prefetch(probe.word, 1);  // it loads during the search
     struct path none = {0};
     struct path *path = family == ENGINE_LOCAL ? hint_of(self, key) : &none;
     struct write_entry *entry = search_near(self->heads[family], height - 1, key, path);
@@ -290,7 +312,6 @@ static struct write_entry *find_or_insert(struct write_table *self, enum engine_
         atomic_store_explicit(&before->next[level], entry, memory_order_release);
         path->before[level] = entry;
     }
-    const struct probe probe = probe_of(self, family, key);
     const uint64_t word = atomic_load_explicit(probe.word, memory_order_relaxed);
     atomic_store_explicit(probe.word, word | probe.bits, memory_order_relaxed);
     return entry;
