@@ -105,9 +105,9 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
     if (commit.size > 0) {
         const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
         ASSERT(st == STATUS_OK);
+        const bool has_one_key = receipt.last.data == receipt.first.data || MUTANT(FIRST_KEY_ONLY);
         receipt.first = coarsened(shard, receipt.first);
-        receipt.last = coarsened(shard, receipt.last);
-        if (MUTANT(FIRST_KEY_ONLY)) { receipt.last = receipt.first; }
+        receipt.last = has_one_key ? receipt.first : coarsened(shard, receipt.last);
     }
     (void)apply__receipts_of(self, shard, txn, self->now);
     apply__receipts_add(&self->receipts, receipt, &self->scratch);
