@@ -86,7 +86,8 @@ void admin__shard_split(struct admin_call *call) {
     if (request->key.len == 0) {
         memcpy(self->key, shard->start->data, shard->start->size);
         self->split.key = slice_make(self->key, shard->start->size);
-        self->split.halve_epoch = shard->epoch;
+        self->split.epoch = shard->epoch;
+        self->split.at_middle = true;
     } else if (!admin__full_key(call, admin__shard_keyspace(shard), request->key, "key",
                                 &self->split.key) ||
                !place_key(self, shard)) {

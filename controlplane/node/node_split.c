@@ -40,7 +40,7 @@ struct node_splits {
     struct timer check_timer;
     struct node_split_call halving;
     struct shard_id shard;        // that is being halved
-    uint64_t epoch;               // that it had when the search began
+    uint64_t epoch;               // for which its key is chosen
     struct job *search;           // for its quartiles; may be NULL
     struct apply_quartiles keys;  // found by it, while `sample` waits for the next check
     struct heat_search *sample;   // of its requests; may be NULL
@@ -88,14 +88,13 @@ static void on_id(struct router_call *call, const struct router_result *result) 
     }
     struct codec_writer w = codec_rewrite(&self->payload);
     command_split_encode(
-        &w, &(struct command_split){{told.id},
-                                    .key = self->halve_epoch == 0 ? self->key : SLICE_EMPTY});
+        &w, &(struct command_split){{told.id}, .key = self->at_middle ? SLICE_EMPTY : self->key});
     self->call = (struct router_call){COMMAND_SPLIT,
                                       self->key,
                                       .payload = buf_slice(&self->payload),
                                       .deadline_ns = self->deadline_ns,
                                       .done = on_answer,
-                                      .epoch = self->halve_epoch};
+                                      .epoch = self->epoch};
     router_start(self->core->router, &self->call);
 }
 
@@ -194,7 +193,7 @@ static void on_halved(struct node_split_call *call, enum status st,
     self->halved = NULL;
     if (st == STATUS_OK) {
         timer_by(&self->core->timers, &self->check_timer, now_ns(self) + REPORT_AGAIN_MS * MS);
-    } else {
+    } else if (st != STATUS_STALE_SHARD_MAP) {
         self->backoff_until_ns = now_ns(self) + BACKOFF_PAUSES * node_core__pause_ns(self->core);
         char why[ERR_MESSAGE_SIZE];
         (void)snprintf(why, sizeof(why), "%.*s", (int)text.size, (const char *)text.data);
@@ -219,7 +218,7 @@ static void halve(struct node_splits *self, struct bytes *key) {
                                 CALL_ROUND_TRIPS * round_trip_ns(self->core);
     self->halved = key;
     self->halving = (struct node_split_call){
-        bytes_slice(key), .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
+        bytes_slice(key), self->epoch, .deadline_ns = now_ns(self) + timeout_ns, .done = on_halved};
     node_core_split(self->core, &self->halving);
 }
 
@@ -239,8 +238,8 @@ static void split_by_size(struct node_splits *self) {
         // The start of a scan may not be a valid key.
         if (command_key_check(bytes_slice(key), &err) != STATUS_OK) { key = keys->middle; }
     }
-    if (replica != NULL && replica_descriptor(replica)->epoch == self->epoch &&
-        is_too_large(self, replica) && catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
+    if (replica != NULL && is_too_large(self, replica) &&
+        catalog_setting(self->core->catalog, CATALOG_KEY_SPLITS)) {
         halve(self, bytes_ref(key));
     }
     end_search(self);
@@ -282,6 +281,7 @@ static void on_check(void *ctx) {
     }
     struct bytes *median = node_core__load_split_key(core, &self->shard, &self->right_leader);
     if (median != NULL) {
+        self->epoch = catalog_shard(core->catalog, self->shard)->epoch;
         halve(self, median);
         return;
     }

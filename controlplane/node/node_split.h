@@ -13,8 +13,8 @@
 
 struct node_split_call {
     struct slice key;  // full key at which the right half begins
-    // Halves the shard that holds `key` in this epoch, wherever its middle is; 0 = split at `key`.
-    uint64_t halve_epoch;
+    uint64_t epoch;    // that the shard of `key` must have, or else STALE_SHARD_MAP; 0 = any
+    bool at_middle;    // splits that shard in the middle instead; needs `epoch`
     uint64_t deadline_ns;
     // OK with the answer. FAILED_PRECONDITION and ABORTED_RETRY: the leader refused, and the text
     // says why. After any other status the shard may have split all the same.

@@ -73,10 +73,10 @@ static void on_step(struct sim_world *world, struct sim_event *event) {
         shard_map_find(catalog_shard_map(node_core_catalog(node->core)), self->call.key);
     if (shard == NULL) { return; }
     if (world->plan.halves && prng_chance(&self->prng, 1, 3)) {
-        self->call.halve_epoch = shard->epoch;
+        self->call.epoch = shard->epoch;
+        self->call.at_middle = true;
     }
-    SIM_NOTE(world, node, SIM_TRACE_FAULT, "split", shard->id.v, shard->epoch,
-             self->call.halve_epoch);
+    SIM_NOTE(world, node, SIM_TRACE_FAULT, "split", shard->id.v, shard->epoch, self->call.epoch);
     self->calling = node;
     self->calling_boot = node->boot;
     node_core_split(node->core, &self->call);
