@@ -60,8 +60,11 @@ class LaggingReplicaTest(unittest.TestCase):
     def test_a_release_is_heard_from_the_leader(self):
         """The observer's own replica never learns of the release, because its log cannot sync."""
         def replica(node):
-            replicas = leader.admin.ShardShow(pb.ShardShowRequest(shard=shard), timeout=60).replicas
-            return next(each for each in replicas if each.node == ids[node])
+            for _ in range(60):  # The call does not wait long for a busy peer.
+                for each in leader.admin.ShardShow(pb.ShardShowRequest(shard=shard), timeout=60).replicas:
+                    if each.node == ids[node] and each.reachable:
+                        return each
+            self.fail("the replica does not answer")
         cluster = Cluster(3, TOLERATE_SLOW_DISK)
         leader, _, follower = cluster.nodes
         follower.environment = {"LD_PRELOAD": slow_sync_library(cluster.directory.name)}
