@@ -47,7 +47,7 @@ _TUNING = select({
 })
 
 _WHOLE_PROGRAM_COPTS = _unless_special(["-flto", "-ffat-lto-objects"]) + _TUNING
-_WHOLE_PROGRAM_LINKOPTS = _unless_special(["-flto=auto", "-O2"]) + _TUNING
+_WHOLE_PROGRAM_LINKOPTS = _unless_special(["-flto=auto", "-O2"])
 _PLAIN_LINKOPTS = _unless_special(["-fno-lto"])
 
 def _if_static_grpc(items):
