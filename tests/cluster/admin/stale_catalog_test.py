@@ -176,6 +176,8 @@ class MissedDefinitionTest(unittest.TestCase):
         self.second.start()
         self.stale.admin.DevBlock(pb.DevBlockRequest(), 60)
         self.cluster.wait_until_whole()
+        for node in self.cluster.nodes:
+            wait_for_code(node, grpc.StatusCode.NOT_FOUND)
 
     def restored_topics(self):
         self.heal()
