@@ -306,9 +306,9 @@ static bool lc_is_given_address_foreign(struct lc_client *self) {
     return found;
 }
 
-enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
-                            struct slice request, ProtobufCMessage **out_response,
-                            struct err *err) {
+static enum status lc_call_nodes(struct lc_client *self, const struct lc_admin_call *call,
+                                 struct slice request, ProtobufCMessage **out_response,
+                                 struct err *err) {
     ASSERT(!lc__is_own_thread(self));
     struct lc_node *nodes[LC_NODES_MAX + 1];
     const uint32_t listed = lc_admin_nodes(self, call, nodes);
@@ -355,12 +355,29 @@ enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *
         // The nodes that seem to serve may be on the far side of a partition.
         if (may_move && count == listed && lc_is_replaced(nodes[i])) { nodes[count++] = nodes[i]; }
     }
-    lc__stale_note_failure(self, st);
     if (failed < count) { return st; }
     if (call->out_reason != NULL && lc_is_given_address_foreign(self)) {
         (void)snprintf(call->out_reason, LC_REASON_SIZE, PROTO_REASON_WRONG_CLUSTER);
     }
     return lc_unreached(links, count, st, err);
+}
+
+enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
+                            struct slice request, ProtobufCMessage **out_response,
+                            struct err *err) {
+    struct lc_admin_call attempt = *call;
+    const uint64_t until_ns =
+        lc__now_ns() + (call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms) * LC_MS;
+    for (uint64_t pause_ns = LC_MS;; pause_ns *= 2) {
+        const uint64_t called_ns = lc__now_ns();
+        const enum status st = lc_call_nodes(self, &attempt, request, out_response, err);
+        const struct lc_error error =
+            lc__stale_review(self, (struct lc_error){.status = st}, called_ns);
+        const uint64_t retry_ns = lc__now_ns() + pause_ns;
+        if (error.status == st || retry_ns + LC_MS > until_ns) { return st; }
+        system_sleep_ns(pause_ns);
+        attempt.timeout_ms = (uint32_t)((until_ns - retry_ns) / LC_MS);
+    }
 }
 
 enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,

@@ -107,6 +107,8 @@ static void lc_reload(struct lc_credentials *self) {
         tls_set_unref(set);
         return;
     }
+    const char *former = self->set->certificate_pem;
+    if (former != NULL && strcmp(former, set->certificate_pem) != 0) { self->is_renewed = true; }
     tls_set_unref(self->set);
     self->set = set;
 }

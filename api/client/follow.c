@@ -232,8 +232,8 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     struct lc_error error;
     struct err cause = {0};
     lc__error_explained(self->client, &self->ending, &error, &cause);
+    error = lc__stale_review(self->client, error, self->dialled_ns);
     enum status st = error.status;
-    lc__stale_note_failure(self->client, st);
     if ((lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD) || error.too_large) {
         st = STATUS_UNAVAILABLE;
     }

@@ -56,8 +56,10 @@ struct lc_credentials {
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];
-    int64_t rejected_s;    // when the files with these stamps last failed the check, or 0
-    atomic_uint refusals;  // counts UNAUTHENTICATED errors
+    int64_t rejected_s;      // when the files with these stamps last failed the check, or 0
+    atomic_uint refusals;    // counts UNAUTHENTICATED errors
+    atomic_bool is_renewed;  // the certificate has changed since the last of them
+    _Atomic uint64_t retry_until_ns;  // earlier calls may have used the former one
 };
 
 // Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.

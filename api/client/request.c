@@ -242,8 +242,10 @@ static bool lc_is_final(const struct lc_request *request, const struct lc_error 
            (error->action == PROTO_ACTION_RUN_AGAIN && request->abort_is_final);
 }
 
-bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error) {
+bool lc__attempt_ended(struct lc_request *request, const struct lc_error *reported) {
     struct lc_client *self = request->client;
+    const struct lc_error reviewed = lc__stale_review(self, *reported, lc__now_ns());
+    const struct lc_error *error = &reviewed;
     const enum status st = error->status;
     uint64_t now_ns = lc__now_ns();
     uint64_t at_ns = now_ns + lc__retry_delay(self, request->attempts, error->retry_after_ms);
@@ -261,7 +263,6 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *error)
     }
     // Whatever else was sent under a settled id has not happened, and never will.
     if (error->settled) { request->maybe_applied = false; }
-    lc__stale_note_failure(self, st);
     // After an attempt without an answer only the transaction's fate ends the request early, or a
     // refusal to tell it.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;

@@ -39,6 +39,7 @@ struct lc_scan {
     struct buf end;
     uint64_t deadline_ns;
     uint64_t page_timeout_ns;
+    uint64_t called_ns;         // when the latest attempt began
     uint64_t read_ns;           // when the latest read began
     uint64_t page_deadline_ns;  // 0 = no page is awaited
     uint64_t left;
@@ -172,6 +173,7 @@ static void lc_scan_connect(struct lc_scan *self) {
                             : lc__now_ns() + client->timeout_ms * UINT64_C(1000000);
     if (self->deadline_ns < until_ns) { until_ns = self->deadline_ns; }
     self->node = lc__failover_choose(lc_scan_route, self, until_ns);
+    self->called_ns = lc__now_ns();
     (void)pthread_mutex_lock(&client->mu);
     const uint64_t hlc = client->hlc;
     const bool ignores_fence = client->run != 0;
@@ -316,8 +318,8 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
 // The stream ended. OK: the scan is over, or was taken up again.
 static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
                                  struct err *err) {
+    error = lc__stale_review(self->client, error, self->called_ns);
     enum status st = error.status;
-    lc__stale_note_failure(self->client, st);
     if (st == STATUS_OK) {
         self->finished = true;
     } else {

@@ -46,12 +46,12 @@ static void lc_txn_keep_retry(struct lc_txn *self, struct slice token) {
     self->retry = bytes_copy(token);
 }
 
-static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *error) {
-    const struct lc_result result = lc__result_of(error);
-    self->retry_after_ms = error->retry_after_ms;
-    self->action = error->action;
-    lc__stale_note_failure(self->client, error->status);
-    lc_txn_keep_retry(self, error->retry);
+static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *reported) {
+    const struct lc_error error = lc__stale_review(self->client, *reported, lc__now_ns());
+    const struct lc_result result = lc__result_of(&error);
+    self->retry_after_ms = error.retry_after_ms;
+    self->action = error.action;
+    lc_txn_keep_retry(self, error.retry);
     lc__txn_fail(self, &result);
 }
 

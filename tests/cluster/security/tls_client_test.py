@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import select
+import shutil
 import socketserver
 import ssl
 import subprocess
@@ -186,8 +187,31 @@ class OneNodeTest(Case):
             self.assertRegex(client(verb), "^UNAUTHENTICATED", verb)
         install(self.pki.client("robbed"), folder)
         for verb, client in clients.items():
-            wait(lambda: not client(verb).startswith("UNAUTHENTICATED"))  # An open stream lasts until the node ends it.
+            wait(lambda: client(verb).startswith("OK"))  # An open stream lasts until the node ends it.
             self.works(client, [verb])
+
+    # Regression: each call failed once, which ended `backup follow` and `ledger follow`.
+    def test_no_call_fails_if_the_certificate_was_replaced_before_its_revocation(self):
+        self.passes(*self.root, "grant", "add", "renewed", "admin")
+        folder = self.pki.client("renewed")
+        old = shutil.copy(folder / "client.crt", self.cluster.path / "old.crt")
+        clients = [(verb, self.enterContext(visit(self.node, folder, "", mode=mode))) for verb in VERBS for mode in ("batch", "unary")]
+        for verb, client in clients:
+            self.works(client, ["run", verb])
+        words = "--certs", folder, "--format", "json", "backup", "follow", "t", "--to", self.cluster.path / "saved", "--interval", "1s"
+        follower = self.enterContext(running(LIGHTCONE, *self.at, *words))
+        self.assertIn("saved_until", follower.stdout.readline())
+        install(self.pki.client("renewed"), folder)
+        self.passes(*self.root, "cert", "revoke", old)
+        for verb, client in clients:
+            if verb == "once":  # The library cannot repeat an explicit transaction.
+                self.assertRegex(client(verb), "^(OK|UNAVAILABLE)")
+            self.works(client, [verb])
+        written = int(json.loads(self.passes(*self.root, "--format", "json", "kv", "put", "t", "k", "v"))["timestamp"])
+        while int(json.loads(follower.stdout.readline())["saved_until"]) < written:
+            self.assertIsNone(follower.poll())
+        self.passes(*self.root, "cert", "revoke", folder / "client.crt")
+        self.assertEqual(follower.wait(60), 1)
 
     def test_a_keyspace_is_looked_up_again_after_not_found(self):
         self.passes(*self.root, "keyspace", "create", "again", "--replicas", 1)
