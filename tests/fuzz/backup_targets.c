@@ -134,6 +134,7 @@ static void run_xml(struct slice in) {
     buf_init(&token, TEXT_BUF_MAX);
     (void)!s3_xml_listing(in, names, &token);
     s3_xml_error(in, code);
+    (void)s3_xml_deleted_all(in);
     buf_deinit(&token);
     json_decref(names);
 }

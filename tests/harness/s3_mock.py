@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote
+from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
 NAME = "bucket"
@@ -23,10 +24,11 @@ NAME = "bucket"
 @dataclasses.dataclass
 class Request:
     method: str
-    key: str  # empty for a listing
+    key: str  # empty for a listing, and for a batch of deletions
     access_key: str
     host: str
     conditional: bool
+    encryption: tuple[str | None, str | None]  # its kind and key
 
 
 class Refusal(Exception):
@@ -41,6 +43,7 @@ class Bucket(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.objects: dict[str, bytes] = {}
         self.modified: dict[str, float] = {}
+        self.protected: set[str] = set()  # from deletion
         self.region = "us-east-1"
         self.mutex = threading.Lock()
         # Runs on the request's own thread, after its signature was checked. It may block, or raise a Refusal.
@@ -95,9 +98,20 @@ class Handler(http.server.BaseHTTPRequestHandler):
             xml += "<NextContinuationToken>%s</NextContinuationToken>" % base64.b64encode(b"\xfb\xff\xbf" + rest[size - 1].encode()).decode()
         return 200, f"<ListBucketResult><IsTruncated>{str(len(rest) > size).lower()}</IsTruncated>{xml}</ListBucketResult>".encode(), {}
 
+    def delete_batch(self, body: bytes) -> Response:
+        keys = {element.text or "" for element in ElementTree.fromstring(body).findall("Object/Key")}
+        if len(keys) > 1000 or self.headers["content-md5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
+            raise Refusal(400, "InvalidRequest")
+        for key in keys - self.server.protected:
+            self.server.objects.pop(key, None)
+        errors = "".join(f"<Error><Key>{escape(key)}</Key><Code>AccessDenied</Code></Error>" for key in keys & self.server.protected)
+        return 200, f'<DeleteResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">{errors}</DeleteResult>'.encode(), {}
+
     def access(self, request: Request, body: bytes) -> Response:
         objects, key = self.server.objects, request.key
         if request.method == "DELETE":
+            if key in self.server.protected:
+                raise Refusal(403, "AccessDenied")
             objects.pop(key, None)
             return 204, b"", {}
         if request.method == "PUT":
@@ -124,9 +138,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         bucket, _, key = (NAME + path if host.startswith(f"{NAME}.") else path[1:]).partition("/")
         if bucket != NAME:
             raise Refusal(404, "NoSuchBucket")
-        request = Request(self.command, key, access_key, host, self.headers["if-none-match"] == "*")
+        request = Request(self.command, key, access_key, host, self.headers["if-none-match"] == "*",
+                          (self.headers["x-amz-server-side-encryption"], self.headers["x-amz-server-side-encryption-aws-kms-key-id"]))
         self.server.before(request)
         with self.server.mutex:
+            if self.command == "POST" and query == {"delete": ""}:
+                return self.delete_batch(body)
             return self.access(request, body) if key else self.list_page(query)
 
     def serve(self) -> None:
@@ -140,7 +157,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_GET = do_PUT = do_DELETE = serve
+    do_GET = do_POST = do_PUT = do_DELETE = serve
 
     def log_message(self, format: str, *args: Any) -> None:
         pass

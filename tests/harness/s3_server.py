@@ -43,7 +43,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(body[:len(body) // 2] if fault == "cut" else body)
 
-    do_GET = do_PUT = do_DELETE = forward
+    do_GET = do_POST = do_PUT = do_DELETE = forward
 
     def log_message(self, format: str, *args: Any) -> None:
         pass

@@ -42,6 +42,16 @@ class S3Test(backup_store_test.StoreCase):
         self.assertEqual([item["id"] for item in self.ask('list "$TO"')["backups"]], ids)
         self.assertEqual(sum("continuation-token" in request for request in requests), 2)
 
+    def test_the_server_accepts_a_batch_of_deletions(self):
+        for number in range(3):
+            put(self.node, self.keyspace, b"%d" % number, random.randbytes(1000))
+        self.create("--object-size 1000"), self.create()
+        requests = []
+        self.proxy.fault = requests.append
+        self.ask('prune "$TO" --keep 1')
+        self.assertEqual([request for request in requests if request.startswith("DELETE") and request.endswith(".rows")], [])
+        self.assertEqual(len(list(self.saved.glob("*/*.rows"))), 1)
+
     def test_errors_and_dropped_connections_are_retried(self):
         for number in range(6):  # more than one range
             put(self.node, self.keyspace, b"%d" % number, random.randbytes(1 << 20))

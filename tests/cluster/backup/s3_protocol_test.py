@@ -94,6 +94,7 @@ class SettingsTest(MockCase):
         bucket.before = lambda request: hosts.add(request.host.split(":")[0])
         self.environment.update(AWS_ENDPOINT_URL=f"https://localhost:{bucket.server_port}")
         self.refused('list "$TO"', "AWS_CA_BUNDLE")
+        self.sh('SSL_CERT_FILE=public.crt lightcone backup list "$TO"')
         self.environment.update(AWS_CA_BUNDLE="public.crt")
         self.create()
         self.assertEqual(hosts, {"localhost"})
@@ -120,6 +121,30 @@ class SettingsTest(MockCase):
     # Regression: the quotes became part of the values.
     def test_a_config_in_shell_syntax_and_from_a_pipe(self):
         self.create("""--s3-config <(env | sed -n '/^AWS/s/\\(.*\\)=\\(.*\\)/export \\1="\\2"/p')""")
+
+    # Regression: AWS_CREDENTIAL_EXPIRATION was an unknown setting.
+    def test_exported_credentials(self):
+        self.write_config("user", AWS_SESSION_TOKEN="token", AWS_CREDENTIAL_EXPIRATION="2099-01-01T00:00:00+00:00")
+        self.create("--s3-config config")
+        self.write_config("user", AWS_SECRET_KEY="misspelled")
+        self.refused('list "$TO" --s3-config config', "line 4: unknown setting")
+
+    def test_the_endpoint_for_s3_is_a_fallback(self):
+        self.sh('AWS_ENDPOINT_URL_S3=$AWS_ENDPOINT_URL AWS_ENDPOINT_URL= lightcone backup list "$TO"')
+        self.sh('AWS_ENDPOINT_URL_S3=invalid lightcone backup list "$TO"')
+
+    # Regression: no setting sent the header, and the advice was only to check the credentials.
+    def test_a_bucket_that_requires_encryption(self):
+        self.refuse(lambda request: request.method == "PUT" and request.encryption[0] is None, 403, "AccessDenied")
+        self.refused('create $KS --to "$TO"', "requires LIGHTCONE_S3_SSE")
+        for kind, key, sent in ("AES256", "", ("AES256", None)), ("", "alias/backups", ("aws:kms", "alias/backups")):
+            requests = []
+            self.bucket.before = requests.append
+            self.environment.update(LIGHTCONE_S3_SSE=kind, LIGHTCONE_S3_SSE_KMS_KEY_ID=key)
+            self.create()
+            self.assertEqual({(request.method == "PUT", request.encryption) for request in requests}, {(True, sent), (False, (None, None))})
+        for kind in "AES256", "kms":
+            self.sh(f'LIGHTCONE_S3_SSE={kind} lightcone backup list "$TO"', code=1, says="LIGHTCONE_S3_SSE: expected")
 
     # Regression: the advice was to check the credentials.
     def test_an_archived_object(self):
@@ -222,6 +247,120 @@ class CredentialsTest(MockCase):
         self.write_config("old")
         self.refused('create $KS --to "$TO" --s3-config config', "another endpoint")
         self.assertEqual(seen, {"old"})
+
+
+class ProcessTest(MockCase):
+    def setUp(self):
+        super().setUp()
+        self.used = []
+        self.bucket.before = lambda request: self.used.append(request.access_key)
+        self.environment["LIGHTCONE_S3_CREDENTIAL_PROCESS"] = "sh 'get credentials'"
+
+    def provide(self, access_key, lifetime_s=3600):
+        fields = dict(Version=1, AccessKeyId=access_key, SecretAccessKey=f"{access_key}/+secret", SessionToken="token", Expiration="%s")
+        self.write_script(f"printf '{json.dumps(fields)}' $(date -uIs -d '{lifetime_s} seconds')")
+
+    def write_script(self, line):
+        (self.folder / "new").write_text(f"echo >> runs; {line}")
+        (self.folder / "new").replace(self.folder / "get credentials")
+
+    def runs(self):
+        return len((self.folder / "runs").read_text())
+
+    def test_it_runs_once_and_replaces_static_keys(self):
+        self.provide("role")
+        follower = self.follow()  # It opens several stores.
+        follower.terminate()
+        self.assertEqual(follower.wait(60), 0)
+        (self.folder / "config").write_text(f"AWS_ENDPOINT_URL={self.environment['AWS_ENDPOINT_URL']}\n"
+                                            'credential_process = "sh" "get credentials"\n')
+        self.ask('verify "$TO" --s3-config config')
+        self.assertEqual((set(self.used), self.runs()), ({"role"}, 2))
+
+    def test_credentials_are_renewed_before_they_expire_and_outlast_a_failure(self):
+        self.provide("old", 4)
+        self.follow()
+        self.provide("new", 4)
+        wait(lambda: "new" in self.used, 60, "the renewal")
+        self.write_script("exit 1")
+        runs = self.runs()
+        wait(lambda: self.runs() > runs, 60, "the failure")
+        self.await_segments(3)
+        self.assertNotIn("retrying", self.errors())
+
+    def test_a_refusal_renews_them_early(self):
+        def before(request):
+            if request.access_key == "old" and request.key.endswith(".rows"):
+                self.provide("new")
+                raise Refusal(400, "ExpiredToken")
+        self.provide("old")
+        self.bucket.before = before
+        self.create()
+        self.refuse(lambda request: True, 400, "ExpiredToken")
+        self.refused('list "$TO"', "have expired; new credentials come from the credential_process")
+        self.assertEqual(self.runs(), 4)
+
+    def test_it_does_not_see_the_endpoint_or_our_token(self):
+        self.write_script("env > seen")
+        self.sh('LIGHTCONE_TOKEN=secret AWS_PROFILE=backups lightcone backup list "$TO"', code=1, says="it must print JSON")
+        names = {line.partition("=")[0] for line in (self.folder / "seen").read_text().splitlines()}
+        self.assertEqual(names & {"AWS_ENDPOINT_URL", "LIGHTCONE_TOKEN", "AWS_PROFILE"}, {"AWS_PROFILE"})
+
+    def test_an_agent_may_keep_the_output_open(self):
+        self.write_script("""(while [ -e runs ]; do sleep 0.1; done 2>&- &)
+                             echo '{"Version": 1, "AccessKeyId": "role", "SecretAccessKey": "role/+secret"}'""")
+        self.ask('list "$TO"')
+        (self.folder / "runs").unlink()
+
+    def test_failures_are_named(self):
+        for line, says in (("echo run the login >&2; exit 7", "(?s)run the login.*credential_process: it exited with 7"),
+                           ("echo AWS_SECRET_ACCESS_KEY=hidden", "it must print JSON"), ("exec yes", "it printed more than"),
+                           ("""echo '{"Version": 1, "AccessKeyId": "a", "SecretAccessKey": "b", "Expiration": "soon"}'""", "Expiration must be")):
+            self.write_script(line)
+            self.refused('list "$TO"', says)
+        for command, says in ("./missing", "cannot run ./missing: No such file"), ("a | b", "put pipes"):
+            self.environment["LIGHTCONE_S3_CREDENTIAL_PROCESS"] = command
+            self.refused('list "$TO"', says)
+        self.assertEqual(self.used, [])
+
+
+class PruneTest(MockCase):
+    def setUp(self):
+        """Leaves a backup that is due for removal."""
+        super().setUp()
+        self.environment["TO"] = "s3://bucket/<a>\t&é"
+        self.create()
+        first, = self.bucket.keys(".rows")
+        self.doomed = [first.replace("/000001", f"/{number:06}") for number in range(2, 1502)]
+        self.bucket.objects.update(dict.fromkeys(self.doomed, b""))
+        self.create()
+
+    def prune(self):
+        self.ask('prune "$TO" --keep 1')
+        self.assertEqual(len(self.bucket.keys(".rows")), 1)
+        self.check_restore()
+
+    # Regression: each object took a round trip.
+    def test_objects_are_deleted_in_batches(self):
+        requests = []
+        self.bucket.before = requests.append
+        self.prune()
+        self.assertEqual([request.method for request in requests if request.method == "POST" or request.key in self.doomed], ["POST"] * 2)
+
+    def test_a_server_without_batches_gets_parallel_requests(self):
+        def before(request):
+            if request.method == "POST":
+                raise Refusal(501, "NotImplemented")
+            gate(request)
+        gate, self.bucket.before = Gate(lambda request: request.key in self.doomed, 32), before
+        self.prune()
+        self.assertGreaterEqual(gate.peak, 32)
+
+    def test_a_key_that_fails_in_a_batch_is_named(self):
+        self.bucket.protected.add(self.doomed[7])
+        self.refused('prune "$TO" --keep 1', "000009.*AccessDenied")
+        self.bucket.protected.clear()
+        self.prune()
 
 
 class LockTest(MockCase):

@@ -8,15 +8,14 @@
 #define MARK_FILE     "REMOVING"
 #define PARTIAL_FILES "*.part-??????"
 
+static bool is_like(const void *ctx, const char *name) {
+    return fnmatch(ctx, name, 0) == 0;
+}
+
 static enum status remove_like(struct backup_store *store, struct backup_path pattern,
                                json_t *names, struct err *err) {
-    enum status st = STATUS_OK;
-    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
-         it = json_object_iter_next(names, it)) {
-        const struct backup_path path = {pattern.folder, json_object_iter_key(it)};
-        if (fnmatch(pattern.file, path.file, 0) == 0) { st = store->remove(store, path, err); }
-    }
-    return st;
+    return backup_store_remove_if(store, pattern.folder, names,
+                                  (struct backup_filter){is_like, pattern.file}, err);
 }
 
 enum status backup_folder_lock(const struct backup_manifest *backup, struct err *err) {

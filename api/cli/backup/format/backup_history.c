@@ -168,18 +168,26 @@ enum status backup_history_write(const struct backup_history *self, const json_t
     return st;
 }
 
+struct trim {
+    const struct backup_history *history;
+    uint64_t before;
+};
+
+static bool is_trimmed(const void *ctx, const char *name) {
+    const struct trim *trim = ctx;
+    const uint64_t time = time_of(trim->history, name);
+    return time != 0 && time < trim->before;
+}
+
 enum status backup_history_trim(const struct backup_history *self, uint64_t until,
                                 struct err *err) {
     json_t *files = json_object();
     struct place place;
     enum status st = list(self, files, err);
-    const struct neighbors times = neighbors_of(self, files, until);
-    for (void *it = json_object_iter(files); it != NULL && st == STATUS_OK;
-         it = json_object_iter_next(files, it)) {
-        const uint64_t time = time_of(self, json_object_iter_key(it));
-        if (time != 0 && time < times.before) {
-            st = self->store->remove(self->store, path_of(self, time, &place), err);
-        }
+    const struct trim trim = {self, neighbors_of(self, files, until).before};
+    if (st == STATUS_OK) {
+        st = backup_store_remove_if(self->store, path_of(self, 0, &place).folder, files,
+                                    (struct backup_filter){is_trimmed, &trim}, err);
     }
     json_decref(files);
     return st;

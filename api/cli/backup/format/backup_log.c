@@ -146,42 +146,50 @@ enum status backup_log_reaches(const struct backup_inventory *inventory, uint64_
     return st;
 }
 
-// A part does not show where its segment ends. It stays unless it starts before all segments that
-// stay, and before the one that is being written.
-enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64_t until,
-                            struct err *err) {
-    uint64_t parts_from = self->end < until ? self->end : until;
-    for (size_t i = 0; i < self->count; i++) {
-        const struct backup_segment *it = &self->segments[i];
-        if (it->to > until && it->from < parts_from) { parts_from = it->from; }
-    }
+static enum status remove_if(const struct backup_log *self, struct backup_filter filter,
+                             struct err *err) {
     json_t *names = json_object();
     enum status st = self->store->list(self->store, self->folder, names, err);
-    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
-         it = json_object_iter_next(names, it)) {
-        const struct backup_path path = {self->folder, json_object_iter_key(it)};
-        struct backup_segment file;
-        if (parse(path.file, &file) && file.from >= from &&
-            (file.to != 0 ? file.to <= until : file.from < parts_from)) {
-            st = self->store->remove(self->store, path, err);
-        }
+    if (st == STATUS_OK) {
+        st = backup_store_remove_if(self->store, self->folder, names, filter, err);
     }
     json_decref(names);
     return st;
 }
 
+struct trim {
+    uint64_t from;
+    uint64_t until;
+    uint64_t parts_from;
+};
+
+static bool is_trimmed(const void *ctx, const char *name) {
+    const struct trim *trim = ctx;
+    struct backup_segment file;
+    return parse(name, &file) && file.from >= trim->from &&
+           (file.to != 0 ? file.to <= trim->until : file.from < trim->parts_from);
+}
+
+// A part does not show where its segment ends. It stays unless it starts before all segments that
+// stay, and before the one that is being written.
+enum status backup_log_trim(const struct backup_log *self, uint64_t from, uint64_t until,
+                            struct err *err) {
+    struct trim trim = {from, until, self->end < until ? self->end : until};
+    for (size_t i = 0; i < self->count; i++) {
+        const struct backup_segment *it = &self->segments[i];
+        if (it->to > until && it->from < trim.parts_from) { trim.parts_from = it->from; }
+    }
+    return remove_if(self, (struct backup_filter){is_trimmed, &trim}, err);
+}
+
+static bool is_of_log(const void *ctx, const char *name) {
+    (void)ctx;
+    return parse(name, &(struct backup_segment){0}) ||
+           strncmp(name, PIN_PREFIX, strlen(PIN_PREFIX)) == 0;
+}
+
 enum status backup_log_remove(const struct backup_log *self, struct err *err) {
     struct backup_store *store = self->store;
-    json_t *names = json_object();
-    enum status st = store->list(store, self->folder, names, err);
-    for (void *it = json_object_iter(names); it != NULL && st == STATUS_OK;
-         it = json_object_iter_next(names, it)) {
-        const struct backup_path path = {self->folder, json_object_iter_key(it)};
-        struct backup_segment file;
-        if (parse(path.file, &file) || strncmp(path.file, PIN_PREFIX, strlen(PIN_PREFIX)) == 0) {
-            st = store->remove(store, path, err);
-        }
-    }
-    json_decref(names);
+    const enum status st = remove_if(self, (struct backup_filter){.matches = is_of_log}, err);
     return st == STATUS_OK ? store->remove(store, (struct backup_path){self->folder, ""}, err) : st;
 }

@@ -11,6 +11,7 @@ lightcone_cc_library(
         "//api/cli/formats",
         "//dataplane/base",
         "//dataplane/codec",
+        "//dataplane/hlc",
         "//deploy/bazel/sys:curl",
         "//deploy/bazel/sys:expat",
         "//deploy/bazel/sys:jansson",

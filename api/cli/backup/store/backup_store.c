@@ -42,6 +42,21 @@ enum status backup_store_put(struct backup_store *self, struct backup_path path,
     return st;
 }
 
+enum status backup_store_remove_if(struct backup_store *self, const char *folder, json_t *names,
+                                   struct backup_filter filter, struct err *err) {
+    json_t *files = json_array();
+    for (void *it = json_object_iter(names); it != NULL; it = json_object_iter_next(names, it)) {
+        const char *name = json_object_iter_key(it);
+        if (filter.matches(filter.ctx, name)) {
+            (void)json_array_append_new(files, json_string_nocheck(name));
+        }
+    }
+    const enum status st =
+        json_array_size(files) > 0 ? self->remove_many(self, folder, files, err) : STATUS_OK;
+    json_decref(files);
+    return st;
+}
+
 enum status backup_store_has(struct backup_store *self, struct backup_path path, bool *out,
                              struct err *err) {
     json_t *names = json_object();

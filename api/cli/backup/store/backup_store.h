@@ -91,6 +91,9 @@ struct backup_store {
                         struct err *err);
     // Removes a file if it exists. With the file name "", removes the folder if it is empty.
     enum status (*remove)(struct backup_store *self, struct backup_path path, struct err *err);
+    // Removes the files that a JSON array names, in any order. After an error, any may stay.
+    enum status (*remove_many)(struct backup_store *self, const char *folder, const json_t *files,
+                               struct err *err);
     // Creates and locks a folder, until the next call or `close`. FAILED_PRECONDITION: another
     // process has it.
     enum status (*lock)(struct backup_store *self, const char *folder, struct err *err);
@@ -108,6 +111,14 @@ NODISCARD enum status backup_store_open(const struct args *args, const char *loc
 // Writes a whole file.
 NODISCARD enum status backup_store_put(struct backup_store *self, struct backup_path path,
                                        struct slice bytes, struct err *err);
+struct backup_filter {
+    bool (*matches)(const void *ctx, const char *name);
+    const void *ctx;
+};
+// Removes those of the listed `names` that match.
+NODISCARD enum status backup_store_remove_if(struct backup_store *self, const char *folder,
+                                             json_t *names, struct backup_filter filter,
+                                             struct err *err);
 NODISCARD enum status backup_store_has(struct backup_store *self, struct backup_path path,
                                        bool *out, struct err *err);
 // Starts to read a range in the background, for a later `get` at the same offset and of at least

@@ -144,6 +144,18 @@ static enum status remove_file(struct backup_store *store, struct backup_path pa
     return io_status(name, is_missing(errno) || errno == ENOTEMPTY ? 0 : errno, err);
 }
 
+// One sync covers them all.
+static enum status remove_many(struct backup_store *store, const char *folder, const json_t *files,
+                               struct err *err) {
+    char name[PATH_MAX] = "";
+    for (size_t i = 0; i < json_array_size(files); i++) {
+        resolve(store, (struct backup_path){folder, json_string_value(json_array_get(files, i))},
+                name);
+        if (unlink(name) != 0 && !is_missing(errno)) { return io_status(name, errno, err); }
+    }
+    return io_status(name, output_sync_folder(name) || is_missing(errno) ? 0 : errno, err);
+}
+
 // A file system without locks is used without one.
 static enum status lock(struct backup_store *store, const char *folder, struct err *err) {
     struct directory *self = (struct directory *)store;
@@ -179,6 +191,7 @@ enum status backup_store_directory(const char *path, bool create, struct backup_
                                         .get = get,
                                         .list = list,
                                         .remove = remove_file,
+                                        .remove_many = remove_many,
                                         .lock = lock,
                                         .close = close_store,
                                         .object_size_max = UINT64_MAX};

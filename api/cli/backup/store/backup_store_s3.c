@@ -7,6 +7,7 @@
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -15,9 +16,9 @@
 
 #define LOCK_FILE "LOCK"
 
-enum { OBJECT_SIZE_MAX = 128000000, PREFETCHES_MAX = 512 };
+enum { OBJECT_SIZE_MAX = 128000000, PREFETCHES_MAX = 512, DELETE_BATCH_MAX = 1000 };
 
-// An upload or a prefetched range.
+// An upload, a deletion or a prefetched range.
 struct job {
     struct s3_transfer transfer;
     struct buf target;
@@ -65,11 +66,17 @@ static const char *object_target(struct bucket *self, struct backup_path path, s
     return text_string(out);
 }
 
-static const char *page_target(struct bucket *self, const char *folder, const char *token) {
+// Starts the target of a request to the bucket itself.
+static struct buf *begin_query(struct bucket *self) {
     struct buf *out = &self->target;
     buf_reset(out);
     text_add(out, buf_slice(&self->config.path));
     text_add_string(out, out->size > 0 ? "?" : "/?");
+    return out;
+}
+
+static const char *page_target(struct bucket *self, const char *folder, const char *token) {
+    struct buf *out = begin_query(self);
     if (token[0] != '\0') {
         text_add_string(out, "continuation-token=");
         add_escaped(out, token, UNRESERVED);
@@ -336,6 +343,8 @@ static enum status lock(struct backup_store *store, const char *folder, struct e
                                             : st;
 }
 
+// --- Deleting
+
 // All that is left of an empty folder is its lock, if a writer crashed.
 static enum status remove_file(struct backup_store *store, struct backup_path path,
                                struct err *err) {
@@ -346,6 +355,78 @@ static enum status remove_file(struct backup_store *store, struct backup_path pa
     if (holds_lock(self, request.target)) { unlock(self); }
     const enum status st = s3_client_call(self->client, &request, &self->response, err);
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+// Some of the files of one call to remove_many.
+struct batch {
+    const char *folder;
+    const json_t *files;
+    size_t start;
+    size_t end;
+};
+
+static const char *file_at(const struct batch *batch, size_t index) {
+    return json_string_value(json_array_get(batch->files, index));
+}
+
+// NOT_SUPPORTED: the server has rejected the request, or some of the keys.
+static enum status delete_at_once(struct bucket *self, const struct batch *batch, struct err *err) {
+    struct buf xml;
+    buf_init(&xml, TEXT_BUF_MAX);
+    text_add_string(&xml, "<Delete><Quiet>true</Quiet>");
+    for (size_t i = batch->start; i < batch->end; i++) {
+        text_add_string(&xml, "<Object><Key>");
+        s3_xml_add_key(&xml, text_string(&self->prefix));
+        s3_xml_add_key(&xml, batch->folder);
+        text_add_string(&xml, "/");
+        s3_xml_add_key(&xml, file_at(batch, i));
+        text_add_string(&xml, "</Key></Object>");
+    }
+    text_add_string(&xml, "</Delete>");
+    text_add_string(begin_query(self), "delete=");
+    const struct s3_request request = {
+        .method = "POST", .target = text_string(&self->target), .body = buf_slice(&xml)};
+    const enum status st = s3_client_call(self->client, &request, &self->response, err);
+    buf_deinit(&xml);
+    if (st == STATUS_UNAVAILABLE) { return st; }
+    return st == STATUS_OK && s3_xml_deleted_all(buf_slice(&self->response)) ? STATUS_OK
+                                                                             : STATUS_NOT_SUPPORTED;
+}
+
+static enum status delete_each(struct bucket *self, const struct batch *batch, struct err *err) {
+    struct jobs jobs = {0};
+    for (size_t i = batch->start; i < batch->end; i++) {
+        struct job *job = job_create();
+        const struct backup_path path = {batch->folder, file_at(batch, i)};
+        job->transfer.request = (struct s3_request){
+            .method = "DELETE", .target = object_target(self, path, &job->target)};
+        job_start(self, &jobs, job);
+    }
+    enum status st = STATUS_OK;
+    while (st == STATUS_OK && jobs.count > 0) {
+        const struct s3_transfer *oldest = &jobs.first->transfer;
+        s3_pool_wait(self->pool, oldest);
+        if (oldest->err.status != STATUS_OK && oldest->err.status != STATUS_NOT_FOUND) {
+            st = err_set(err, oldest->err.status, "%s", oldest->err.message);
+        }
+        job_remove(self, &jobs, &jobs.first);
+    }
+    cancel_jobs(self, &jobs, "");
+    return st;
+}
+
+// Single requests work on servers without DeleteObjects, and retry or explain a failed key.
+static enum status remove_many(struct backup_store *store, const char *folder, const json_t *files,
+                               struct err *err) {
+    struct bucket *self = (struct bucket *)store;
+    enum status st = STATUS_OK;
+    for (struct batch batch = {folder, files, .start = 0};
+         st == STATUS_OK && batch.start < json_array_size(files); batch.start = batch.end) {
+        batch.end = min_u64(batch.start + DELETE_BATCH_MAX, json_array_size(files));
+        st = batch.end - batch.start > 1 ? delete_at_once(self, &batch, err) : STATUS_NOT_SUPPORTED;
+        if (st == STATUS_NOT_SUPPORTED) { st = delete_each(self, &batch, err); }
+    }
+    return st;
 }
 
 // --- The store
@@ -398,6 +479,7 @@ enum status backup_store_s3(const char *location, const char *config, struct bac
                                         .cancel_prefetches = cancel_prefetches,
                                         .list = list,
                                         .remove = remove_file,
+                                        .remove_many = remove_many,
                                         .lock = lock,
                                         .close = close_store,
                                         .advisory_locks = true,

@@ -13,8 +13,10 @@
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 // --- Turns an error response of S3 into a status and advice.
 // Invariants: a message shows the code of a response but not its text, which may quote credentials.
@@ -24,7 +26,8 @@ struct s3_error {
     char code[S3_CODE_SIZE];
     char region[S3_CODE_SIZE];  // that the server expects, if the request had another
     bool of_listing;
-    bool renewable;  // the credentials come from a file that is read again
+    bool of_unencrypted_upload;
+    const char *renewal;  // where new credentials come from; NULL = they need a restart
 };
 
 #define ADVICE_ARCHIVED                                                                           \
@@ -66,8 +69,12 @@ static struct cause find_cause(const struct s3_error *self) {
         if (fnmatch(causes[i].pattern, self->code, 0) == 0) { return causes[i]; }
     }
     if (http == 401 || http == 403) {
-        return (struct cause){.status = STATUS_IO,
-                              .advice = "check the credentials, their permissions and any quota"};
+        return (struct cause){
+            .status = STATUS_IO,
+            .advice = self->of_unencrypted_upload
+                          ? "check the credentials, their permissions, any quota, and whether the "
+                            "bucket requires LIGHTCONE_S3_SSE"
+                          : "check the credentials, their permissions and any quota"};
     }
     if (http == 412) { return (struct cause){.status = STATUS_CONDITION_FAILED, .advice = ""}; }
     const bool transient = http == 408 || http == 429 || (http >= 500 && http != 501);
@@ -97,12 +104,12 @@ static enum status s3_error_explain(const struct s3_error *self, struct err *err
         return err_set(err, cause.status, "%s%s%s", head, cause.advice[0] != '\0' ? "; " : "",
                        cause.advice);
     }
-    // `backup follow` retries after IO, and so waits for the file to be renewed.
-    return err_set(err, self->renewable ? STATUS_IO : cause.status, "%s; %s; %s", head,
-                   cause.advice,
-                   self->renewable ? "new credentials go into the --s3-config file"
-                                   : "new credentials need a restart, unless they are in an "
-                                     "--s3-config file");
+    // `backup follow` retries after IO, and so waits for the renewal.
+    return err_set(err, self->renewal != NULL ? STATUS_IO : cause.status,
+                   "%s; %s; new credentials %s", head, cause.advice,
+                   self->renewal != NULL ? self->renewal
+                                         : "need a restart, unless they come from an --s3-config "
+                                           "file or a credential_process");
 }
 
 // --- Requests
@@ -131,6 +138,7 @@ struct s3_client {
     char sha256[S3_SHA256_TEXT_SIZE];
     char md5[TEXT_SIZE];  // in base64; empty = none
     uint64_t generation;  // of the config that signed the last attempt
+    char *access_key;     // likewise
     bool corrected;       // that attempt failed, and the config has changed since
     bool refused;         // that attempt failed for invalid credentials
 };
@@ -150,6 +158,7 @@ void s3_client_destroy(struct s3_client *self) {
     curl_slist_free_all(self->headers);
     curl_global_cleanup();
     buf_deinit(&self->text);
+    mem_free(self->access_key);
     mem_free(self);
 }
 
@@ -157,6 +166,10 @@ void s3_client_destroy(struct s3_client *self) {
 
 static bool is_put(const struct s3_client *self) {
     return strcmp(self->request->method, "PUT") == 0;
+}
+
+static bool has_body(const struct s3_client *self) {
+    return is_put(self) || strcmp(self->request->method, "POST") == 0;
 }
 
 static bool is_cancelled(const struct s3_client *self) {
@@ -175,14 +188,19 @@ static void set_headers(struct s3_client *self) {
     char now[TEXT_SIZE];
     struct tm parts;
     (void)strftime(now, sizeof(now), "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &parts));
+    const bool uploads = is_put(self);
+    const char *type = uploads ? "application/octet-stream" : "application/xml";
     const struct s3_header headers[] = {
         {"content-md5", self->md5[0] != '\0' ? self->md5 : NULL},
-        {"content-type", is_put(self) ? "application/octet-stream" : NULL},
+        {"content-type", has_body(self) ? type : NULL},
         {"host", (const char *)config->host.data},
         {"if-none-match", self->request->if_absent ? "*" : NULL},
         {"x-amz-content-sha256", self->sha256},
         {"x-amz-date", now},
         {"x-amz-security-token", config->values[S3_SESSION_TOKEN]},
+        {"x-amz-server-side-encryption", uploads ? config->values[S3_SSE] : NULL},
+        {"x-amz-server-side-encryption-aws-kms-key-id",
+         uploads ? config->values[S3_SSE_KEY] : NULL},
     };
     const struct s3_signing signing = {.method = self->request->method,
                                        .target = self->request->target,
@@ -206,6 +224,8 @@ static void set_headers(struct s3_client *self) {
     end_header(self);
     (void)curl_easy_setopt(self->easy, CURLOPT_HTTPHEADER, self->headers);
     self->generation = config->generation;
+    mem_free(self->access_key);
+    self->access_key = mem_strdup(signing.access_key);
 }
 
 static void hash_body(struct s3_client *self) {
@@ -214,8 +234,8 @@ static void hash_body(struct s3_client *self) {
     unsigned size = 0;
     s3_sha256(body, self->sha256);
     self->md5[0] = '\0';
-    // Some servers check an upload only against its MD5.
-    if (is_put(self) && EVP_Digest(body.data, body.size, sum, &size, EVP_md5(), NULL) == 1) {
+    // Some servers check an upload only against its MD5, and DeleteObjects requires it.
+    if (has_body(self) && EVP_Digest(body.data, body.size, sum, &size, EVP_md5(), NULL) == 1) {
         (void)EVP_EncodeBlock((uint8_t *)self->md5, sum, (int)size);
     }
 }
@@ -259,7 +279,7 @@ static void prepare(struct s3_client *self) {
                   request->offset + request->size - 1);
         set_text(self, CURLOPT_RANGE);
     }
-    if (is_put(self)) {
+    if (has_body(self)) {
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE, (long)request->body.size);
         (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS,
                                request->body.size > 0 ? (const char *)request->body.data : "");
@@ -268,7 +288,9 @@ static void prepare(struct s3_client *self) {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->values[S3_CA_BUNDLE]);
         (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);  // or the system's CAs stay trusted
     } else {
-        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, system_ca_file());
+        const char *chosen = getenv("SSL_CERT_FILE");
+        const bool is_usable = chosen != NULL && access(chosen, R_OK) == 0;
+        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, is_usable ? chosen : system_ca_file());
     }
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");
@@ -299,9 +321,12 @@ bool s3_client_was_refused(const struct s3_client *self) {
 
 static enum status http_error(struct s3_client *self, long http, struct err *err) {
     struct s3_config *config = self->config;
-    struct s3_error error = {.http = http,
-                             .of_listing = strchr(self->request->target, '?') != NULL,
-                             .renewable = config->file != NULL};
+    struct s3_error error = {
+        .http = http,
+        .of_listing = strchr(self->request->target, '?') != NULL,
+        .of_unencrypted_upload = is_put(self) && config->values[S3_SSE] == NULL,
+        .renewal = config->file != NULL ? "go into the --s3-config file" : NULL};
+    if (config->values[S3_PROCESS] != NULL) { error.renewal = "come from the credential_process"; }
     struct err stale = {0};
     s3_xml_error(buf_slice(self->response), error.code);
     // Other errors may name a region too, although the server accepts the request's.
@@ -310,10 +335,11 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
                       error.region);
     }
     self->refused = s3_error_blames_credentials(&error);
-    (void)pthread_mutex_lock(&config->mutex);
     if (http / 100 == 4 && http != 404) {
-        (void)!s3_config_renew(config, self->refused ? &stale : NULL);
+        (void)!s3_config_renew(config, self->refused ? self->access_key : NULL,
+                               self->refused ? &stale : NULL);
     }
+    (void)pthread_mutex_lock(&config->mutex);
     if (http == 400 && error.region[0] != '\0') { s3_config_suggest_region(config, error.region); }
     if (http == 400 && strcmp(error.region, s3_config_region(config)) == 0) {
         error.region[0] = '\0';
@@ -342,8 +368,8 @@ static enum status attempt(struct s3_client *self, struct err *err) {
     self->corrected = false;
     self->refused = false;
     if (is_cancelled(self)) { return err_set(err, STATUS_CANCELLED, "canceled"); }
+    (void)!s3_config_renew(self->config, NULL, NULL);  // the file may be half written
     (void)pthread_mutex_lock(&self->config->mutex);
-    (void)!s3_config_renew(self->config, NULL);  // the file may be half written
     set_headers(self);
     (void)pthread_mutex_unlock(&self->config->mutex);
     buf_reset(self->response);

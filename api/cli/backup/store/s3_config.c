@@ -24,6 +24,10 @@ static const struct {
     [S3_ACCESS_KEY] = {"AWS_ACCESS_KEY_ID", NULL, true},
     [S3_SECRET_KEY] = {"AWS_SECRET_ACCESS_KEY", NULL, true},
     [S3_SESSION_TOKEN] = {"AWS_SESSION_TOKEN", NULL, false},
+    [S3_PROCESS] = {"LIGHTCONE_S3_CREDENTIAL_PROCESS", NULL, false},
+    [S3_SERVICE_ENDPOINT] = {"AWS_ENDPOINT_URL_S3", NULL, false},
+    [S3_SSE] = {"LIGHTCONE_S3_SSE", NULL, false},
+    [S3_SSE_KEY] = {"LIGHTCONE_S3_SSE_KMS_KEY_ID", NULL, false},
     [S3_REGION] = {"AWS_REGION", NULL, false},
     [S3_DEFAULT_REGION] = {"AWS_DEFAULT_REGION", "us-east-1", true},
     [S3_CA_BUNDLE] = {"AWS_CA_BUNDLE", NULL, false},
@@ -33,6 +37,10 @@ static const struct {
     [S3_BUFFER_MB] = {"LIGHTCONE_S3_BUFFER_MB", "200", true},
     [S3_LOCK_SECONDS] = {"LIGHTCONE_S3_LOCK_SECONDS", "30", true},
 };
+
+// Tools that export credentials also print these.
+static const char *const ignored[] = {"AWS_CREDENTIAL_EXPIRATION", "AWS_SESSION_EXPIRATION",
+                                      "AWS_SECURITY_TOKEN", "AWS_ACCOUNT_ID"};
 
 // --- The values
 
@@ -65,11 +73,20 @@ static const char *take_line(void *ctx, char *line) {
     char *equals = strchr(line, '=');
     if (equals == NULL) { return "expected NAME=VALUE"; }
     *equals = '\0';
+    const char *name = secrets_trim(line);
+    char *value = secrets_trim(equals + 1);
+    if (strcmp(name, "credential_process") == 0) {  // as in ~/.aws/config, so quotes group words
+        set(ctx, S3_PROCESS, value);
+        return NULL;
+    }
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
-        if (strcasecmp(secrets_trim(line), settings[i].name) == 0) {
-            set(ctx, i, unquote(secrets_trim(equals + 1)));
+        if (strcasecmp(name, settings[i].name) == 0) {
+            set(ctx, i, unquote(value));
             return NULL;
         }
+    }
+    for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++) {
+        if (strcasecmp(name, ignored[i]) == 0) { return NULL; }
     }
     return "unknown setting";
 }
@@ -84,13 +101,16 @@ static enum status read_values(const char *file, char **values, struct err *err)
         err_wrap(err, "--s3-config");
         return st;
     }
+    // AWS gives it precedence, but that would move the backups of earlier releases.
+    if (values[S3_ENDPOINT] == NULL) { set(values, S3_ENDPOINT, values[S3_SERVICE_ENDPOINT]); }
     for (size_t i = 0; i < S3_SETTING_COUNT; i++) {
-        if (settings[i].required && values[i] == NULL) {
+        const bool is_key = i == S3_ACCESS_KEY || i == S3_SECRET_KEY;
+        if (settings[i].required && values[i] == NULL && !(is_key && values[S3_PROCESS] != NULL)) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT,
-                "s3:// requires %s, in the --s3-config file or, without that option, in the "
+                "s3:// requires %s%s, in the --s3-config file or, without that option, in the "
                 "environment",
-                settings[i].name);
+                settings[i].name, is_key ? " or LIGHTCONE_S3_CREDENTIAL_PROCESS" : "");
         }
     }
     char *url = values[S3_ENDPOINT];
@@ -110,13 +130,25 @@ static enum status get_number(const struct s3_config *self, enum s3_setting sett
                    min, NUMBER_MAX);
 }
 
+static enum status check_encryption(char **values, struct err *err) {
+    if (values[S3_SSE] == NULL && values[S3_SSE_KEY] != NULL) { set(values, S3_SSE, "aws:kms"); }
+    const char *kind = values[S3_SSE];
+    if (kind == NULL || strcmp(kind, "aws:kms") == 0 || strcmp(kind, "aws:kms:dsse") == 0 ||
+        (strcmp(kind, "AES256") == 0 && values[S3_SSE_KEY] == NULL)) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "LIGHTCONE_S3_SSE: expected aws:kms, aws:kms:dsse, or AES256 without a key ID");
+}
+
 static enum status check_values(struct s3_config *self, struct err *err) {
     const char *region = s3_config_region(self);
     if (strlen(region) > REGION_SIZE_MAX || strpbrk(region, ":/ ") != NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "%s: expected a name like eu-west-1",
                        settings[self->values[S3_REGION] ? S3_REGION : S3_DEFAULT_REGION].name);
     }
-    enum status st = get_number(self, S3_MAX_ATTEMPTS, 1, &self->attempts, err);
+    enum status st = check_encryption(self->values, err);
+    if (st == STATUS_OK) { st = get_number(self, S3_MAX_ATTEMPTS, 1, &self->attempts, err); }
     if (st == STATUS_OK) { st = get_number(self, S3_PAGE_SIZE, 1, &self->page_size, err); }
     if (st == STATUS_OK) { st = get_number(self, S3_BUFFER_MB, 1, &self->buffer_mb, err); }
     return st == STATUS_OK ? get_number(self, S3_LOCK_SECONDS, 0, &self->lock_s, err) : st;
@@ -180,6 +212,56 @@ static enum status set_address(struct s3_config *self, struct slice bucket, stru
     return st;
 }
 
+// --- Renewal
+
+static bool is_same(const char *a, const char *b) {
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+// Swaps in the credentials among `values`.
+static void adopt(struct s3_config *self, char **values) {
+    for (size_t i = S3_ACCESS_KEY; i <= S3_SESSION_TOKEN; i++) {
+        char *old = self->values[i];
+        self->generation += !is_same(old, values[i]);
+        self->values[i] = values[i];
+        values[i] = old;
+    }
+}
+
+static enum status ask_process(struct s3_config *self, const char *refused, struct err *err) {
+    char *values[S3_SETTING_COUNT] = {0};
+    json_t *fresh = NULL;
+    const enum status st = s3_process_credentials(self->values[S3_PROCESS], &fresh, refused, err);
+    if (fresh == NULL) { return st; }
+    set(values, S3_ACCESS_KEY, json_string_value(json_object_get(fresh, "AccessKeyId")));
+    set(values, S3_SECRET_KEY, json_string_value(json_object_get(fresh, "SecretAccessKey")));
+    set(values, S3_SESSION_TOKEN, json_string_value(json_object_get(fresh, "SessionToken")));
+    json_decref(fresh);
+    (void)pthread_mutex_lock(&self->mutex);
+    adopt(self, values);
+    (void)pthread_mutex_unlock(&self->mutex);
+    free_values(values);
+    return refused != NULL ? st : STATUS_OK;
+}
+
+enum status s3_config_renew(struct s3_config *self, const char *refused, struct err *err) {
+    if (self->values[S3_PROCESS] != NULL) { return ask_process(self, refused, err); }
+    if (self->file == NULL) { return STATUS_OK; }
+    char *values[S3_SETTING_COUNT] = {0};
+    (void)pthread_mutex_lock(&self->mutex);
+    enum status st = read_values(self->file, values, err);
+    if (st == STATUS_OK &&
+        (!is_same(values[S3_ENDPOINT], self->values[S3_ENDPOINT]) || values[S3_PROCESS] != NULL)) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "--s3-config now names %s: restart the command",
+                     values[S3_PROCESS] != NULL ? "a credential_process" : "another endpoint");
+    }
+    if (st == STATUS_OK) { adopt(self, values); }
+    (void)pthread_mutex_unlock(&self->mutex);
+    free_values(values);
+    return st;
+}
+
 // --- The whole
 
 enum status s3_config_read(const char *file, struct slice bucket, struct s3_config *out,
@@ -194,7 +276,8 @@ enum status s3_config_read(const char *file, struct slice bucket, struct s3_conf
     }
     enum status st = read_values(file, out->values, err);
     if (st == STATUS_OK) { st = set_address(out, bucket, err); }
-    return st == STATUS_OK ? check_values(out, err) : st;
+    if (st == STATUS_OK) { st = check_values(out, err); }
+    return st == STATUS_OK && out->values[S3_PROCESS] != NULL ? ask_process(out, NULL, err) : st;
 }
 
 void s3_config_deinit(struct s3_config *self) {
@@ -202,28 +285,6 @@ void s3_config_deinit(struct s3_config *self) {
     buf_deinit(&self->host);
     buf_deinit(&self->path);
     mem_free(self->file);
-}
-
-static bool is_same(const char *a, const char *b) {
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
-}
-
-enum status s3_config_renew(struct s3_config *self, struct err *err) {
-    char *values[S3_SETTING_COUNT] = {0};
-    if (self->file == NULL) { return STATUS_OK; }
-    enum status st = read_values(self->file, values, err);
-    if (st == STATUS_OK && !is_same(values[S3_ENDPOINT], self->values[S3_ENDPOINT])) {
-        st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "--s3-config now names another endpoint: restart the command");
-    }
-    for (size_t i = S3_ACCESS_KEY; i <= S3_SESSION_TOKEN && st == STATUS_OK; i++) {
-        char *old = self->values[i];
-        self->generation += !is_same(old, values[i]);
-        self->values[i] = values[i];
-        values[i] = old;
-    }
-    free_values(values);
-    return st;
 }
 
 const char *s3_config_region(const struct s3_config *self) {

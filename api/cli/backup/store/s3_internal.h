@@ -13,6 +13,19 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
+#define S3_SECOND_NS UINT64_C(1000000000)
+
+// --- Credentials from a program, in the format of AWS's `credential_process`.
+// Invariants: all stores share one cache, so the program runs once at a time. Nobody waits for it
+//             while usable credentials exist, except the thread that runs it.
+// Ownership:  the caller releases the result.
+// Thread:     any; a call may block for 20 s.
+
+// Sets *out to the program's latest valid output, or NULL. `refused` is an access key that S3 has
+// just rejected, or NULL. An error describes the last run, even if *out has older credentials.
+NODISCARD enum status s3_process_credentials(const char *command, json_t **out, const char *refused,
+                                             struct err *err);
+
 // --- The address of a bucket, its credentials and the settings for transfers.
 // Invariants: there is no default endpoint, and the address never changes. No message shows the
 //             value of a setting.
@@ -24,6 +37,10 @@ enum s3_setting {
     S3_ACCESS_KEY,
     S3_SECRET_KEY,
     S3_SESSION_TOKEN,
+    S3_PROCESS,
+    S3_SERVICE_ENDPOINT,
+    S3_SSE,
+    S3_SSE_KEY,
     S3_REGION,
     S3_DEFAULT_REGION,
     S3_CA_BUNDLE,
@@ -44,7 +61,7 @@ struct s3_config {
     const char *scheme;  // with its ://
     struct buf host;     // HOST[:PORT], including the bucket with virtual-host addressing
     struct buf path;     // of the bucket, without a slash at its end; may be empty
-    char *file;          // that has the credentials; NULL = they cannot be renewed
+    char *file;          // that has the credentials; NULL = they are not in a regular file
     pthread_mutex_t mutex;
     uint64_t generation;  // counts the changes of the credentials and the region
 };
@@ -54,11 +71,12 @@ NODISCARD enum status s3_config_read(const char *file, struct slice bucket, stru
                                      struct err *err);
 void s3_config_deinit(struct s3_config *self);
 
+// Reads the credentials again, from their file or process. Keeps the old ones, and says why, if
+// that fails or the file now names another endpoint. `refused` is as above.
+NODISCARD enum status s3_config_renew(struct s3_config *self, const char *refused, struct err *err);
+
 // The caller of these holds the mutex.
 
-// Reads the credentials again. Keeps the old ones, and says why, if the file is now invalid or
-// names another endpoint.
-NODISCARD enum status s3_config_renew(struct s3_config *self, struct err *err);
 const char *s3_config_region(const struct s3_config *self);
 // Switches to the region that the server expects, unless AWS_REGION is set.
 void s3_config_suggest_region(struct s3_config *self, const char *region);
@@ -92,7 +110,7 @@ void s3_sign(const struct s3_signing *request, struct buf *out);
 // Returns the hash in hexadecimal.
 void s3_sha256(struct slice bytes, char out[S3_SHA256_TEXT_SIZE]);
 
-// --- The XML responses of S3: a page of a listing, and an error.
+// --- The XML of S3: a page of a listing, a batch of deletions, and an error.
 // Invariants: an incomplete document, or one of another kind, never passes as the last page.
 // Ownership:  results go into the caller's objects.
 // Thread:     any.
@@ -103,6 +121,10 @@ enum { S3_CODE_SIZE = 64 };
 // Adds the last segment of each key (false) and common prefix (true) to the object `names`. Sets
 // `token` to the continuation token, which is empty on the last page. CORRUPT.
 NODISCARD enum status s3_xml_listing(struct slice xml, json_t *names, struct buf *token);
+// Appends a key to the body of a DeleteObjects request.
+void s3_xml_add_key(struct buf *out, const char *key);
+// Returns whether a response to DeleteObjects is complete, and reports no failure.
+bool s3_xml_deleted_all(struct slice xml);
 // Returns an error's code, such as NoSuchBucket, or "". It has only letters and digits.
 void s3_xml_error(struct slice xml, char out[S3_CODE_SIZE]);
 // Returns the region that an error names, or else `fallback`, up to its first invalid character.
@@ -114,7 +136,7 @@ void s3_xml_region(struct slice xml, const char *fallback, char out[S3_CODE_SIZE
 // Thread:     one at a time; a request blocks.
 
 struct s3_request {
-    const char *method;  // GET, PUT or DELETE, which are all safe to retry
+    const char *method;  // every request must be safe to retry
     const char *target;  // /PATH?QUERY, escaped, with the query sorted
     struct slice body;
     uint64_t offset;

@@ -21,7 +21,6 @@
 #include <time.h>
 
 enum { CONTENT_SIZE = 96, POLL_MS = 500, LEASE_S_MAX = 1000, RENEWALS_PER_LEASE = 3 };
-#define SECOND_NS UINT64_C(1000000000)
 
 struct s3_lock {
     struct s3_client *client;
@@ -69,7 +68,7 @@ static bool is_own(const struct s3_lock *self, const char *content) {
 static bool has_expired(const char *content, uint64_t since_ns) {
     const uint64_t stated_s = strtoull(content, NULL, 10);
     const uint64_t lease_s = stated_s <= LEASE_S_MAX ? stated_s : LEASE_S_MAX;
-    return system_time_ns(CLOCK_MONOTONIC) - since_ns > lease_s * SECOND_NS;
+    return system_time_ns(CLOCK_MONOTONIC) - since_ns > lease_s * S3_SECOND_NS;
 }
 
 // Such a failure says nothing about the lock, or about the bucket's support for locks.
@@ -96,9 +95,8 @@ static enum status take(struct s3_lock *self, struct err *err) {
 
 // Returns false if the lock is being released.
 static bool await_renewal(struct s3_lock *self) {
-    const uint64_t due_ns =
-        system_time_ns(CLOCK_MONOTONIC) + self->lease_s * SECOND_NS / RENEWALS_PER_LEASE;
-    const struct timespec due = {(time_t)(due_ns / SECOND_NS), (long)(due_ns % SECOND_NS)};
+    const struct timespec due = system_timespec(system_time_ns(CLOCK_MONOTONIC) +
+                                                self->lease_s * S3_SECOND_NS / RENEWALS_PER_LEASE);
     while (sem_clockwait(&self->stop, CLOCK_MONOTONIC, &due) != 0) {
         if (errno != EINTR) { return true; }
     }

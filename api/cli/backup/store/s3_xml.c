@@ -99,6 +99,31 @@ enum status s3_xml_listing(struct slice xml, json_t *names, struct buf *token) {
     return page.last || token->size > 0 ? st : STATUS_CORRUPT;
 }
 
+void s3_xml_add_key(struct buf *out, const char *key) {
+    for (; *key != '\0'; key++) {
+        const unsigned char byte = (unsigned char)*key;
+        text_addf(out, byte <= ' ' || strchr("&<>", byte) != NULL ? "&#%d;" : "%c", byte);
+    }
+}
+
+struct deletion {
+    bool is_complete;
+    bool has_error;
+};
+
+static void visit_deletion(void *ctx, const char *path, const char *text) {
+    struct deletion *result = ctx;
+    (void)text;
+    result->is_complete |= strcmp(path, "/DeleteResult") == 0;
+    result->has_error |= strcmp(path, "/DeleteResult/Error") == 0;
+}
+
+bool s3_xml_deleted_all(struct slice xml) {
+    struct deletion result = {0};
+    return walk(xml, visit_deletion, &result) == STATUS_OK && result.is_complete &&
+           !result.has_error;
+}
+
 static void visit_error(void *ctx, const char *path, const char *text) {
     int size = 0;
     if (strcmp(path, "/Error/Code") != 0) { return; }
