@@ -47,7 +47,7 @@ static void lc_txn_keep_retry(struct lc_txn *self, struct slice token) {
 }
 
 static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *reported) {
-    const struct lc_error error = lc__stale_review(self->client, *reported, lc__now_ns());
+    const struct lc_error error = lc__stale_review(self->client, *reported, self->opened_ns);
     const struct lc_result result = lc__result_of(&error);
     self->retry_after_ms = error.retry_after_ms;
     self->action = error.action;
