@@ -292,13 +292,23 @@ class ProcessTest(MockCase):
         def before(request):
             if request.access_key == "old" and request.key.endswith(".rows"):
                 self.provide("new")
-                raise Refusal(400, "ExpiredToken")
+                raise Refusal(403, "AccessDenied")  # as for a revoked session
         self.provide("old")
         self.bucket.before = before
         self.create()
         self.refuse(lambda request: True, 400, "ExpiredToken")
         self.refused('list "$TO"', "have expired; new credentials come from the credential_process")
         self.assertEqual(self.runs(), 4)
+
+    def test_its_credentials_do_not_go_to_a_new_endpoint(self):
+        other, requests = self.enterContext(s3_mock.serve()), []
+        other.before = requests.append
+        self.provide("role")
+        self.write_config("unused", credential_process="sh 'get credentials'")
+        follower = self.follow("--s3-config config --check-interval 1s")
+        self.write_config("unused", credential_process="sh 'get credentials'", AWS_ENDPOINT_URL=other.settings()["AWS_ENDPOINT_URL"])
+        self.assertEqual((follower.wait(60), requests), (1, []))
+        self.assertIn("restart the command", self.errors())
 
     def test_it_does_not_see_the_endpoint_or_our_token(self):
         self.write_script("env > seen")

@@ -336,7 +336,8 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
     }
     self->refused = s3_error_blames_credentials(&error);
     if (http / 100 == 4 && http != 404) {
-        (void)!s3_config_renew(config, self->refused ? self->access_key : NULL,
+        const bool is_denied = self->refused || http == 401 || http == 403;
+        (void)!s3_config_renew(config, is_denied ? self->access_key : NULL,
                                self->refused ? &stale : NULL);
     }
     (void)pthread_mutex_lock(&config->mutex);

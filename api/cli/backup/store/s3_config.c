@@ -231,7 +231,8 @@ static void adopt(struct s3_config *self, char **values) {
 static enum status ask_process(struct s3_config *self, const char *refused, struct err *err) {
     char *values[S3_SETTING_COUNT] = {0};
     json_t *fresh = NULL;
-    const enum status st = s3_process_credentials(self->values[S3_PROCESS], &fresh, refused, err);
+    const enum status st = s3_process_credentials(self->values[S3_PROCESS],
+                                                  self->values[S3_ENDPOINT], &fresh, refused, err);
     if (fresh == NULL) { return st; }
     set(values, S3_ACCESS_KEY, json_string_value(json_object_get(fresh, "AccessKeyId")));
     set(values, S3_SECRET_KEY, json_string_value(json_object_get(fresh, "SecretAccessKey")));

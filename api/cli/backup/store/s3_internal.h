@@ -19,12 +19,12 @@
 // Invariants: all stores share one cache, so the program runs once at a time. Nobody waits for it
 //             while usable credentials exist, except the thread that runs it.
 // Ownership:  the caller releases the result.
-// Thread:     any; a call may block for 20 s.
+// Thread:     any; a call may block for 15 s.
 
 // Sets *out to the program's latest valid output, or NULL. `refused` is an access key that S3 has
 // just rejected, or NULL. An error describes the last run, even if *out has older credentials.
-NODISCARD enum status s3_process_credentials(const char *command, json_t **out, const char *refused,
-                                             struct err *err);
+NODISCARD enum status s3_process_credentials(const char *command, const char *endpoint,
+                                             json_t **out, const char *refused, struct err *err);
 
 // --- The address of a bucket, its credentials and the settings for transfers.
 // Invariants: there is no default endpoint, and the address never changes. No message shows the

@@ -18,11 +18,13 @@
 #include <unistd.h>
 #include <wordexp.h>
 
-enum { TIMEOUT_S = 20, POLL_MS = 20, OUTPUT_SIZE_MAX = 64 << 10, EARLY_S = 300, RETRY_S = 10 };
+enum { TIMEOUT_S = 15, POLL_MS = 20, OUTPUT_SIZE_MAX = 64 << 10, EARLY_S = 300, RETRY_S = 10 };
 
 static struct {
     pthread_mutex_t mutex;
     pthread_cond_t finished;
+    char *command;  // with `endpoint`, those of the first store
+    char *endpoint;
     bool is_running;
     json_t *credentials;  // may be NULL
     struct err failure;   // of the last run
@@ -64,7 +66,7 @@ static int spawn(char *const *words, int output, pid_t *out) {
     (void)sigaddset(&signals, SIGPIPE);
     (void)posix_spawnattr_setsigdefault(&attributes, &signals);
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-                                                    POSIX_SPAWN_SETPGROUP);
+                                                    POSIX_SPAWN_SETSID);
     char **environment = child_environment();
     const int error = posix_spawnp(out, words[0], &actions, &attributes, words, environment);
     mem_free(environment);
@@ -184,16 +186,33 @@ static void refresh(const char *command) {
     (void)pthread_cond_broadcast(&cache.finished);
 }
 
-enum status s3_process_credentials(const char *command, json_t **out, const char *refused,
-                                   struct err *err) {
+// One account's token must never go to another's endpoint.
+static bool claim(const char *command, const char *endpoint) {
+    if (cache.command == NULL) {
+        cache.command = mem_strdup(command);
+        cache.endpoint = mem_strdup(endpoint);
+    }
+    return strcmp(cache.command, command) == 0 && strcmp(cache.endpoint, endpoint) == 0;
+}
+
+enum status s3_process_credentials(const char *command, const char *endpoint, json_t **out,
+                                   const char *refused, struct err *err) {
+    *out = NULL;
     (void)pthread_mutex_lock(&cache.mutex);
+    if (!claim(command, endpoint)) {
+        (void)pthread_mutex_unlock(&cache.mutex);
+        return err_set(err, STATUS_UNAUTHENTICATED,
+                       "--s3-config now names another endpoint or credential_process: restart the "
+                       "command");
+    }
     while (cache.is_running && (cache.credentials == NULL || is_refused(refused))) {
         (void)pthread_cond_wait(&cache.finished, &cache.mutex);
     }
     const uint64_t now_ns = system_time_ns(CLOCK_MONOTONIC);
     const bool is_early = is_refused(refused) && now_ns >= cache.refusals_ignored_until_ns;
-    if (!cache.is_running && (is_early || now_ns >= cache.due_ns)) { refresh(command); }
-    if (is_early) {
+    const bool runs = !cache.is_running && (is_early || now_ns >= cache.due_ns);
+    if (runs) { refresh(command); }
+    if (is_early || (runs && cache.failure.status != STATUS_OK)) {
         cache.refusals_ignored_until_ns = system_time_ns(CLOCK_MONOTONIC) + RETRY_S * S3_SECOND_NS;
     }
     *out = json_deep_copy(cache.credentials);
