@@ -121,4 +121,6 @@ enum cluster_version {
     CLUSTER_VERSION_RECEIPTS = CLUSTER_VERSION_13,  // entries carry the version; no FORGET phase
     CLUSTER_VERSION_CHANGE_INDEX = CLUSTER_VERSION_13,  // watched shards store changes by time
     CLUSTER_VERSION_AFFINITY = CLUSTER_VERSION_13,  // heartbeats say which shards commit together
+    CLUSTER_VERSION_JOBS = CLUSTER_VERSION_13,      // the catalog holds jobs
+    CLUSTER_VERSION_EPOCHS = CLUSTER_VERSION_13,    // each catalog leader adds a random epoch
 };
