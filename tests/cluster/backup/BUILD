@@ -46,6 +46,7 @@ cluster_suite(
             "CredentialsTest.test_follow_uses_a_renewed_file",
             "CredentialsTest.test_refused_credentials_do_not_replace_the_base_backup",
             "LockTest.test_a_follower_that_was_paused_takes_over_again",
+            "LockTest.test_a_higher_fencing_token_outlasts_a_late_renewal",
             "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",
             "ProcessTest.test_credentials_are_renewed_before_they_expire_and_outlast_a_failure",
             "TransferTest.test_the_log_is_read_in_parallel",

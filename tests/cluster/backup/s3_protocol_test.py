@@ -421,6 +421,28 @@ class LockTest(MockCase):
         self.create()
         self.assertEqual([request for request in requests if request.key.endswith("LOCK")], [])
 
+    def test_only_a_higher_fencing_token_takes_a_live_lock(self):
+        lock = self.interrupt()
+        for theirs, ours in (b" 7", "7"), (b" 7", "6"), (b" 7", ""), (b" 0", "8"), (b"", "8"):
+            self.environment["LIGHTCONE_FENCE"] = ours
+            self.bucket.before = lambda request: self.bucket.objects.update({lock: b"1000 rival %d%s" % (time.time_ns(), theirs)})
+            self.refused('create $KS --to "$TO" --resume', "is being written")
+        self.bucket.before, self.bucket.objects[lock] = lambda request: None, b"1000 rival 0 7"
+        self.create("--resume")
+
+    def test_a_higher_fencing_token_outlasts_a_late_renewal(self):
+        self.environment.update(LIGHTCONE_S3_LOCK_SECONDS="3", LIGHTCONE_FENCE="7")
+        self.follow()
+        lock, = (key for key in self.bucket.keys("LOCK") if "/log-" in key)
+
+        def overwrite(content):
+            with self.bucket.mutex:
+                self.bucket.objects[lock] = content
+        overwrite(b"3 rival 0 6\n")
+        wait(lambda: self.bucket.objects[lock].endswith(b" 7\n"), what="a renewal")
+        self.assertNotIn("taken over", self.errors())
+        wait(lambda: overwrite(b"3 rival %d 8\n" % time.time_ns()) or "taken over the lock" in self.errors(), 60, "the follower giving way")
+
     def test_a_second_follower_is_refused_until_the_first_has_crashed(self):
         self.environment["LIGHTCONE_S3_LOCK_SECONDS"] = "9"
         first = self.follow()

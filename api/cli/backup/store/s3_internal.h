@@ -191,8 +191,9 @@ void s3_pool_wait(struct s3_pool *self, const struct s3_transfer *transfer);
 // See:        docs/how-to/backup.md "Locks"
 
 struct s3_lock;
-// Waits until the lease of a crashed holder has expired. FAILED_PRECONDITION: the holder is alive.
-// Succeeds without a lease if the bucket refuses the object.
+// Waits until the lease of a crashed holder has expired, unless it has a lower $LIGHTCONE_FENCE.
+// FAILED_PRECONDITION: the holder is alive. Succeeds without a lease if the bucket refuses the
+// object.
 NODISCARD enum status s3_lock_acquire(struct s3_config *config, const char *target,
                                       struct s3_lock **out, struct err *err);
 void s3_lock_release(struct s3_lock *self);

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The object holds "SECONDS OWNER RENEWALS". Its holder rewrites it three times per lease, so a
-// contender that sees it change knows that the holder is alive. Only the contender's monotonic
+// The object holds "SECONDS OWNER RENEWALS TOKEN". Its holder rewrites it three times per lease, so
+// a contender that sees it change knows that the holder is alive. Only the contender's monotonic
 // clock counts: `Date` and `Last-Modified` may come from different machines.
 //
 // `If-None-Match: *` decides between processes that find no object. If the server ignores it, or if
 // two take over an expired lease, both proceed until one finds the other's name at its renewal.
+//
+// TOKEN is $LIGHTCONE_FENCE, or 0. A holder with a lower token has already lost the lock in the
+// cluster, so nobody waits for its lease, and its late renewal is overwritten.
 #include "api/cli/backup/store/backup_store.h"
 #include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/text.h"
@@ -20,7 +23,7 @@
 #include <string.h>
 #include <time.h>
 
-enum { CONTENT_SIZE = 96, POLL_MS = 500, LEASE_S_MAX = 1000, RENEWALS_PER_LEASE = 3 };
+enum { CONTENT_SIZE = 128, POLL_MS = 500, LEASE_S_MAX = 1000, RENEWALS_PER_LEASE = 3 };
 
 struct s3_lock {
     struct s3_client *client;
@@ -28,6 +31,7 @@ struct s3_lock {
     uint64_t lease_s;
     char owner[BACKUP_SALT_TEXT_SIZE];
     uint64_t renewals;
+    uint64_t token;
     bool held;  // the thread runs, and requests give up early
     atomic_bool lost;
     sem_t stop;
@@ -51,8 +55,8 @@ static enum status read_object(struct s3_lock *self, char out[CONTENT_SIZE], str
 
 static enum status write_object(struct s3_lock *self, bool if_absent, struct err *err) {
     char content[CONTENT_SIZE];
-    (void)snprintf(content, sizeof(content), "%" PRIu64 " %s %" PRIu64 "\n", self->lease_s,
-                   self->owner, self->renewals++);
+    (void)snprintf(content, sizeof(content), "%" PRIu64 " %s %" PRIu64 " %" PRIu64 "\n",
+                   self->lease_s, self->owner, self->renewals++, self->token);
     struct s3_request request = {
         .method = "PUT", .body = slice_from_string(content), .if_absent = if_absent};
     const enum status st = call(self, request, err);
@@ -63,6 +67,14 @@ static enum status write_object(struct s3_lock *self, bool if_absent, struct err
 
 static bool is_own(const struct s3_lock *self, const char *content) {
     return strstr(content, self->owner) != NULL;
+}
+
+static bool is_superseded(const struct s3_lock *self, const char *content) {
+    for (int field = 0; field < 3 && content != NULL; field++) {
+        content = strchr(content + (field > 0), ' ');
+    }
+    const uint64_t token = content != NULL ? strtoull(content, NULL, 10) : 0;
+    return token != 0 && token < self->token;
 }
 
 static bool has_expired(const char *content, uint64_t since_ns) {
@@ -81,7 +93,7 @@ static enum status take(struct s3_lock *self, struct err *err) {
     char content[CONTENT_SIZE];
     enum status st = read_object(self, first, err);
     const uint64_t since_ns = system_time_ns(CLOCK_MONOTONIC);
-    while (st == STATUS_OK && !has_expired(first, since_ns)) {
+    while (st == STATUS_OK && !is_superseded(self, first) && !has_expired(first, since_ns)) {
         (void)nanosleep(&(struct timespec){0, POLL_MS * 1000000L}, NULL);
         st = read_object(self, content, err);
         if (st == STATUS_OK && strcmp(content, first) != 0) { return STATUS_FAILED_PRECONDITION; }
@@ -90,6 +102,7 @@ static enum status take(struct s3_lock *self, struct err *err) {
     st = write_object(self, st == STATUS_NOT_FOUND, err);
     if (st != STATUS_CONDITION_FAILED) { return st; }
     st = read_object(self, content, err);  // an attempt whose response was lost may have won
+    if (st == STATUS_OK && is_superseded(self, content)) { return write_object(self, false, err); }
     return st == STATUS_OK && !is_own(self, content) ? STATUS_FAILED_PRECONDITION : st;
 }
 
@@ -108,7 +121,7 @@ static void *renew(void *ctx) {
     char content[CONTENT_SIZE];
     while (!self->lost && await_renewal(self)) {
         const enum status st = read_object(self, content, NULL);
-        if (st == STATUS_OK && !is_own(self, content)) {
+        if (st == STATUS_OK && !is_own(self, content) && !is_superseded(self, content)) {
             self->lost = true;
         } else if (st == STATUS_OK || st == STATUS_NOT_FOUND) {
             (void)write_object(self, st == STATUS_NOT_FOUND, NULL);
@@ -122,6 +135,8 @@ enum status s3_lock_acquire(struct s3_config *config, const char *target, struct
     struct s3_lock *self = mem_alloc(sizeof(*self));
     self->client = s3_client_create(config);
     self->target = mem_strdup(target);
+    const char *token = getenv("LIGHTCONE_FENCE");
+    self->token = token != NULL ? strtoull(token, NULL, 10) : 0;
     self->lease_s = config->lock_s;
     backup_salt_make(self->owner);
     buf_init(&self->response, TEXT_BUF_MAX);
