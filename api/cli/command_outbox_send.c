@@ -3,16 +3,23 @@
 // suspends sending, the sender unsubscribes and leaves the topic to others.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/retry.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
-#include "api/cli/session/session.h"
+#include "api/cli/session/call.h"
 #include "api/cli/sink/sink.h"
+#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+#include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 
 enum { MS = 1000000, IDLE_MS = 100, HOLDING_MS = 10, NOTE_NS = 1000 * MS };
+enum { REPORT_MS = 5000, OUTAGE_MS_MIN = 3000 };
 // After a reconnect, new deliveries join those of the broken stream.
 enum { HELD_MAX = 2 * SINK_PARCELS_MAX };
 
@@ -29,8 +36,11 @@ struct sender {
     struct parcel *finished[HELD_MAX];
     struct lc_answer answers[HELD_MAX];
     uint64_t outcomes[LC_WORKING];
-    uint64_t note_ns;               // uncounted failures are logged once per second
-    uint32_t noted_pause_s;         // of the last line about the receiver
+    uint64_t note_ns;  // uncounted failures are logged once per second
+    struct retry topic;
+    struct wait outage;  // over once the subscription would have failed again
+    struct retry receiver;
+    atomic_bool has_ended;
     char reason[ERR_MESSAGE_SIZE];  // of the last failure
     struct err err;                 // that ends the command
 };
@@ -71,9 +81,13 @@ static void take(struct sender *self, uint32_t wait_ms) {
         struct err err;
         const enum status st = lc_subscription_next(self->subscription, wait_ms, &delivery, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_warn(self->cli, "the topic is unavailable, retrying: %s", err.message);
+            err_wrap(&err, "the topic is unavailable");
+            retry_fail(&self->topic, &err);
+            self->outage = wait_start(3 * max_u64(self->cli->timeout_ms, OUTAGE_MS_MIN), 0);
         } else if (st != STATUS_OK) {
             self->err = err;
+        } else if (delivery != NULL || wait_is_over(&self->outage)) {
+            retry_succeed(&self->topic);
         }
         if (delivery == NULL) { return; }
         hold(self, delivery);
@@ -104,13 +118,14 @@ static void note_outcome(struct sender *self, const struct parcel *parcel,
 }
 
 static void note_receiver(struct sender *self) {
-    if (self->noted_pause_s == self->breaker.pause_s) { return; }
-    self->noted_pause_s = self->breaker.pause_s;
-    if (self->noted_pause_s == 0) {
+    if (self->breaker.pause_s > 0) {
+        struct err err = {0};
+        (void)err_set(&err, STATUS_UNAVAILABLE, "the receiver is down (probing every %u s): %s",
+                      self->breaker.pause_s, self->reason);
+        retry_fail(&self->receiver, &err);
+    } else if (self->receiver.failures > 0) {
         cli_warn(self->cli, "the receiver has recovered");
-    } else {
-        cli_warn(self->cli, "the receiver is down: retrying in %u s; last error: %s",
-                 self->noted_pause_s, self->reason);
+        retry_succeed(&self->receiver);
     }
 }
 
@@ -193,7 +208,47 @@ static void serve(struct sender *self) {
     }
 }
 
+// The oldest message may be scheduled for later, but the due age starts over at each retry.
+static uint64_t backlog_age_us(const Lightcone__V1__TopicTally *tally) {
+    return tally->keys_not_due > 0 && tally->keys_parked == 0 ? tally->due_age_us
+                                                              : tally->oldest_age_us;
+}
+
+// Runs on its own thread, because a tally reads the whole backlog.
+static void *report_positions(void *sender) {
+    struct sender *self = sender;
+    struct retry retry = {self->cli, .stopping = &self->has_ended};
+    Lightcone__V1__OutboxTallyRequest request = LIGHTCONE__V1__OUTBOX_TALLY_REQUEST__INIT;
+    request.keyspace_id = self->cli->session->keyspace;
+    request.topic = self->cli->args.operands[1];
+    for (uint64_t position = 0; !self->has_ended;) {
+        ARENA_SCOPE;
+        struct err err = {0};
+        const uint64_t now_us = system_time_ns(CLOCK_REALTIME) / 1000;
+        const Lightcone__V1__OutboxTallyResponse *tally =
+            CALL(self->cli->session, OutboxTally, &request, &err);
+        if (tally == NULL) {
+            err_wrap(&err, "cannot measure the backlog");
+            retry_pause(&retry, &err);
+            continue;
+        }
+        const uint64_t age_us = tally->n_topics > 0 ? backlog_age_us(tally->topics[0]) : 0;
+        position = max_u64(position, hlc_from_wall(now_us - min_u64(age_us, now_us)).v);
+        retry_succeed(&retry);
+        retry_report_position(position);
+        struct wait pause = wait_start(REPORT_MS, IDLE_MS);
+        while (!self->has_ended && wait_again(&pause)) {}
+    }
+    retry_deinit(&retry);
+    return NULL;
+}
+
 static void send_all(struct sender *self) {
+    pthread_t reporter;
+    const bool reports = retry_has_runner();
+    if (reports && pthread_create(&reporter, NULL, report_positions, self) != 0) {
+        FATAL("cannot start a thread");
+    }
     self->concurrency = (uint32_t)args_number(&self->cli->args, "concurrency");
     self->trusts_rejections = args_flag(&self->cli->args, "trust-rejections");
     breaker_init(&self->breaker, self->concurrency);
@@ -205,6 +260,10 @@ static void send_all(struct sender *self) {
         }
     }
     breaker_deinit(&self->breaker);
+    self->has_ended = true;
+    if (reports) { (void)pthread_join(reporter, NULL); }
+    retry_deinit(&self->topic);
+    retry_deinit(&self->receiver);
 }
 
 static enum cli_exit report(const struct sender *self) {
@@ -223,36 +282,10 @@ static enum cli_exit report(const struct sender *self) {
     return CLI_OK;
 }
 
-static enum cli_exit open_sink(struct cli *cli, struct sink **out) {
-    const struct args *args = &cli->args;
-    const bool webhook = args_has(args, "webhook");
-    const bool kafka = args_has(args, "kafka");
-    if (webhook + kafka + args_has(args, "file") != 1) {
-        return cli_usage(cli, "specify exactly one of --webhook, --file or --kafka");
-    }
-    if (webhook != args_has(args, "secret-file")) {
-        return cli_usage(cli, "--webhook and --secret-file must be used together");
-    }
-    if (!webhook && args_has(args, "ca-file")) {
-        return cli_usage(cli, "--ca-file requires --webhook");
-    }
-    if (!kafka && args_has(args, "kafka-config")) {
-        return cli_usage(cli, "--kafka-config requires --kafka");
-    }
-    const struct sink_options options = {args_text(args, webhook ? "webhook"
-                                                         : kafka ? "kafka"
-                                                                 : "file"),
-                                         args_text(args, webhook ? "secret-file" : "kafka-config"),
-                                         args_text(args, "ca-file"), cli->timeout_ms, cli};
-    struct err err = {0};
-    *out = (webhook ? sink_webhook : kafka ? sink_kafka : sink_file)(&options, &err);
-    return *out != NULL ? CLI_OK : cli_fail_err(cli, &err, NULL);
-}
-
 static enum cli_exit run(struct cli *cli) {
     struct sender *self = mem_alloc(sizeof(*self));
-    self->cli = cli;
-    enum cli_exit exit = open_sink(cli, &self->sink);
+    self->cli = self->topic.cli = self->receiver.cli = cli;
+    enum cli_exit exit = sink_open(cli, &self->sink);
     if (exit == CLI_OK) {
         const struct session_options how = {
             .keyspace = cli->args.operands[0], .patient = true, .needs_full_name = true};
@@ -271,32 +304,7 @@ static enum cli_exit run(struct cli *cli) {
 }
 
 static const struct args_option options[] = {
-    {.name = "webhook",
-     .kind = ARGS_TEXT,
-     .placeholder = "URL",
-     .help = "POST each payload to this URL; 2xx acknowledges the message, and anything "
-             "else is retried"},
-    {.name = "secret-file",
-     .kind = ARGS_TEXT,
-     .placeholder = "FILE",
-     .help = "file containing the Standard Webhooks signing secret, in base64 with an optional "
-             "whsec_ prefix"},
-    {.name = "ca-file",
-     .kind = ARGS_TEXT,
-     .placeholder = "FILE",
-     .help = "CA certificates to trust for the webhook instead of the system trust store"},
-    {.name = "file",
-     .kind = ARGS_TEXT,
-     .placeholder = "PATH",
-     .help = "append messages to this file as JSON lines and sync them to disk"},
-    {.name = "kafka",
-     .kind = ARGS_TEXT,
-     .placeholder = "BROKERS/TOPIC",
-     .help = "produce each payload to this Kafka topic, using the message's key"},
-    {.name = "kafka-config",
-     .kind = ARGS_TEXT,
-     .placeholder = "FILE",
-     .help = "file of librdkafka settings, one NAME=VALUE per line"},
+    SINK_OPTIONS,
     {.name = "trust-rejections",
      .kind = ARGS_FLAG,
      .help = "always count HTTP 400, 409, 413, 415, 422, 431 and invalid Kafka records toward the "

@@ -3,6 +3,7 @@
 // once.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/key.h"
+#include "api/cli/base/retry.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/change_json.h"
@@ -139,20 +140,29 @@ static enum cli_exit follow(struct watching *self) {
     if (self->from_oldest) { flags |= LC_WATCH_OLDEST; }
     struct lc_watch *watch = lc_watch_open_with(self->cli->session->client, &self->options, flags);
     enum cli_exit exit = CLI_OK;
+    struct retry retry = {.cli = self->cli};
+    struct err outage = {0};  // since the last progress
     interrupt_catch();
     while (exit == CLI_OK && self->resolved < self->until && !interrupt_came()) {
         struct lc_changes changes;
         struct err err = {0};
         const enum status st = lc_watch_next(watch, WAIT_MS, &changes, &err);
         if (st == STATUS_UNAVAILABLE) {
-            cli_warn(self->cli, "the range is unavailable, retrying: %s", err.message);
+            (void)err_set(&outage, st, "the range is unavailable: %s", err.message);
+            retry_fail(&retry, &outage);
         } else if (st != STATUS_OK) {
             exit = cli_fail_err(self->cli, &err, NULL);
         } else if (changes.resolved > self->resolved) {
             if (expirations) { check_expirations(self, watch); }
             exit = take(self, watch, &changes);
+            outage.status = STATUS_OK;
         }
+        retry_expect_progress(&retry, self->resolved,
+                              outage.status != STATUS_OK
+                                  ? outage.message
+                                  : "the watch is stalled: see `cluster status` and `txn list`");
     }
+    retry_deinit(&retry);
     interrupt_release();
     lc_watch_close(watch);
     char time[TEXT_SIZE];

@@ -21,7 +21,8 @@ def call(name: str, *arguments: Any, returns: Any = POINTER(c_int)) -> Any:
 
 def header(message: Any, name: bytes) -> bytes:
     headers, value, size = c_void_p(), c_void_p(), c_size_t()
-    call("message_headers", message, byref(headers))
+    if call("message_headers", message, byref(headers), returns=c_int) != 0:
+        return b""
     call("header_get_last", headers, name, byref(value), byref(size))
     return ctypes.string_at(value, size.value)
 
@@ -39,6 +40,7 @@ class Kafka:
         for partition in range(PARTITIONS):
             call("consume_start", self.topic, partition, c_int64(BEGINNING))
         self.received: list[tuple[bytes, bytes, bytes]] = []
+        self.partitions: list[list[bytes]] = [[] for _ in range(PARTITIONS)]  # the values that read() has seen
 
     def fail_next(self, error: int) -> None:
         call("mock_push_request_errors_array", self.cluster, PRODUCE, c_size_t(1), byref(c_int(error)))
@@ -59,6 +61,7 @@ class Kafka:
                 if it.error == 0:
                     key, value = ctypes.string_at(it.key, it.key_size), ctypes.string_at(it.value, it.size)
                     self.received.append((key, header(message, b"lightcone-position"), value))
+                    self.partitions[partition].append(value)
                 call("message_destroy", message)
         return self.received
 

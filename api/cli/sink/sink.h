@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// sink.h - where `outbox send` takes effects: a webhook, a file, Kafka.
+// sink.h - the destinations of `outbox send` and `feed send`: a webhook, a file or Kafka.
 // Invariants: a parcel is done only when its receiver has it durably, or has said so; each one ends
 //             within about timeout_ms.
 // Ownership:  the sender owns the parcels, and destroys a sink when all have ended.
@@ -19,6 +19,8 @@ struct parcel {
     struct breaker_attempt attempt;  // the sink sets its result
     char reason[ERR_MESSAGE_SIZE];
     uint64_t renewed_ns;
+    bool is_feed;        // the payload is complete, and needs no outbox metadata
+    uint32_t partition;  // of Kafka, counted from 1; 0 = the key decides
 };
 
 static inline void parcel_fail(struct parcel *self, enum breaker_result result,
@@ -34,6 +36,9 @@ struct sink {
     // Works on the parcels that were started, if any, and waits up to SINK_WAIT_MS when none ends.
     void (*work)(struct sink *self);
     void (*destroy)(struct sink *self);
+    // NULL unless the destination has partitions. It waits for the answer.
+    enum status (*count_partitions)(struct sink *self, uint32_t *out_count, struct err *err);
+    bool takes_lines;  // a feed's payload must be JSON lines
 };
 
 struct sink_options {
@@ -48,3 +53,21 @@ struct sink_options {
 struct sink *sink_webhook(const struct sink_options *options, struct err *err);
 struct sink *sink_file(const struct sink_options *options, struct err *err);
 struct sink *sink_kafka(const struct sink_options *options, struct err *err);
+
+// Opens the sink that the SINK_OPTIONS name.
+NODISCARD enum cli_exit sink_open(struct cli *cli, struct sink **out);
+
+#define SINK_OPTION(option, operand, text) \
+    { .name = (option), .kind = ARGS_TEXT, .placeholder = (operand), .help = (text) }
+#define SINK_OPTIONS                                                                               \
+    SINK_OPTION("webhook", "URL",                                                                  \
+                "POST to this URL; 2xx is an acknowledgment, and anything else is retried"),       \
+        SINK_OPTION("secret-file", "FILE",                                                         \
+                    "file containing the Standard Webhooks signing secret, in base64 with an "     \
+                    "optional whsec_ prefix"),                                                     \
+        SINK_OPTION("ca-file", "FILE",                                                             \
+                    "CA certificates to trust for the webhook instead of the system trust store"), \
+        SINK_OPTION("file", "PATH", "append JSON lines to this file and sync them to disk"),       \
+        SINK_OPTION("kafka", "BROKERS/TOPIC", "produce to this Kafka topic, partitioned by key"),  \
+        SINK_OPTION("kafka-config", "FILE",                                                        \
+                    "file of librdkafka settings, one NAME=VALUE per line")

@@ -18,8 +18,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { LINE_SIZE_MAX = 2 << 20 };
-#define LINE_BEGIN SLICE_LITERAL("{\"topic\":")
+enum { LINE_SIZE_MAX = 32 << 20 };
+#define MESSAGE_BEGIN SLICE_LITERAL("{\"topic\":")
+#define EVENT_BEGIN   SLICE_LITERAL("{\"kind\":")
 
 struct file {
     struct sink sink;  // first
@@ -36,6 +37,11 @@ static const char *chars(struct slice text) {
 static void start(struct sink *sink, struct parcel *parcel) {
     struct file *self = (struct file *)sink;
     const struct lc_delivery *delivery = parcel->delivery;
+    self->parcels[self->count++] = parcel;
+    if (parcel->is_feed) {
+        text_add(&self->lines, delivery->payload);
+        return;
+    }
     json_t *object = json_object();
     json_t *headers = json_object();
     for (uint32_t i = 0; i < delivery->effect.header_count; i++) {
@@ -53,7 +59,6 @@ static void start(struct sink *sink, struct parcel *parcel) {
     (void)json_text_dump(&self->lines, object, JSON_COMPACT);
     text_add_string(&self->lines, "\n");
     json_decref(object);
-    self->parcels[self->count++] = parcel;
 }
 
 // --- Writing: these return false with errno ---
@@ -65,6 +70,10 @@ static bool write_all(int fd, struct slice bytes) {
         at += (size_t)count;
     }
     return true;
+}
+
+static bool may_begin_with(struct slice line, struct slice begin) {
+    return slice_has_prefix(line, begin) || slice_has_prefix(begin, line);
 }
 
 // A last line of another program is ended, not cut.
@@ -82,7 +91,7 @@ static bool end_last_line(int fd, off_t size) {
     const struct slice line = slice_make(tail + begin, count - begin);
     json_t *finished = json_loadb(tail + begin, line.size, JSON_ALLOW_NUL, NULL);
     const bool torn = whole && finished == NULL &&
-                      (slice_has_prefix(line, LINE_BEGIN) || slice_has_prefix(LINE_BEGIN, line));
+                      (may_begin_with(line, MESSAGE_BEGIN) || may_begin_with(line, EVENT_BEGIN));
     json_decref(finished);
     mem_free(tail);
     return torn ? ftruncate(fd, size - (off_t)line.size) == 0 : write_all(fd, SLICE_LITERAL("\n"));
@@ -136,7 +145,7 @@ struct sink *sink_file(const struct sink_options *options, struct err *err) {
         return NULL;
     }
     struct file *self = mem_alloc(sizeof(*self));
-    self->sink = (struct sink){start, work, destroy};
+    self->sink = (struct sink){start, work, destroy, .takes_lines = true};
     self->options = *options;
     buf_init(&self->lines, TEXT_BUF_MAX);
     const int error = append(self);

@@ -35,6 +35,7 @@ struct kafka {
     struct sink sink;  // first
     struct cli *cli;
     const char *topic;
+    uint32_t timeout_ms;
     rd_kafka_conf_t *settings;
     partitioner_fn partitioner;
     pthread_t thread;  // the sender's
@@ -163,10 +164,13 @@ static void produce(struct kafka *self, struct producer *producer, struct parcel
     for (uint32_t i = 0; i < delivery->effect.header_count; i++) {
         add_header(headers, delivery->effect.headers[i].name, delivery->effect.headers[i].value);
     }
-    add_header(headers, SLICE_LITERAL("lightcone-id"), delivery->id);
-    add_header(headers, SLICE_LITERAL("lightcone-position"), delivery->position);
+    if (!parcel->is_feed) {
+        add_header(headers, SLICE_LITERAL("lightcone-id"), delivery->id);
+        add_header(headers, SLICE_LITERAL("lightcone-position"), delivery->position);
+    }
     const rd_kafka_vu_t parts[] = {
         {RD_KAFKA_VTYPE_TOPIC, {.cstr = self->topic}},
+        {RD_KAFKA_VTYPE_PARTITION, {.i32 = (int32_t)parcel->partition - 1}},  // -1 = unassigned
         {RD_KAFKA_VTYPE_KEY, {.mem = {present(delivery->key), delivery->key.size}}},
         {RD_KAFKA_VTYPE_VALUE, {.mem = {present(delivery->payload), delivery->payload.size}}},
         {RD_KAFKA_VTYPE_MSGFLAGS, {.i = RD_KAFKA_MSG_F_COPY}},
@@ -196,6 +200,29 @@ static void work(struct sink *sink) {
     const struct kafka *self = (struct kafka *)sink;
     poll_producer(&self->batched);
     poll_producer(&self->single);
+}
+
+static enum status count_partitions(struct sink *sink, uint32_t *out_count, struct err *err) {
+    struct kafka *self = (struct kafka *)sink;
+    if (renew(self, &self->batched, err) != STATUS_OK) { return err->status; }
+    const struct rd_kafka_metadata *metadata = NULL;
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(self->batched.handle, self->topic, NULL);
+    rd_kafka_resp_err_t error = topic != NULL ? rd_kafka_metadata(self->batched.handle, 0, topic,
+                                                                  &metadata, (int)self->timeout_ms)
+                                              : rd_kafka_last_error();
+    *out_count = 0;
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        if (metadata->topic_cnt == 1) {
+            error = metadata->topics[0].err;
+            *out_count = (uint32_t)metadata->topics[0].partition_cnt;
+        }
+        rd_kafka_metadata_destroy(metadata);
+    }
+    if (topic != NULL) { rd_kafka_topic_destroy(topic); }
+    work(sink);  // collects the brokers' errors
+    if (*out_count > 0) { return STATUS_OK; }
+    return err_set(err, STATUS_UNAVAILABLE, "cannot list the partitions of the Kafka topic: %s",
+                   rd_kafka_err2str(error));
 }
 
 static void destroy(struct sink *sink) {
@@ -300,6 +327,7 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
     rd_kafka_conf_set_dr_msg_cb(self->settings, on_report);
     rd_kafka_conf_set_error_cb(self->settings, on_error);
     self->topic = slash + 1;
+    self->timeout_ms = options->timeout_ms;
     wrap_partitioner(self);
     default_to_system_cas(self);
     use_bundled_modules();
@@ -308,7 +336,9 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
 
 struct sink *sink_kafka(const struct sink_options *options, struct err *err) {
     struct kafka *self = mem_alloc(sizeof(*self));
-    *self = (struct kafka){{start, work, destroy}, options->cli, .settings = rd_kafka_conf_new()};
+    *self = (struct kafka){{start, work, destroy, .count_partitions = count_partitions},
+                           options->cli,
+                           .settings = rd_kafka_conf_new()};
     if (configure(self, options, err) == STATUS_OK) { return &self->sink; }
     destroy(&self->sink);
     return NULL;

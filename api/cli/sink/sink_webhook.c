@@ -133,13 +133,17 @@ static void start(struct sink *sink, struct parcel *parcel) {
     struct post *self = mem_alloc(sizeof(*self));
     *self = (struct post){.parcel = parcel, .easy = easy};
     buf_init(&self->line, TEXT_BUF_MAX);
-    text_add_string(&self->line, "lightcone-key: ");
-    add_escaped(self, delivery->key);
-    end_header(self, SLICE_EMPTY);
-    add_header(self, "lightcone-topic: ", delivery->effect.topic);
-    add_header(self, "lightcone-position: ", delivery->position);
+    if (parcel->is_feed) {
+        add_header(self, "content-type: application/json", SLICE_EMPTY);
+    } else {
+        text_add_string(&self->line, "lightcone-key: ");
+        add_escaped(self, delivery->key);
+        end_header(self, SLICE_EMPTY);
+        add_header(self, "lightcone-topic: ", delivery->effect.topic);
+        add_header(self, "lightcone-position: ", delivery->position);
+        add_own_headers(self);
+    }
     sign(self, webhook);
-    add_own_headers(self);
     buf_deinit(&self->line);
     (void)curl_easy_setopt(easy, CURLOPT_URL, webhook->options.target);
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");
@@ -300,7 +304,8 @@ static enum status configure(struct webhook *self, struct err *err) {
 struct sink *sink_webhook(const struct sink_options *options, struct err *err) {
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) { FATAL("cannot initialize libcurl"); }
     struct webhook *self = mem_alloc(sizeof(*self));
-    *self = (struct webhook){{start, work, destroy}, *options, .multi = curl_multi_init()};
+    *self =
+        (struct webhook){{start, work, .destroy = destroy}, *options, .multi = curl_multi_init()};
     (void)curl_multi_setopt(self->multi, CURLMOPT_MAXCONNECTS, (long)SINK_PARCELS_MAX);
     if (configure(self, err) == STATUS_OK) { return &self->sink; }
     destroy(&self->sink);

@@ -131,7 +131,7 @@ class SendTest(TopicCase):
         server = self.serve(lambda body: 503)
         self.commit(*(emit(b"%d" % number) for number in range(500)))
         sender = self.hook("--concurrency", 8)
-        next(line for line in sender.stderr if "retrying in 2 s" in line)
+        next(line for line in sender.stderr if "probing every 2 s" in line)
         self.assertLess(len(server.posts), 20)
         server.judge = lambda body: 200
         self.drained()
@@ -197,7 +197,7 @@ class SendTest(TopicCase):
         self.serve(int)
         self.commit(*(emit(key, b"502") for key in KEYS))
         sender = self.hook()
-        next(line for line in sender.stderr if "retrying in 2 s" in line)
+        next(line for line in sender.stderr if "probing every 2 s" in line)
         self.commit(*(emit(key + b"+", b"200") for key in KEYS))
         wait(lambda: self.payloads() == b"502" * len(KEYS), 60, "the good messages")
 
@@ -206,7 +206,7 @@ class SendTest(TopicCase):
         self.url = f"http://127.0.0.1:{free_ports(1)[0]}/hidden"
         self.commit(*map(emit, KEYS))
         sender = self.hook()
-        self.assertIn("Connection refused", next(line for line in sender.stderr if "retrying in 2 s" in line))
+        self.assertIn("Connection refused", next(line for line in sender.stderr if "probing every 2 s" in line))
         self.send("--file", self.folder / "sent")
         self.drained()
         self.stop(sender)

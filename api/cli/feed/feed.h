@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// feed.h - reserves the position of a change feed before its sender starts.
+// Invariants: an existing feed keeps its position.
+// Ownership:  everything is borrowed.
+// Thread:     one.
+// See:        api/cli/feed/README.md; tests/cluster/streams/feed_test.py
+#pragma once
+
+#include "api/cli/session/session.h"
+#include "dataplane/shard/shard.h"
+
+#define FEED_PIN_OWNER SHARD_FOLLOW_PIN_OWNER "feed "
+
+// Returns the id of the pin that holds the feed's position.
+uint64_t feed_pin_id(const char *name);
+// Pins the session's keyspace at `at`, which is not 0. With `scans`, the feed begins with the rows
+// as of then. Safe to retry. After a failure, some shards may have the pin.
+NODISCARD enum status feed_reserve(const struct session *session, const char *name, uint64_t at,
+                                   bool scans, struct err *err);
