@@ -43,6 +43,7 @@ static void catalog_free_contents(struct catalog *self) {
     mem_free(self->by_name);
     mem_free(self->nodes);
     mem_free(self->removals.shards);
+    mem_free(self->jobs.items);
     catalog__access_deinit(&self->access);
 }
 
@@ -403,6 +404,11 @@ uint64_t catalog_digest(const struct catalog *self) {
     if (self->access.version > 0) { catalog__access_encode(&w, &self->access); }
     if (self->absorbed.forgotten > 0) { codec_put_u64(&w, self->absorbed.forgotten); }
     uint64_t digest = hash64(buf_slice(&buf), 0);
+    if (self->jobs.version > 0) {
+        buf_reset(&buf);
+        catalog__jobs_encode(&w, &self->jobs);
+        digest = hash64(buf_slice(&buf), digest);
+    }
     for (uint32_t i = 0; i < self->node_count; i++) {
         buf_reset(&buf);
         catalog__node_encode(&w, &self->nodes[i]);

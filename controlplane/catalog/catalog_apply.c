@@ -172,6 +172,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
     }
+    if (command->kind == CATALOG_CHANGE_JOB) {
+        return catalog__apply_job(self, &command->job, err);
+    }
     if (command->kind == CATALOG_MERGE) { return catalog__apply_merge(self, &command->merge, err); }
     return catalog__apply_alter_keyspace(self, &command->alter_keyspace, err);
 }
@@ -250,6 +253,7 @@ enum status catalog_apply(struct catalog *self, struct slice command, struct buf
         case CATALOG_REBUILD:
         case CATALOG_MERGE:
         case CATALOG_SET_HOMES:
+        case CATALOG_CHANGE_JOB:
             st = catalog_apply_order(self, &decoded, &err);
             id = self->version;
             break;

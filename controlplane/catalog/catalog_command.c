@@ -188,6 +188,8 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {
         catalog__access_change_decode(&r, &out->access);
+    } else if (kind == CATALOG_CHANGE_JOB) {
+        catalog__job_change_decode(&r, &out->job);
     } else if (kind != CATALOG_TAKE_ID) {  // which has no fields
         return err_set(err, STATUS_INVALID_ARGUMENT, "command: unknown kind %u; expected 1 to %d",
                        kind, CATALOG_COMMAND_KIND_COUNT - 1);

@@ -9,7 +9,7 @@
 //
 // When something was removed after `since`, a flag in the format announces the removals and the ids
 // of the nodes and keyspaces that stay, in front of the objects. Another flag announces the grants
-// and tokens, which come whole behind those.
+// and tokens, which come whole behind those, and another the jobs.
 //
 // A third flag announces the version up to which absorbed shards were forgotten. A delta from
 // before that version has all shards, and they replace the receiver's.
@@ -22,7 +22,8 @@
 #include "dataplane/base/mutant.h"
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
-enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };  // added to the format
+// Added to the format.
+enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20, DELTA_JOBS = 0x08 };
 
 // Such a copy may have changes that the rebuilt catalog never saw, so it is replaced as a whole.
 static bool precedes_rebuild(uint64_t copy, uint64_t version) {
@@ -60,9 +61,11 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     const uint8_t plain = versioned ? DELTA_FORMAT_VERSIONED : DELTA_FORMAT;
     const bool removes = self->removals.version > since;
     const bool access = self->access.version > since;
+    const bool jobs = self->jobs.version > since;
     const uint64_t forgotten = self->absorbed.forgotten;
     codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |
-                        (access ? DELTA_ACCESS : 0) | (forgotten > 0 ? DELTA_FORGOTTEN : 0));
+                        (access ? DELTA_ACCESS : 0) | (forgotten > 0 ? DELTA_FORGOTTEN : 0) |
+                        (jobs ? DELTA_JOBS : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
@@ -72,6 +75,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     if (settings) { catalog__settings_encode(w, &self->settings); }
     if (removes) { put_removals(self, w); }
     if (access) { catalog__access_encode(w, &self->access); }
+    if (jobs) { catalog__jobs_encode(w, &self->jobs); }
     if (forgotten > 0) { codec_put_varint(w, forgotten); }
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->node_count; i++) {
@@ -105,10 +109,17 @@ struct catalog_delta_head {
     struct catalog__settings settings;
     struct catalog__removals removals;  // owned
     struct catalog__access access;      // owned
+    struct catalog__jobs jobs;          // owned
     struct slice nodes;                 // with removals: the ids that stay, as u32
     struct slice keyspaces;
     struct shard_descriptor *group;  // takes the catalogue's own shard; may be NULL
 };
+
+static void catalog_delta_head_deinit(struct catalog_delta_head *self) {
+    mem_free(self->removals.shards);
+    mem_free(self->jobs.items);
+    catalog__access_deinit(&self->access);
+}
 
 static struct slice get_ids(struct codec_reader *r) {
     return codec_get_raw(r, codec_get_count(r, sizeof(uint32_t)) * sizeof(uint32_t));
@@ -123,7 +134,7 @@ static bool has_id(struct slice ids, uint32_t id) {
 
 static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const uint8_t first = codec_get_u8(r);
-    const uint8_t format = first % DELTA_FORGOTTEN;
+    const uint8_t format = first % DELTA_JOBS;
     if (format < DELTA_FORMAT || format > DELTA_FORMAT_SETTINGS) { codec_fail(r); }
     struct catalog_delta_head head = {.since = codec_get_varint(r)};
     head.version = codec_get_varint(r);
@@ -142,6 +153,12 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     if ((first & DELTA_ACCESS) != 0) {
         catalog__access_decode(r, &head.access);
         if (head.cluster_version < CLUSTER_VERSION_9 || head.access.version > head.version) {
+            codec_fail(r);
+        }
+    }
+    if ((first & DELTA_JOBS) != 0) {
+        catalog__jobs_decode(r, &head.jobs);
+        if (head.cluster_version < CLUSTER_VERSION_JOBS || head.jobs.version > head.version) {
             codec_fail(r);
         }
     }
@@ -282,6 +299,7 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
     }
     if (head->settings.version > self->settings.version) { self->settings = head->settings; }
     if (head->access.version > self->access.version) { catalog__take_access(self, &head->access); }
+    if (head->jobs.version > self->jobs.version) { catalog__take_jobs(self, &head->jobs); }
     if (follows) {
         self->version = head->version;
         shard_map_note_version(self->map, head->version);
@@ -300,8 +318,7 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
     } else if (st == STATUS_OK) {
         st = take(self, &head, &again);
     }
-    mem_free(head.removals.shards);
-    catalog__access_deinit(&head.access);
+    catalog_delta_head_deinit(&head);
     return st;
 }
 
@@ -313,8 +330,7 @@ bool catalog_delta_group(struct slice delta, struct shard_descriptor *out) {
     *out = (struct shard_descriptor){.id = {0}};
     head.group = out;
     if (catalog_delta_walk(NULL, &empty, &head, &r) != STATUS_OK) { shard_descriptor_deinit(out); }
-    mem_free(head.removals.shards);
-    catalog__access_deinit(&head.access);
+    catalog_delta_head_deinit(&head);
     return out->id.v != 0;
 }
 

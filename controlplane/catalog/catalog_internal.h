@@ -12,6 +12,7 @@
 #include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_adopt_internal.h"
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_recover.h"
@@ -51,6 +52,12 @@ struct catalog__access {
     struct catalog_revocations revocations;
 };
 
+struct catalog__jobs {
+    uint64_t version;  // of their last change; 0 = there was none, and nothing is encoded
+    uint32_t count;
+    struct catalog_job *items;  // owned; by id
+};
+
 // Above the largest encoding of one object: 850 KB of grants, tokens and revocations.
 enum { CATALOG__OBJECT_SIZE_MAX = 1 << 20 };
 
@@ -74,6 +81,7 @@ struct catalog {
     struct catalog__settings settings;
     struct catalog__removals removals;
     struct catalog__access access;
+    struct catalog__jobs jobs;
     struct shard_map *map;    // derived from shards, plus hints
     uint64_t shards_version;  // of the newest shard
     bool machine_fed;         // the log is the only source of changes
@@ -166,6 +174,7 @@ struct catalog__command {
     struct catalog__recover_ranges recover_ranges;
     struct slice replace;
     struct catalog_access_change access;
+    struct catalog_job_change job;
     struct catalog_steer *steer;  // owned
     struct slice *splits;         // owned; views into the input
 };
@@ -182,6 +191,16 @@ void catalog__settings_decode(struct codec_reader *r, struct catalog__settings *
 void catalog__set_decode(struct codec_reader *r, struct catalog_set *out);
 NODISCARD enum status catalog__apply_set(struct catalog *self, const struct catalog_set *command,
                                          struct err *err);
+
+// --- Jobs (catalog_jobs.c) ----------------------------------------------------------------------
+void catalog__jobs_encode(struct codec_writer *w, const struct catalog__jobs *self);
+// Replaces *out, whose items the caller frees in every case.
+void catalog__jobs_decode(struct codec_reader *r, struct catalog__jobs *out);
+// Moves the jobs into the catalog.
+void catalog__take_jobs(struct catalog *self, struct catalog__jobs *jobs);
+void catalog__job_change_decode(struct codec_reader *r, struct catalog_job_change *out);
+NODISCARD enum status catalog__apply_job(struct catalog *self,
+                                         const struct catalog_job_change *command, struct err *err);
 
 // --- Splits (catalog_range.c) -------------------------------------------------------------------
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out);

@@ -7,7 +7,7 @@
 // Keys in ENGINE_LOCAL: 0xC0 (the counters), 0xC1 + node id, 0xC2 + keyspace id, 0xC3 + shard id,
 // ids big-endian. Values are sealed envelopes whose kind is the key's first byte. 0xC0 0x01 stands
 // while a snapshot is being taken in, 0xC0 0x02 is the base of the latest one. The removals
-// stand where shard 0 would, grants and tokens where keyspace 0 would.
+// stand where shard 0 would, grants and tokens where keyspace 0 would, jobs where node 0 would.
 //
 // A snapshot is the stored records as they are. They are decoded into a catalogue of their own
 // while they come, and only when that is whole and has the digest that the sender stored does it
@@ -122,7 +122,7 @@ static void machine_write(struct catalog_machine *self) {
 static bool is_held(const struct catalog *catalog, struct slice key) {
     const uint64_t id = machine_key_id(key);
     if (key.data[0] == KEY_NODE) {
-        return catalog_node(catalog, (struct node_id){(uint32_t)id}) != NULL;
+        return id == 0 || catalog_node(catalog, (struct node_id){(uint32_t)id}) != NULL;
     }
     if (key.data[0] == KEY_KEYSPACE) {
         return id == 0 || catalog_keyspace_by_id(catalog, (uint32_t)id) != NULL;
@@ -162,6 +162,11 @@ static void machine_put_objects(struct catalog_machine *self) {
         struct codec_writer w = codec_rewrite(&self->payload);
         catalog__access_encode(&w, &catalog->access);
         machine_put(self, &w, KEY_KEYSPACE, 0);
+    }
+    if (catalog->jobs.version > self->version_stored) {
+        struct codec_writer w = codec_rewrite(&self->payload);
+        catalog__jobs_encode(&w, &catalog->jobs);
+        machine_put(self, &w, KEY_NODE, 0);
     }
     for (uint32_t i = 0; i < catalog->node_count; i++) {
         const struct catalog_node *node = &catalog->nodes[i];
@@ -258,7 +263,10 @@ static enum status load_object(struct catalog_load *self, struct slice key,
     struct catalog *catalog = self->catalog;
     enum status st = STATUS_CORRUPT;
     uint64_t id = 0;
-    if (key.data[0] == KEY_NODE) {
+    if (key.data[0] == KEY_NODE && machine_key_id(key) == 0) {
+        catalog__jobs_decode(r, &catalog->jobs);
+        st = r->status;
+    } else if (key.data[0] == KEY_NODE) {
         struct catalog_node node;
         st = catalog__node_decode(r, &node);
         if (st == STATUS_OK) { st = catalog__put_node(catalog, &node); }
@@ -402,6 +410,7 @@ void catalog__assign(struct catalog *to, struct catalog *from) {
     ASSERT(st == STATUS_OK);  // it fitted once
     catalog__take_removals(to, &from->removals);
     catalog__take_access(to, &from->access);
+    catalog__take_jobs(to, &from->jobs);
     ASSERT(catalog_digest(to) == digest);
 }
 

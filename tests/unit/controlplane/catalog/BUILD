@@ -29,6 +29,7 @@ lightcone_cc_library(
     "catalog_command_test",
     "catalog_delta_test",
     "catalog_homes_test",
+    "catalog_jobs_test",
     "catalog_keyspace_test",
     "catalog_mode_test",
     "catalog_options_test",

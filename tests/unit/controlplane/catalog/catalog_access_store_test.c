@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Grants and tokens in the state machine's store: they outlast restarts, and travel by snapshot.
+// Grants, tokens and jobs in the state machine's store: they outlast restarts, and travel by
+// snapshot.
 #include "controlplane/catalog/catalog_access.h"
+#include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "tests/sim/disk/sim_engine.h"
 #include "tests/unit/controlplane/catalog/catalog_kit.h"
@@ -29,7 +31,7 @@ static void halt(struct member *self) {
 static void boot(struct member *self) {
     halt(self);
     self->catalog = catalog_create();
-    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_9);
+    catalog_bootstrap(self->catalog, &(struct node_id){1}, 1, CLUSTER_VERSION_JOBS);
     const struct catalog_machine_config config = {.catalog = self->catalog, .engine = self->engine};
     assert_int_equal(catalog_machine_create(&config, &self->machine, NULL), STATUS_OK);
     self->port = catalog_machine_port(self->machine);
@@ -69,6 +71,12 @@ static void fill(struct member *self) {
             (void)snprintf(texts[k], CATALOG_USER_SIZE, "%063u", i);
         }
         catalog_access_change_encode(&w, &change);
+        apply(self, &command);
+    }
+    for (uint32_t i = 0; i < CATALOG_JOBS_MAX; i++) {
+        struct catalog_job_change change = {.job.spec_size = CATALOG_JOB_SPEC_SIZE_MAX};
+        (void)snprintf(change.job.name, sizeof(change.job.name), "%063u", i);
+        catalog_job_change_encode(&w, &change);
         apply(self, &command);
     }
     self->port->end(self->port->ctx);
@@ -115,6 +123,7 @@ static void test_restart_and_snapshot(void **state) {
         assert_int_equal(catalog_digest(members[i].catalog), digest);
         assert_int_equal(catalog_grant_count(members[i].catalog), CATALOG_GRANTS_MAX);
         assert_int_equal(catalog_token_count(members[i].catalog), CATALOG_TOKENS_MAX);
+        assert_int_equal(catalog_job_count(members[i].catalog), CATALOG_JOBS_MAX);
         halt(&members[i]);
         engine_close(members[i].engine);
     }

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+// Like the grants, the jobs are one object with a version, which is stored and sent whole.
+#include "controlplane/catalog/catalog_internal.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+
+#include <string.h>
+
+uint32_t catalog_job_count(const struct catalog *self) {
+    return self->jobs.count;
+}
+
+const struct catalog_job *catalog_job_at(const struct catalog *self, uint32_t position) {
+    ASSERT(position < self->jobs.count);
+    return &self->jobs.items[position];
+}
+
+const struct catalog_job *catalog_job(const struct catalog *self, const char *name) {
+    for (uint32_t i = 0; i < self->jobs.count; i++) {
+        if (strcmp(self->jobs.items[i].name, name) == 0) { return &self->jobs.items[i]; }
+    }
+    return NULL;
+}
+
+// --- Encoding
+
+static void put_job(struct codec_writer *w, const struct catalog_job *job) {
+    codec_put_varint(w, job->id);
+    catalog__put_text(w, job->name, sizeof(job->name));
+    codec_put_u8(w, job->paused);
+    codec_put_u64(w, job->created.v);
+    catalog__put_text(w, job->by, sizeof(job->by));
+    codec_put_slice(w, slice_make(job->spec, job->spec_size));
+}
+
+static void get_job(struct codec_reader *r, struct catalog_job *out) {
+    out->id = codec_get_varint(r);
+    catalog__get_text(r, out->name, sizeof(out->name));
+    out->paused = codec_get_u8(r) != 0;
+    out->created.v = codec_get_u64(r);
+    catalog__get_text(r, out->by, sizeof(out->by));
+    const struct slice spec = codec_get_slice(r, sizeof(out->spec));
+    out->spec_size = (uint32_t)spec.size;
+    if (spec.size > 0) { memcpy(out->spec, spec.data, spec.size); }
+}
+
+void catalog__jobs_encode(struct codec_writer *w, const struct catalog__jobs *self) {
+    codec_put_varint(w, self->version);
+    codec_put_varint(w, self->count);
+    for (uint32_t i = 0; i < self->count; i++) {
+        put_job(w, &self->items[i]);
+    }
+}
+
+void catalog__jobs_decode(struct codec_reader *r, struct catalog__jobs *out) {
+    out->version = codec_get_varint(r);
+    const uint64_t count = codec_get_count(r, 1);
+    if (out->version == 0 || count > CATALOG_JOBS_MAX) { codec_fail(r); }
+    if (r->status != STATUS_OK) { return; }
+    out->items = mem_realloc(out->items, (count + 1) * sizeof(*out->items));
+    for (out->count = 0; out->count < count; out->count++) {
+        get_job(r, &out->items[out->count]);
+    }
+}
+
+void catalog__take_jobs(struct catalog *self, struct catalog__jobs *jobs) {
+    mem_free(self->jobs.items);
+    self->jobs = *jobs;
+    *jobs = (struct catalog__jobs){0};
+}
+
+// --- CHANGE_JOB
+
+void catalog_job_change_encode(struct codec_writer *w, const struct catalog_job_change *self) {
+    codec_put_u8(w, CATALOG_CHANGE_JOB);
+    codec_put_u8(w, (uint8_t)self->step);
+    put_job(w, &self->job);
+}
+
+void catalog__job_change_decode(struct codec_reader *r, struct catalog_job_change *out) {
+    out->step = (enum catalog_job_step)codec_get_u8(r);
+    get_job(r, &out->job);
+    if (out->step >= CATALOG_JOB_STEP_COUNT) { codec_fail(r); }
+}
+
+enum status catalog_job_change_check(const struct catalog *catalog,
+                                     const struct catalog_job_change *self, struct err *err) {
+    const char *name = self->job.name;
+    const struct catalog_job *held = catalog_job(catalog, name);
+    enum status st = catalog__check_version(catalog, CLUSTER_VERSION_JOBS, "a job", err);
+    if (st == STATUS_OK) { st = catalog__check_name(slice_from_string(name), err); }
+    if (st != STATUS_OK) { return st; }
+    if (self->step != CATALOG_JOB_CREATE) {
+        return held != NULL && held->id == self->job.id
+                   ? STATUS_OK
+                   : err_set(err, STATUS_NOT_FOUND, "there is no job \"%s\"", name);
+    }
+    if (held != NULL) { return err_set(err, STATUS_ALREADY_EXISTS, "job %s already exists", name); }
+    if (catalog->jobs.count < CATALOG_JOBS_MAX) { return STATUS_OK; }
+    return err_set(err, STATUS_RESOURCE_EXHAUSTED, "a cluster can have at most %d jobs",
+                   CATALOG_JOBS_MAX);
+}
+
+enum status catalog__apply_job(struct catalog *self, const struct catalog_job_change *command,
+                               struct err *err) {
+    const enum status st = catalog_job_change_check(self, command, err);
+    if (st != STATUS_OK) { return st; }
+    struct catalog__jobs *jobs = &self->jobs;
+    jobs->version = ++self->version;
+    if (command->step == CATALOG_JOB_CREATE) {
+        jobs->items = mem_realloc(jobs->items, (jobs->count + 1) * sizeof(*jobs->items));
+        jobs->items[jobs->count] = command->job;
+        jobs->items[jobs->count++].id = self->version;
+        return STATUS_OK;
+    }
+    const size_t at = (size_t)(catalog_job(self, command->job.name) - jobs->items);
+    struct catalog_job *job = &jobs->items[at];
+    memcpy(job->by, command->job.by, sizeof(job->by));
+    if (command->step == CATALOG_JOB_DELETE) {
+        memmove(job, job + 1, (--jobs->count - at) * sizeof(*job));
+    } else if (command->step == CATALOG_JOB_REPLACE) {
+        job->spec_size = command->job.spec_size;
+        memcpy(job->spec, command->job.spec, job->spec_size);
+    } else {
+        job->paused = command->step == CATALOG_JOB_PAUSE;
+    }
+    return STATUS_OK;
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// catalog_jobs.h - the records of the jobs that `lightcone job run` executes.
+// Invariants: there are none below CLUSTER_VERSION_JOBS. Names are unique. An id is the version
+//             that created the job, so it is never reused.
+// Ownership:  as in catalog.h: pointers are valid until the next change.
+// See:        api/cli/job/README.md; tests/unit/controlplane/catalog/catalog_jobs_test.c
+#pragma once
+
+#include "controlplane/catalog/catalog.h"
+
+enum { CATALOG_JOBS_MAX = 256, CATALOG_JOB_SPEC_SIZE_MAX = 2048 };
+
+struct catalog_job {
+    uint64_t id;
+    char name[CATALOG_KEYSPACE_NAME_SIZE_MAX + 1];  // like that of a keyspace
+    bool paused;
+    struct hlc_ts created;
+    char by[CATALOG_BY_SIZE];  // who last changed it
+    uint32_t spec_size;
+    uint8_t spec[CATALOG_JOB_SPEC_SIZE_MAX];  // what to run; only the API layer interprets it
+};
+
+// In the order of ids.
+uint32_t catalog_job_count(const struct catalog *self);
+const struct catalog_job *catalog_job_at(const struct catalog *self, uint32_t position);
+// Returns NULL for an unknown name.
+const struct catalog_job *catalog_job(const struct catalog *self, const char *name);
+
+// Stored by value: append only.
+enum catalog_job_step {
+    CATALOG_JOB_CREATE,
+    CATALOG_JOB_REPLACE,  // takes the spec
+    CATALOG_JOB_PAUSE,
+    CATALOG_JOB_RESUME,
+    CATALOG_JOB_DELETE,
+    CATALOG_JOB_STEP_COUNT
+};
+
+// CHANGE_JOB. All steps but the first need the job's name and id. The result is the new version.
+struct catalog_job_change {
+    enum catalog_job_step step;
+    struct catalog_job job;
+};
+void catalog_job_change_encode(struct codec_writer *w, const struct catalog_job_change *self);
+// INVALID_ARGUMENT, ALREADY_EXISTS, NOT_FOUND, RESOURCE_EXHAUSTED, or FAILED_PRECONDITION for the
+// cluster version.
+NODISCARD enum status catalog_job_change_check(const struct catalog *catalog,
+                                               const struct catalog_job_change *self,
+                                               struct err *err);
