@@ -34,7 +34,7 @@ spec:
         capabilities: {drop: [ALL]}
       volumeMounts:
         - {name: certs, mountPath: /certs, readOnly: true}
-        - {name: backup, mountPath: /backup, readOnly: true}
+        - {name: secrets, mountPath: /etc/lightcone/jobs, readOnly: true}
         # For the temporary files of `report`, `debug bundle` and `backup restore --until`.
         - {name: scratch, mountPath: /tmp}
   volumes:
@@ -42,5 +42,5 @@ spec:
       emptyDir: {}
     - name: certs
       secret: {secretName: lightcone-root, defaultMode: 288} # 0440
-    - name: backup
-      secret: {secretName: lightcone-backup, defaultMode: 288, optional: true}
+    - name: secrets
+      secret: {secretName: lightcone-jobs, defaultMode: 288, optional: true}

@@ -13,20 +13,20 @@ MANIFESTS = {(each["kind"], each["metadata"]["name"]): each
              for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())}
 SET = MANIFESTS["StatefulSet", "lightcone"]["spec"]
 NODE, ADMIN = SET["template"], MANIFESTS["Pod", "lightcone-admin"]
-BACKUP = MANIFESTS["Deployment", "lightcone-backup-shop"]
-PODS = NODE, ADMIN, BACKUP["spec"]["template"]
+JOBS = MANIFESTS["Deployment", "lightcone-jobs"]
+PODS = NODE, ADMIN, JOBS["spec"]["template"]
 (CONTAINER,) = NODE["spec"]["containers"]
 
 
 class Manifests(unittest.TestCase):
     def test_each_selector_takes_the_nodes_and_not_the_administrators_pod(self):
-        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each not in (ADMIN, BACKUP)]
+        selectors = [each["spec"]["selector"] for each in MANIFESTS.values() if each not in (ADMIN, JOBS)]
         selectors += [each["labelSelector"] for each in NODE["spec"]["topologySpreadConstraints"]]
         for selector in (each.get("matchLabels", each) for each in selectors):
             self.assertEqual([selects(selector, pod["metadata"]["labels"]) for pod in PODS], [True, False, False], selector)
 
-    def test_the_backup_selects_only_its_own_pod(self):
-        self.assertEqual([selects(BACKUP["spec"]["selector"]["matchLabels"], pod["metadata"]["labels"]) for pod in PODS], [False, False, True])
+    def test_the_runners_select_only_their_own_pods(self):
+        self.assertEqual([selects(JOBS["spec"]["selector"]["matchLabels"], pod["metadata"]["labels"]) for pod in PODS], [False, False, True])
 
     def test_the_services_and_the_image_name_the_ports_that_the_node_opens(self):
         ports = {each["name"]: each["containerPort"] for each in CONTAINER["ports"]}
@@ -53,11 +53,11 @@ class Manifests(unittest.TestCase):
         writable = {mount["mountPath"] for mount in container["volumeMounts"] if mount["name"] in scratch and not mount.get("readOnly")}
         self.assertLessEqual({next(it["value"] for it in container["env"] if it["name"] == "TMPDIR"), container["workingDir"]}, writable)
 
-    def test_the_administrators_pod_has_the_files_of_the_backup(self):
+    def test_the_administrators_pod_has_the_files_of_the_jobs(self):
         def secrets(pod):
             names = {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if "secret" in it}
             return {it["mountPath"]: names[it["name"]] for it in pod["containers"][0]["volumeMounts"] if it["name"] in names}
-        self.assertEqual(secrets(ADMIN["spec"]), secrets(BACKUP["spec"]["template"]["spec"]))
+        self.assertEqual(secrets(ADMIN["spec"]), secrets(JOBS["spec"]["template"]["spec"]))
 
     # Regression: a rolling update deleted one pod while another was down.
     def test_kubernetes_restarts_no_pod_for_an_update(self):

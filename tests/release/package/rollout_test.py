@@ -111,7 +111,7 @@ class Upgrades(Case):
                 plane.apply("---\n".join(released(commit, name) for name in names))
                 self.assertIn("pod updates may not change", plane.apply(FILES["admin"], code=1))
                 plane.shell(documented("upgrade the manifests", "kubernetes").split("kubectl wait")[0])
-                plane.apply(FILES["backup"])
+                plane.apply(FILES["jobs"])
                 plane.settle()
                 self.expect(replacing(2, 1, 0), "all 3 pods are up to date")
                 (image,) = {pod["spec"]["containers"][0]["image"] for pod in plane.objects("pods").values()}
