@@ -16,6 +16,7 @@ lightcone_cc_library(
         "//controlplane/node:node_core",
         "//api/proto:lightcone",
         "//api/proto:errors",
+        "//api/proto:job",
         "//api/proto:methods",
         "//api/proto:wire",
         "//api/rpc",

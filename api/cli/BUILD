@@ -79,6 +79,7 @@ lightcone_cc_library(
         "//api/cli/diagnose",
         "//api/cli/etcd",
         "//api/cli/formats",
+        "//api/cli/job",
         "//api/cli/ledger",
         "//api/cli/lock",
         "//api/cli/recover",
@@ -106,6 +107,7 @@ lightcone_cc_binary(
     deps = [
         ":cli",
         "//api/cli/base",
+        "//api/cli/job",
         "//api/daemon:process",
     ],
 )

@@ -290,8 +290,8 @@ static bool is_tolerable_shortage(const struct check *self, uint32_t node_count,
 
 // The exceptions do not affect whether a quorum survives a restart, and a restart may be their fix.
 static bool blocks_restart(const Lightcone__V1__HealthFinding *finding) {
-    static const char *const harmless[] = {"capacity", "cluster_time", "locks", "placement",
-                                           "restore"};
+    static const char *const harmless[] = {"capacity", "cluster_time", "jobs",
+                                           "locks",    "placement",    "restore"};
     for (size_t i = 0; i < sizeof(harmless) / sizeof(harmless[0]); i++) {
         if (strcmp(finding->check, harmless[i]) == 0) { return false; }
     }

@@ -307,6 +307,10 @@ static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
         exit = create_etcd_keyspace(cli, cluster);
     }
     if (exit != CLI_OK) { return exit; }
+    struct err err = {0};
+    if (dev_cluster_start_runner(cluster, &err) != STATUS_OK) {
+        cli_warn(cli, "warning: cannot start the job runner: %s", err.message);
+    }
     dev_ask_print(cli, cluster);
     if (cluster->secure) {
         cli_note(cli, "development cluster with TLS, loopback only; data and logs in %s",
@@ -383,7 +387,8 @@ const struct cli_command commands_dev_up = {
         "and killed nodes are restarted. Nodes listen on loopback only and use plaintext by "
         "default. With --secure, certificates are stored under certs/ in the state directory, and "
         "commands that discover the cluster use root's certificate. Repeat --regions when you add "
-        "nodes. Simulated latency, ports and security mode are fixed at creation.",
+        "nodes. Simulated latency, ports and security mode are fixed at creation. A job runner "
+        "starts too: it reads secrets/ and writes only below jobs/ in the state directory.",
     .examples = "  lightcone dev up\n"
                 "  lightcone dev up && lightcone dev up --nodes 4   # add a node\n"
                 "  lightcone dev up --nodes 5 --regions berlin,paris,tokyo\n"

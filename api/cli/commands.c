@@ -61,6 +61,7 @@ const struct commands_noun commands_nouns[] = {
     {"node", "inspect, drain and decommission nodes"},
     {"keyspace", "create and manage keyspaces"},
     {"shard", "inspect, move and split shards"},
+    {"job", "keep backups, ledgers, senders and change feeds running"},
     {"backup", "back up and restore keyspaces"},
     {"ledger", "keep and verify a tamper-evident history"},
     {"etcd", "migrate from etcd"},

@@ -89,6 +89,13 @@ bool commands_stands_alone(const char *noun);
     X(shard_transfer)        \
     X(shard_transfer_leader) \
     X(shard_unsafe_recover)  \
+    X(job_create)            \
+    X(job_list)              \
+    X(job_show)              \
+    X(job_pause)             \
+    X(job_resume)            \
+    X(job_delete)            \
+    X(job_run)               \
     X(backup_create)         \
     X(backup_follow)         \
     X(backup_status)         \

@@ -129,6 +129,8 @@ lightcone_cc_library(
         ":node_mark",
         ":node_origin",
         ":node_room",
+        "//api/proto:job",
+        "//api/proto:lightcone",
         "//controlplane/catalog",
         "//dataplane/base",
         "//dataplane/base:memory_shares",
@@ -143,6 +145,7 @@ lightcone_cc_library(
         "//storage/raftlog",
         "//storage/seglog",
         "//storage/seglog:seglog_posix",
+        "//txn/gateway",
         "//txn/heat",
     ],
 )

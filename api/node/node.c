@@ -574,6 +574,7 @@ void node_destroy(struct node *self) {
         node__log_finish(self);
         node_core_destroy(self->core);
     }
+    node__jobs_destroy(self->jobs);
     pool_destroy(self->reads.pool);
     if (self->log != NULL) { raftlog_destroy(self->log); }
     worker_destroy(self->log_writer);

@@ -226,6 +226,7 @@ struct node {
     struct worker *metadata_writer;
     struct worker *sweeper;
     struct node_reads reads;
+    struct node_jobs *jobs;  // NULL until the catalog has a job
     struct transport *transport;
     struct node_segments segments;
     struct engine *log_engine;
@@ -320,6 +321,9 @@ void node__roster_turn(struct node *self);
 NODISCARD enum status node__reads_open(struct node *self, struct err *err);
 // Sets the metrics of the pool; on any thread.
 void node__reads_measure(struct node *self);
+
+// node_jobs.c
+void node__jobs_destroy(struct node_jobs *self);
 
 // node_space.c
 void node__space_init(struct node *self);

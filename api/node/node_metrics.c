@@ -145,7 +145,12 @@ static void set_verdict(struct node *node, const struct node_survey *survey) {
 void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t now_ns) {
     if (node->core == NULL) { return; }
     rocksdb_engine_count_blocks(loop_random(node->loop) % TURNS_A_COUNTED_ONE == 0);
-    if (node_survey_step(&self->survey, node->core, now_ns)) { set_verdict(node, &self->survey); }
+    if (self->pins == NULL) { self->pins = metric_acquire(METRIC_job_lag_seconds, "(pins)", NULL); }
+    if (node_survey_step(&self->survey, node->core, now_ns)) {
+        set_verdict(node, &self->survey);
+        metric_set(self->pins, (int64_t)self->survey.follower_lag_us * 1000);
+    }
+    node_jobs_turn(node, now_ns);
     node_backlog_step(&self->backlog, node->core, now_ns);
     if (now_ns < self->due_ns) { return; }
     self->due_ns = now_ns + GAUGES_NS;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "api/node/node.h"
+#include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/hlc/hlc_drift.h"
 
@@ -30,14 +31,15 @@ enum node_check {
     NODE_CHECK_RESTORE,
     NODE_CHECK_DEAD_LETTERS,
     NODE_CHECK_HOMES,
+    NODE_CHECK_JOBS,
     NODE_CHECK_COUNT
 };
 
 // The values are those of the metric health_status.
 enum node_severity { NODE_NOTICE, NODE_WARNING, NODE_CRITICAL, NODE_SEVERITY_COUNT };
 
-// Four for each node, and a few for the rest.
-enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + 26 };
+// Four for each node, one for each job, and a few for the rest.
+enum { NODE_FINDINGS_MAX = 4 * CATALOG_NODES_MAX + CATALOG_JOBS_MAX + 32 };
 
 struct node_finding {
     const char *check;
@@ -75,6 +77,21 @@ bool node_verdict_is_alive(struct node *node, struct node_id id);
 // afterwards, INT64_MAX without TLS.
 int64_t node_verdict_certificate_s(const struct node *node);
 
+// --- What the runners of jobs have reported, as of the last second ---
+// Thread:     the shard loop.
+
+struct node_job {
+    bool is_known;  // false = the status could not be read, and the rest is zero
+    char runner[CATALOG_NAME_SIZE_MAX];  // empty = none holds the job's lock
+    char problem[ERR_MESSAGE_SIZE];
+    struct hlc_ts position;
+    struct hlc_ts failing_since;
+    uint64_t lag_us;
+};
+struct node_job node_jobs_find(const struct node *node, const struct catalog_job *job);
+// Reads the status when that is due, and sets the jobs' series of job_lag_seconds.
+void node_jobs_turn(struct node *node, uint64_t now_ns);
+
 // --- Collecting metrics from the parts of the node ---
 // Invariants: a scrape never waits for the shard loop; what the loop sets is about a second old.
 // Ownership:  the caller owns the struct, which begins zeroed.
@@ -89,6 +106,7 @@ struct node_metrics {
     struct node_survey survey;
     struct node_backlog backlog;
     struct node_peer_series peers;
+    struct metric *pins;  // the lag of the slowest follower, which may not be a job
     struct hlc_drift drifts[HLC_SKEW_PEERS_MAX];
 };
 

@@ -28,6 +28,7 @@ enum {
     // The threshold of the alert StuckLock.
     LOCK_US_MAX = 10 * SECOND_US,
     HOME_LAG_US_MAX = 30 * SECOND_US,
+    JOB_LAG_US_MAX = 300 * SECOND_US,  // as in the alert JobStalled
 };
 
 static const struct {
@@ -50,6 +51,7 @@ static const struct {
     [NODE_CHECK_RESTORE] = {"restore", "keyspace list"},
     [NODE_CHECK_DEAD_LETTERS] = {"dead_letters", "outbox topics list"},
     [NODE_CHECK_HOMES] = {"homes", "keyspace list --lag"},
+    [NODE_CHECK_JOBS] = {"jobs", "job list"},
 };
 
 const char *node_check_name(enum node_check check) {
@@ -455,6 +457,31 @@ static void check_homes(struct node_verdict *self, struct node_core *core) {
     }
 }
 
+static void check_jobs(struct node_verdict *self, const struct node *node) {
+    for (uint32_t i = 0; i < catalog_job_count(self->catalog); i++) {
+        const struct catalog_job *job = catalog_job_at(self->catalog, i);
+        const struct node_job it = node_jobs_find(node, job);
+        const bool is_stalled = it.lag_us > JOB_LAG_US_MAX;
+        const char *state = is_stalled ? "is more than 5 minutes behind" : NULL;
+        if (it.is_known && it.runner[0] == '\0') { state = "has no runner; start `job run`"; }
+        if (it.problem[0] != '\0') { state = "is failing: "; }
+        if (job->paused) { state = "is paused"; }
+        if (state == NULL) { continue; }
+        report(self, NODE_CHECK_JOBS, is_stalled ? NODE_WARNING : NODE_NOTICE, "job %s %s%s",
+               job->name, state, job->paused ? "" : it.problem);
+    }
+}
+
+// Only a notice, because a follower that is not a job may have a longer --interval.
+static void check_followers(struct node_verdict *self, const struct node_survey *survey) {
+    const struct catalog_keyspace *keyspace =
+        catalog_keyspace_by_id(self->catalog, survey->follower_keyspace);
+    if (keyspace == NULL || survey->follower_lag_us <= JOB_LAG_US_MAX) { return; }
+    report(self, NODE_CHECK_JOBS, NODE_NOTICE,
+           "a backup, ledger or feed of keyspace %s is more than 5 minutes behind; see `pin list`",
+           keyspace->name);
+}
+
 static void check_time(struct node_verdict *self, struct node *node) {
     const struct hlc_skew *skew = node_core_skew(node->core);
     if (skew->state == HLC_SKEW_DEGRADED) {
@@ -518,6 +545,8 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
     check_rebuild(self, node, survey);
     check_fences(self, catalog, survey);
     check_homes(self, node->core);
+    if (!self->local) { check_jobs(self, node); }
+    check_followers(self, survey);
     check_time(self, node);
     check_certificate(self, node);
     check_grants(self, node);

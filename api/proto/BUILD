@@ -56,6 +56,19 @@ lightcone_cc_library(
     ],
 )
 
+# The rules for a job's fields.
+lightcone_cc_library(
+    name = "job",
+    srcs = ["job.c"],
+    hdrs = ["job.h"],
+    visibility = ["//api:__subpackages__"],
+    deps = [
+        ":lightcone",
+        "//dataplane/base",
+        "//deploy/bazel/sys:protobuf_c",
+    ],
+)
+
 # What a client does after an error.
 lightcone_cc_library(
     name = "errors",

@@ -87,6 +87,8 @@ X(Admin, TokenRevoke, token_revoke, TokenRevoke, ADMIN, CHANGES, CATALOG)       
 X(Admin, TokenList, token_list, TokenList, ADMIN, IDEMPOTENT, CATALOG)                             \
 X(Admin, CertRevoke, cert_revoke, CertRevoke, ADMIN, CHANGES, CATALOG)                             \
 X(Admin, RevocationList, revocation_list, RevocationList, OPERATOR, READS, CATALOG)                \
+X(Admin, JobChange, job_change, JobChange, ADMIN, CHANGES, CATALOG)                                \
+X(Admin, JobList, job_list, JobList, OPERATOR, READS, CATALOG)                                     \
 X(Admin, WhoAmI, who_am_i, WhoAmI, USER, READS, LOOP)                                              \
 X(Admin, DevBlock, dev_block, DevBlock, ADMIN, CHANGES, CORE)                                      \
 X(Admin, DevClock, dev_clock, DevClock, ADMIN, CHANGES, LOOP)

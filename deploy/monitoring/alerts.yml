@@ -62,13 +62,13 @@ groups:
         annotations:
           summary: "A stuck transaction is holding locks on {{ $labels.instance }}"
           runbook: docs/OPERATIONS.md#stucklock
-      - alert: BackupStalled
-        expr: max(lightcone_backup_lag_seconds) > 300 or max(lightcone_backup_overdue_seconds) > 0
+      - alert: JobStalled
+        expr: max(lightcone_job_lag_seconds) > 300 or max(lightcone_backup_overdue_seconds) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "A backup is {{ $value | humanizeDuration }} behind"
-          runbook: docs/OPERATIONS.md#backupstalled
+          summary: "A backup, ledger, outbox sender or change feed is {{ $value | humanizeDuration }} behind"
+          runbook: docs/OPERATIONS.md#jobstalled
       - alert: HomeBehind
         expr: max by (home, source) (lightcone_home_lag_seconds) > 30
         for: 2m

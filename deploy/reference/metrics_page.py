@@ -28,7 +28,8 @@ step on one node shows in its offset instead. A peer's series are
 removed when it is decommissioned."""),
     "log_sync_duration_seconds": ("Storage", "Cache lookups on the shard loop are sampled in one turn of 16."),
     "loop_turn_duration_seconds": ("Node", "The `commit` label is `unknown` except in packaged builds."),
-    "backup_lag_seconds": ("Backups and active-active keyspaces", """
+    "job_lag_seconds": ("Jobs and active-active keyspaces", """
+`name` is a [job](../how-to/jobs.md), or `(pins)` for the slowest backup, ledger or feed on the shards that this node leads.
 The leader of a home's first shard exports the home's gauges. `source` is the region of another home."""),
     "outbox_pending_messages": ("Outbox", """
 Pending messages include those awaiting a retry or not yet due, but not dead letters. Counting takes at most 1% of the

@@ -308,6 +308,17 @@ struct command_backup apply_backup_status(struct apply *self, struct shard_id id
     return worst;
 }
 
+struct hlc_ts apply_followed_until(struct apply *self, struct shard_id id) {
+    const struct command_held *held = &apply__shard(self, id)->held;
+    struct hlc_ts oldest = HLC_ZERO;
+    for (uint32_t i = 0; i < held->pin_count; i++) {
+        const struct command_pin *pin = &held->pins[i];
+        if (pin->at.v == 0 || !command_pin_follows(pin)) { continue; }
+        oldest = oldest.v != 0 ? hlc_smaller(oldest, pin->at) : pin->at;
+    }
+    return oldest;
+}
+
 static uint64_t span_size(const struct apply *self, const struct apply__spans *spans, uint32_t at) {
     ENGINE_MAY_BLOCK("index blocks only, for `shard show` and pins");
     const struct snapshot_span *span = &spans->items[at];

@@ -5,6 +5,9 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
 struct arena_entry {
     struct arena_entry *older;
     void *object;
@@ -44,6 +47,18 @@ const char *arena_escape(struct slice bytes) {
     text_escape(&text, bytes, TEXT_LINE);
     (void)text_string(&text);
     return arena_own(text.data, mem_free);
+}
+
+const char *arena_format(const char *format, ...) {
+    va_list values;
+    va_start(values, format);
+    const size_t size = (size_t)vsnprintf(NULL, 0, format, values) + 1;
+    va_end(values);
+    char *text = arena_alloc(1, size);
+    va_start(values, format);
+    (void)vsnprintf(text, size, format, values);
+    va_end(values);
+    return text;
 }
 
 size_t arena_mark(void) {

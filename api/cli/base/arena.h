@@ -20,6 +20,7 @@ void *arena_alloc(size_t count, size_t size);
 
 // Returns the bytes as text, escaped as in TEXT_LINE.
 const char *arena_escape(struct slice bytes);
+const char *arena_format(const char *format, ...) __attribute__((format(printf, 1, 2)));
 size_t arena_mark(void);
 // Destroys the objects added since `mark`, except `keep`, which may be NULL.
 void arena_release(size_t mark, const void *keep);

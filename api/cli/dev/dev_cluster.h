@@ -87,9 +87,12 @@ enum dev_state dev_cluster_state(const struct dev_cluster *self, const struct de
 // Starts the node's process, unless it runs. UNAVAILABLE names a port that is in use.
 NODISCARD enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_node *node,
                                         struct err *err);
-// SIGTERM, and SIGKILL to what is left after timeout_ms, for all nodes. Returns how many needed
-// that.
+// SIGTERM, and SIGKILL to what is left after timeout_ms, for the job runner and all nodes. Returns
+// how many nodes needed that.
 uint32_t dev_cluster_stop(const struct dev_cluster *self, uint32_t timeout_ms);
+// Starts `job run`, unless it runs. Any local user can create a job in an insecure cluster, so the
+// runner is confined to the folders `secrets` and `jobs`.
+NODISCARD enum status dev_cluster_start_runner(const struct dev_cluster *self, struct err *err);
 // The program of a node: $LIGHTCONED, beside this program, or in $PATH. NOT_FOUND says where it was
 // looked for.
 NODISCARD enum status dev_cluster_program(char out[DEV_FILE_SIZE], struct err *err);

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -244,9 +245,15 @@ static enum status start(const struct dev_spawn *spawn, int log_fd, struct dev_p
 
 enum status dev_process_spawn(const struct dev_spawn *spawn, struct dev_process *out,
                               struct err *err) {
+    char self[PATH_MAX] = "";
+    if (spawn->program == NULL && readlink("/proc/self/exe", self, sizeof(self) - 1) <= 0) {
+        return err_set(err, STATUS_IO, "/proc/self/exe: %s", strerror(errno));
+    }
+    struct dev_spawn order = *spawn;
+    if (order.program == NULL) { order.program = self; }
     int log_fd = open(spawn->log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log_fd < 0) { return err_set(err, STATUS_IO, "%s: %s", spawn->log_path, strerror(errno)); }
-    enum status st = start(spawn, log_fd, out, err);
+    enum status st = start(&order, log_fd, out, err);
     (void)close(log_fd);
     return st;
 }

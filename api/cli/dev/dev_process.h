@@ -24,7 +24,7 @@ struct dev_process {
 
 // What a program is started with; stdin is /dev/null, stdout and stderr are appended to log_path.
 struct dev_spawn {
-    const char *program;
+    const char *program;  // NULL = this one
     char *const *argv;
     const char *log_path;
 };

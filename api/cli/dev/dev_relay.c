@@ -4,11 +4,8 @@
 
 #include "api/cli/dev/dev_ports.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 enum { START_MS = 20000, PAUSE_MS = 20, STOP_MS = 5000, WIRE_SIZE = DEV_REGION_SIZE + 16 };
@@ -25,10 +22,6 @@ enum dev_state dev_relay_state(const struct dev_cluster *cluster, struct dev_pro
 
 static enum status spawn(const struct dev_cluster *cluster, struct dev_process *out,
                          struct err *err) {
-    char program[PATH_MAX] = "";
-    if (readlink("/proc/self/exe", program, sizeof(program) - 1) <= 0) {
-        return err_set(err, STATUS_IO, "/proc/self/exe: %s", strerror(errno));
-    }
     char words[][sizeof("lightcone")] = {"lightcone", "dev", "relay"};
     char wires[DEV_NODES_MAX][WIRE_SIZE];
     char *argv[3 + DEV_NODES_MAX + 1] = {words[0], words[1], words[2]};
@@ -42,7 +35,7 @@ static enum status spawn(const struct dev_cluster *cluster, struct dev_process *
     char pid[DEV_FILE_SIZE];
     dev_relay_path(cluster, "log", log);
     dev_relay_path(cluster, "pid", pid);
-    const struct dev_spawn order = {.program = program, .argv = argv, .log_path = log};
+    const struct dev_spawn order = {.argv = argv, .log_path = log};
     return dev_process_spawn_noted(&order, pid, out, err);
 }
 

@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { DEV_KILL_WAIT_MS = 5000, DEV_WIPE_DEPTH = 16 };
+enum { DEV_KILL_WAIT_MS = 5000, DEV_RUNNER_STOP_MS = 2000, DEV_WIPE_DEPTH = 16 };
 
 enum dev_state dev_cluster_state(const struct dev_cluster *self, const struct dev_node *node,
                                  struct dev_process *out_process) {
@@ -47,11 +47,57 @@ enum status dev_cluster_start(const struct dev_cluster *self, const struct dev_n
     return dev_process_spawn_noted(&spawn, pid, &process, err);
 }
 
+static char *path_of(const struct dev_cluster *self, const char *name, char out[DEV_FILE_SIZE]) {
+    (void)snprintf(out, DEV_FILE_SIZE, "%s/%s", self->dir, name);
+    return out;
+}
+#define PATH_OF(self, name) path_of(self, name, (char[DEV_FILE_SIZE]){0})
+
+enum status dev_cluster_start_runner(const struct dev_cluster *self, struct err *err) {
+    char addresses[DEV_NODES_MAX * DEV_ADDRESS_SIZE];
+    char certs[DEV_FILE_SIZE];
+    if (dev_process_state(PATH_OF(self, "runner.pid"), NULL) != DEV_DOWN ||
+        !dev_cluster_running_addresses(self->dir, addresses, sizeof(addresses))) {
+        return STATUS_OK;
+    }
+    dev_cluster_certs(self, DEV_ROOT, certs);
+    const char *const argv[] = {"lightcone",
+                                "job",
+                                "run",
+                                "--address",
+                                addresses,
+                                "--secrets",
+                                PATH_OF(self, "secrets"),
+                                "--write-dir",
+                                PATH_OF(self, "jobs"),
+                                self->secure ? "--certs" : NULL,
+                                certs,
+                                NULL};
+    const struct dev_spawn spawn = {.argv = (char *const *)argv,
+                                    .log_path = PATH_OF(self, "runner.log")};
+    (void)mkdir(PATH_OF(self, "jobs"), 0700);
+    (void)mkdir(PATH_OF(self, "secrets"), 0700);
+    return dev_process_spawn_noted(&spawn, PATH_OF(self, "runner.pid"), &(struct dev_process){0},
+                                   err);
+}
+
+static void stop_runner(const struct dev_cluster *self) {
+    struct dev_process runner;
+    if (dev_process_state(PATH_OF(self, "runner.pid"), &runner) != DEV_DOWN &&
+        dev_process_signal(&runner, SIGTERM) == STATUS_OK &&
+        !dev_process_wait(&runner, DEV_RUNNER_STOP_MS)) {
+        (void)!dev_process_signal(&runner, SIGKILL);
+        (void)dev_process_wait(&runner, DEV_KILL_WAIT_MS);
+    }
+    (void)unlink(PATH_OF(self, "runner.pid"));
+}
+
 static uint64_t now_ms(void) {
     return system_time_ns(CLOCK_MONOTONIC) / 1000000;
 }
 
 uint32_t dev_cluster_stop(const struct dev_cluster *self, uint32_t timeout_ms) {
+    stop_runner(self);
     uint64_t deadline = now_ms() + timeout_ms;
     struct dev_process processes[DEV_NODES_MAX];
     uint32_t running = 0;
@@ -158,9 +204,12 @@ enum status dev_cluster_wipe(struct dev_cluster *self, struct err *err) {
     if (self->distance && unlink(path) != 0 && errno != ENOENT) {
         return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
     }
+    (void)unlink(PATH_OF(self, "runner.log"));
+    // Backups and keys stay.
+    (void)rmdir(PATH_OF(self, "jobs"));
+    (void)rmdir(PATH_OF(self, "secrets"));
     // The state file goes last: a wipe that was cut short can be repeated.
-    (void)snprintf(path, sizeof(path), "%s/dev.json", self->dir);
-    if (unlink(path) != 0 && errno != ENOENT) {
+    if (unlink(path_of(self, "dev.json", path)) != 0 && errno != ENOENT) {
         return err_set(err, STATUS_IO, "%.150s: %s", path, strerror(errno));
     }
     self->exists = false;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Each source of the page is a command of this program, run as a process of its own: so it shows
 // what the user would see, reads renewed certificates, and can be ended while it waits for a node.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/cli.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/text.h"
@@ -11,7 +12,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -43,49 +43,17 @@ static const struct console_source sources[] = {
     {"heat", 0, WORDS("shard", "hot", "--history")},
     {"operations", 0, WORDS("op", "list")},
     {"outbox", 0, WORDS("outbox", "topics", "list")},
+    {"jobs", 0, WORDS("job", "list")},
     {NULL, 0, NULL},
 };
 
 // Does not change while the console runs.
 struct asking {
-    struct buf addresses;  // with commas, and a NUL behind
-    const char *certs;     // NULL = none were chosen
+    struct session_addresses addresses;
     uint32_t timeout_ms;
 };
 
 // --- Running a command
-
-// Returns 0 or an errno. The environment, with a token or a folder of certificates, is inherited.
-static int spawn(const struct asking *self, const char *const *command, uint64_t number,
-                 const int outputs[2], pid_t *out) {
-    char timeout[TEXT_SIZE];
-    char operand[TEXT_SIZE];
-    (void)snprintf(timeout, sizeof(timeout), "--timeout=%" PRIu32 "ms", self->timeout_ms);
-    (void)snprintf(operand, sizeof(operand), "%" PRIu64, number);
-    const char *words[WORDS_MAX] = {"lightcone", "--format=json", timeout, "--address",
-                                    (const char *)self->addresses.data};
-    size_t count = 5;
-    if (self->certs != NULL) {
-        words[count++] = "--certs";
-        words[count++] = self->certs;
-    }
-    while (*command != NULL) {
-        words[count++] = *command++;
-    }
-    if (number != 0) { words[count] = operand; }
-    posix_spawn_file_actions_t actions;
-    int error = posix_spawn_file_actions_init(&actions);
-    if (error != 0) { return error; }
-    error = posix_spawn_file_actions_adddup2(&actions, outputs[0], STDOUT_FILENO);
-    if (error == 0) {
-        error = posix_spawn_file_actions_adddup2(&actions, outputs[1], STDERR_FILENO);
-    }
-    if (error == 0) {
-        error = posix_spawn(out, "/proc/self/exe", &actions, NULL, (char *const *)words, environ);
-    }
-    (void)posix_spawn_file_actions_destroy(&actions);
-    return error;
-}
 
 static enum status wait_for(const struct asking *self, pid_t pid, struct err *err) {
     const uint64_t limit_ms = (uint64_t)self->timeout_ms * REQUESTS_OF_COMMAND;
@@ -108,6 +76,24 @@ static enum status wait_for(const struct asking *self, pid_t pid, struct err *er
     }
     if (WEXITSTATUS(how) == CLI_OK) { return STATUS_OK; }
     return err_set(err, STATUS_IO, "the command exited with code %d", WEXITSTATUS(how));
+}
+
+static enum status run_source(const struct asking *self, const char *const *command,
+                              uint64_t number, const int outputs[2], struct err *err) {
+    pid_t pid = 0;
+    const char *words[WORDS_MAX] = {"--format=json"};
+    size_t count = 1;
+    while (*command != NULL) {
+        words[count++] = *command++;
+    }
+    if (number != 0) { words[count] = arena_format("%" PRIu64, number); }
+    const struct session_spawn order = {words, .timeout_ms = self->timeout_ms,
+                                        .outputs = {outputs[0], outputs[1]}};
+    if (outputs[0] < 0 || outputs[1] < 0) {
+        return err_set(err, STATUS_IO, "cannot run lightcone: %s", strerror(EMFILE));
+    }
+    const enum status st = session_spawn(&self->addresses, &order, &pid, err);
+    return st == STATUS_OK ? wait_for(self, pid, err) : st;
 }
 
 static enum status read_output(int fd, struct buf *out, struct err *err) {
@@ -146,20 +132,15 @@ static void add_json(struct buf *body, json_t *value) {
 
 static bool read_source(void *ctx, const struct console_source *source, uint64_t number,
                         struct buf *body) {
+    ARENA_SCOPE;
     const struct asking *self = ctx;
     if (source->what == NULL) {
-        add_json(body, json_pack("{s:s?}", "addresses", (const char *)self->addresses.data));
+        add_json(body, json_pack("{s:s?}", "addresses", session_address_list(&self->addresses)));
         return true;
     }
     const int outputs[2] = {memfd_create("out", MFD_CLOEXEC), memfd_create("err", MFD_CLOEXEC)};
     struct err err = {0};
-    pid_t pid = 0;
-    const int error = outputs[0] < 0 || outputs[1] < 0
-                          ? EMFILE
-                          : spawn(self, source->what, number, outputs, &pid);
-    enum status st = error == 0
-                         ? wait_for(self, pid, &err)
-                         : err_set(&err, STATUS_IO, "cannot run lightcone: %s", strerror(error));
+    enum status st = run_source(self, source->what, number, outputs, &err);
     if (st == STATUS_OK) { st = read_output(outputs[0], body, &err); }
     if (st != STATUS_OK) {
         json_t *reported = reported_error(outputs[1]);
@@ -203,22 +184,13 @@ static enum cli_exit serve(struct cli *cli, struct asking *asking) {
 
 // The addresses are settled once, so that the page never turns to another cluster.
 static enum cli_exit run(struct cli *cli) {
-    struct session_addresses addresses;
-    enum cli_exit exit = session_addresses(cli, &addresses);
-    if (exit != CLI_OK) { return exit; }
-    struct asking asking = {.certs = addresses.certs,
-                            .timeout_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms
+    struct asking asking = {.timeout_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms
                                                                           : REQUEST_TIMEOUT_MS};
-    buf_init(&asking.addresses, TEXT_BUF_MAX);
-    for (uint32_t i = 0; i < addresses.count; i++) {
-        text_add_string(&asking.addresses, i == 0 ? "" : ",");
-        text_add_string(&asking.addresses, addresses.items[i]);
-    }
-    (void)text_string(&asking.addresses);
+    enum cli_exit exit = session_addresses(cli, &asking.addresses);
+    if (exit != CLI_OK) { return exit; }
     interrupt_catch();
     exit = serve(cli, &asking);
     interrupt_release();
-    buf_deinit(&asking.addresses);
     return exit;
 }
 

@@ -14,6 +14,7 @@
 
 #include <limits.h>
 #include <stdatomic.h>
+#include <sys/types.h>
 
 enum { SESSION_ADDRESSES_SIZE = 1024 };
 
@@ -82,6 +83,20 @@ void session_note_retry(const struct session *self, const struct err *cause);
 
 // Reports a failed direct call, with the hint that fits it.
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err);
+
+// --- Another command of this program, as a child process in its own process group
+
+struct session_spawn {
+    const char *const *words;      // terminated by NULL
+    const char *const *variables;  // likewise, "NAME=VALUE"; optional. The rest is inherited
+    uint32_t timeout_ms;
+    int outputs[2];    // its stdout and stderr
+    int inherited[2];  // further descriptors; 0 = none
+};
+NODISCARD enum status session_spawn(const struct session_addresses *addresses,
+                                    const struct session_spawn *spawn, pid_t *out, struct err *err);
+// Returns "host:port,host:port", in the arena.
+const char *session_address_list(const struct session_addresses *self);
 
 // --- Operands
 

@@ -121,6 +121,8 @@ struct node_survey {
     struct node_trouble worst;
     uint64_t backup_lag_us;      // of the shards led here
     uint64_t backup_overdue_us;  // likewise
+    uint64_t follower_lag_us;    // likewise, of any backup, ledger or feed
+    uint32_t follower_keyspace;  // that has this lag
 };
 
 // Continues the pass, and sets the gauges at its end. One begins each second, or less often

@@ -148,8 +148,16 @@ static uint64_t age_us(struct node_core *core, struct hlc_ts time) {
     return time.v != 0 ? excess(node_host_wall_us(core), hlc_wall_us(time)) : 0;
 }
 
-static void add_backups(struct node_survey *self, struct node_core *core, struct shard_id shard) {
-    const struct command_backup status = apply_backup_status(node_host(core)->apply, shard);
+static void add_backups(struct node_survey *self, struct node_core *core,
+                        const struct shard_descriptor *shard) {
+    const struct command_backup status = apply_backup_status(node_host(core)->apply, shard->id);
+    const uint64_t lag_us =
+        max_u64(age_us(core, status.saved),
+                age_us(core, apply_followed_until(node_host(core)->apply, shard->id)));
+    if (lag_us > self->follower_lag_us) {
+        self->follower_lag_us = lag_us;
+        self->follower_keyspace = shard_keyspace_of(bytes_slice(shard->start));
+    }
     self->backup_lag_us = max_u64(self->backup_lag_us, age_us(core, status.saved));
     self->backup_overdue_us = max_u64(self->backup_overdue_us, age_us(core, status.due));
 }
@@ -200,7 +208,7 @@ static void advance(struct node_survey *self, struct node_core *core, uint32_t e
         }
         if (wanted > 0 && replica != NULL && replica_is_leader(replica)) {
             add_fence(self, core, shard);
-            add_backups(self, core, shard->id);
+            add_backups(self, core, shard);
         }
         if (wanted > 0 && is_unabsorbed(core, replica)) { note(&self->unabsorbed, shard->id); }
         if (trouble.is_behind) { note(&self->behind, shard->id); }

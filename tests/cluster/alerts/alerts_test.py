@@ -188,11 +188,11 @@ class IncidentTest(unittest.TestCase):
             follower.kill()
         for node in self.nodes:
             node.admin.DevClock(pb.DevClockRequest(offset_ms=400000), timeout=10)
-        self.fires("BackupStalled")
-        self.shows("BackupStalled", r"^bench\s+continuous", "backup follow by")
+        self.fires("JobStalled")
+        self.shows("JobStalled", r"^bench\s+continuous", "backup follow by")
         follower = self.enterContext(subprocess.Popen(words, stdout=subprocess.DEVNULL))
         self.addCleanup(follower.kill)
-        self.ends("BackupStalled")
+        self.ends("JobStalled")
 
     def test_a_home_falls_behind(self) -> None:
         self.begin()

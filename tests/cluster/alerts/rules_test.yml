@@ -82,22 +82,22 @@ tests:
     promql_expr_test:
       - {expr: &StuckLock 'count by (instance) (ALERTS{alertname="StuckLock",alertstate="firing"})', eval_time: 30s, exp_samples: []}
       - {expr: *StuckLock, eval_time: 1m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
-  - name: BackupStalled
+  - name: JobStalled
     interval: 30s
     input_series:
-      - {series: 'lightcone_backup_lag_seconds{instance="a"}', values: '0+30x40'}
-      - {series: 'lightcone_backup_lag_seconds{instance="b"}', values: '0x40'}
+      - {series: 'lightcone_job_lag_seconds{instance="a"}', values: '0+30x40'}
+      - {series: 'lightcone_job_lag_seconds{instance="b"}', values: '0x40'}
     promql_expr_test:
-      - {expr: &BackupStalled 'count(ALERTS{alertname="BackupStalled",alertstate="firing"})', eval_time: 6m, exp_samples: []}
-      - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
-  - name: BackupStalled for a scheduled backup
+      - {expr: &JobStalled 'count(ALERTS{alertname="JobStalled",alertstate="firing"})', eval_time: 6m, exp_samples: []}
+      - {expr: *JobStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+  - name: JobStalled for a scheduled backup
     interval: 30s
     input_series:
-      - {series: 'lightcone_backup_lag_seconds{instance="a"}', values: '0x40'}
+      - {series: 'lightcone_job_lag_seconds{instance="a"}', values: '0x40'}
       - {series: 'lightcone_backup_overdue_seconds{instance="a"}', values: '0x10 1+30x30'}
     promql_expr_test:
-      - {expr: *BackupStalled, eval_time: 6m, exp_samples: []}
-      - {expr: *BackupStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *JobStalled, eval_time: 6m, exp_samples: []}
+      - {expr: *JobStalled, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
   - name: HomeBehind
     interval: 30s
     input_series:

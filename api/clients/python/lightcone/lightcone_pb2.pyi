@@ -59,6 +59,17 @@ FENCE_DECISION_NONE: FenceDecision
 HEALTH_SCOPE_CLUSTER: HealthScope
 HEALTH_SCOPE_NODE: HealthScope
 HEALTH_SCOPE_UNSPECIFIED: HealthScope
+JOB_ACTION_CREATE: JobAction
+JOB_ACTION_DELETE: JobAction
+JOB_ACTION_PAUSE: JobAction
+JOB_ACTION_REPLACE: JobAction
+JOB_ACTION_RESUME: JobAction
+JOB_ACTION_UNSPECIFIED: JobAction
+JOB_KIND_BACKUP: JobKind
+JOB_KIND_FEED: JobKind
+JOB_KIND_LEDGER: JobKind
+JOB_KIND_OUTBOX: JobKind
+JOB_KIND_UNSPECIFIED: JobKind
 LOCK_MODE_EFFECT: LockMode
 LOCK_MODE_MERGE: LockMode
 LOCK_MODE_READ: LockMode
@@ -990,6 +1001,116 @@ class Increment(_message.Message):
     returns_value: bool
     ttl_ms: int
     def __init__(self, key: _Optional[bytes] = ..., amount: _Optional[int] = ..., min: _Optional[_Union[MergeBound, _Mapping]] = ..., max: _Optional[_Union[MergeBound, _Mapping]] = ..., ttl_ms: _Optional[int] = ..., returns_value: bool = ...) -> None: ...
+
+class Job(_message.Message):
+    __slots__ = ["by", "created", "id", "lag_ms", "name", "paused", "runner", "spec", "status"]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LAG_MS_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    RUNNER_FIELD_NUMBER: _ClassVar[int]
+    SPEC_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    by: str
+    created: int
+    id: int
+    lag_ms: int
+    name: str
+    paused: bool
+    runner: str
+    spec: JobSpec
+    status: JobStatus
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[int] = ..., paused: bool = ..., created: _Optional[int] = ..., by: _Optional[str] = ..., spec: _Optional[_Union[JobSpec, _Mapping]] = ..., status: _Optional[_Union[JobStatus, _Mapping]] = ..., runner: _Optional[str] = ..., lag_ms: _Optional[int] = ...) -> None: ...
+
+class JobChangeRequest(_message.Message):
+    __slots__ = ["action", "by", "id", "name", "paused", "spec"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
+    SPEC_FIELD_NUMBER: _ClassVar[int]
+    action: JobAction
+    by: str
+    id: int
+    name: str
+    paused: bool
+    spec: JobSpec
+    def __init__(self, action: _Optional[_Union[JobAction, str]] = ..., name: _Optional[str] = ..., id: _Optional[int] = ..., spec: _Optional[_Union[JobSpec, _Mapping]] = ..., paused: bool = ..., by: _Optional[str] = ...) -> None: ...
+
+class JobChangeResponse(_message.Message):
+    __slots__ = ["job"]
+    JOB_FIELD_NUMBER: _ClassVar[int]
+    job: Job
+    def __init__(self, job: _Optional[_Union[Job, _Mapping]] = ...) -> None: ...
+
+class JobListRequest(_message.Message):
+    __slots__ = ["require_fresh"]
+    REQUIRE_FRESH_FIELD_NUMBER: _ClassVar[int]
+    require_fresh: bool
+    def __init__(self, require_fresh: bool = ...) -> None: ...
+
+class JobListResponse(_message.Message):
+    __slots__ = ["jobs"]
+    JOBS_FIELD_NUMBER: _ClassVar[int]
+    jobs: _containers.RepeatedCompositeFieldContainer[Job]
+    def __init__(self, jobs: _Optional[_Iterable[_Union[Job, _Mapping]]] = ...) -> None: ...
+
+class JobSpec(_message.Message):
+    __slots__ = ["accept_gap", "ca_file", "concurrency", "destination", "end", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "signing_key", "start", "topic", "trust_rejections"]
+    ACCEPT_GAP_FIELD_NUMBER: _ClassVar[int]
+    CA_FILE_FIELD_NUMBER: _ClassVar[int]
+    CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
+    DESTINATION_FIELD_NUMBER: _ClassVar[int]
+    END_FIELD_NUMBER: _ClassVar[int]
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    KAFKA_CONFIG_FIELD_NUMBER: _ClassVar[int]
+    KEEP_MS_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEY_FILE_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    OLD_VALUES_FIELD_NUMBER: _ClassVar[int]
+    RATE_FIELD_NUMBER: _ClassVar[int]
+    S3_CONFIG_FIELD_NUMBER: _ClassVar[int]
+    SCAN_FIELD_NUMBER: _ClassVar[int]
+    SECRET_FILE_FIELD_NUMBER: _ClassVar[int]
+    SIGNING_KEY_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    TRUST_REJECTIONS_FIELD_NUMBER: _ClassVar[int]
+    accept_gap: bool
+    ca_file: str
+    concurrency: int
+    destination: str
+    end: bytes
+    interval_ms: int
+    kafka_config: str
+    keep_ms: int
+    key_file: str
+    keyspace: str
+    kind: JobKind
+    old_values: bool
+    rate: int
+    s3_config: str
+    scan: bool
+    secret_file: str
+    signing_key: str
+    start: bytes
+    topic: str
+    trust_rejections: bool
+    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ...) -> None: ...
+
+class JobStatus(_message.Message):
+    __slots__ = ["failing_since", "position", "problem"]
+    FAILING_SINCE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    failing_since: int
+    position: int
+    problem: str
+    def __init__(self, position: _Optional[int] = ..., problem: _Optional[str] = ..., failing_since: _Optional[int] = ...) -> None: ...
 
 class KeyHistoryRequest(_message.Message):
     __slots__ = ["before", "full", "key", "keyspace", "keyspace_id", "limit", "value_size_max"]
@@ -3414,4 +3535,10 @@ class ShardMergeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class Role(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class JobKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class JobAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -2,7 +2,7 @@
 // Asks the console for the sources that the page shows, each at its own pace, and keeps the latest answers with their age.
 
 const EVERY_MS = { about: 60000, status: 2000, nodes: 4000, clocks: 4000, worst: 4000, hot: 4000, operations: 4000,
-  homes: 4000, node: 5000, keyspaces: 10000, shards: 10000, shard: 10000, outbox: 10000, heat: 10000 };
+  homes: 4000, jobs: 4000, node: 5000, keyspaces: 10000, shards: 10000, shard: 10000, outbox: 10000, heat: 10000 };
 // These cost the cluster the more, the more shards it has: counting effects is a read at each shard.
 const EVERY_MS_A_SHARD = { keyspaces: 3, shards: 3, outbox: 20 };
 const REFUSED_EVERY_MS = 30000; // each refusal goes into the audit log

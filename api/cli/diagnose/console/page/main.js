@@ -11,10 +11,10 @@ import { drawRegions } from './regions.js';
 import { drawShards } from './shards.js';
 import { drawCapacity, drawKeyspaces } from './storage.js';
 import { drawTraffic } from './traffic.js';
-import { drawHot, drawOperations, drawOutbox, drawSlow } from './work.js';
+import { drawHot, drawJobs, drawOperations, drawOutbox, drawSlow } from './work.js';
 
 const PARTS = [drawHealth, drawNodes, drawTraffic, drawCapacity, drawKeyspaces, drawRegions, drawOperations, drawShards, drawHeatMap,
-  drawHomes, drawSlow, drawHot, drawOutbox];
+  drawHomes, drawSlow, drawHot, drawOutbox, drawJobs];
 const [pause, refresh] = ['pause', 'refresh'].map(id => document.getElementById(id));
 let paused = false;
 let failing = false;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Shows what the cluster works on: moves, slow and hot shards, outboxes.
+// Shows what the cluster works on: moves, slow and hot shards, outboxes, jobs.
 import { h, badge, bar, empty, shardLink, swatch, table } from './dom.js';
 import { feed } from './feed.js';
 import { count, duration, key, largest, plain, plural, rate, size, span } from './format.js';
@@ -8,6 +8,8 @@ import { panel } from './panel.js';
 
 const ROWS = { operations: 100, slow: 10, hot: 5, outbox: 100 };
 const CLOSED_AGE_US_MIN = 500000; // a younger closed timestamp is usual
+const JOB_LAG_MS_MAX = 300000; // as in the `jobs` health check
+const JOB_LEVELS = { running: 'good', failing: 'bad' };
 
 const entries = n => `${count(n)} ${n === 1 ? 'entry' : 'entries'}`;
 const keyspaceOf = it => (it.keyspace === '(catalogue)' ? '(catalog)' : it.keyspace);
@@ -82,4 +84,15 @@ export function drawOutbox() {
       topic => h('tr', { 'data-topic': topic.name }, h('td', topic.keyspace), h('td.strong', topic.name), topicCells(topic)))),
     more(topics, ROWS.outbox)];
   });
+}
+
+export function drawJobs() {
+  const source = feed('jobs');
+  document.getElementById('jobs').hidden = !source.data?.jobs.length;
+  panel('jobs', 'Jobs', 'job list', source, ({ jobs }) => table(['Name', 'Kind', 'Keyspace', 'State', '>Lag', 'Runner', 'Problem'], jobs.map(job => {
+    const lag = job.lag_ms === undefined ? '–' : duration(1000 * job.lag_ms);
+    return h('tr', { 'data-job': job.name }, h('td.strong', job.name), h('td', job.kind), h('td', job.keyspace ?? '(all)'),
+      h('td', badge(JOB_LEVELS[job.state] ?? 'warn', job.state)), h('td.number', job.lag_ms > JOB_LAG_MS_MAX ? badge('warn', lag) : lag),
+      h('td', job.runner ?? '–'), h('td.prose', plain(job.problem ?? '')));
+  })));
 }

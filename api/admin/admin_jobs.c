@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+// The catalog stores a job's spec as packed bytes, so this is where it is checked.
+#include "api/admin/admin_internal.h"
+#include "api/node/node_monitor.h"
+#include "api/proto/job.h"
+#include "dataplane/base/assert.h"
+
+static Lightcone__V1__JobSpec *spec_of(struct admin_call *call, const struct catalog_job *job) {
+    Lightcone__V1__JobSpec *spec =
+        lightcone__v1__job_spec__unpack(rpc_call_allocator(call->call), job->spec_size, job->spec);
+    return spec != NULL ? spec : ADMIN_NEW(call, job_spec);
+}
+
+static Lightcone__V1__Job *job_of(struct admin_call *call, const struct catalog_job *job) {
+    const struct node_job seen = node_jobs_find(call->admin->node, job);
+    Lightcone__V1__Job *out = ADMIN_NEW(call, job);
+    out->name = admin__text(call, job->name);
+    out->id = job->id;
+    out->paused = job->paused;
+    out->created = job->created.v;
+    out->by = admin__text(call, job->by);
+    out->spec = spec_of(call, job);
+    if (!seen.is_known) { return out; }
+    out->status = ADMIN_NEW(call, job_status);
+    out->status->position = seen.position.v;
+    out->status->problem = admin__text(call, seen.problem);
+    out->status->failing_since = seen.failing_since.v;
+    out->runner = admin__text(call, seen.runner);
+    out->lag_ms = seen.lag_us / 1000;
+    return out;
+}
+
+void admin__job_list(struct admin_call *call) {
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    Lightcone__V1__JobListResponse response = LIGHTCONE__V1__JOB_LIST_RESPONSE__INIT;
+    response.jobs = admin__alloc(call, catalog_job_count(catalog) * sizeof(Lightcone__V1__Job *));
+    for (uint32_t i = 0; i < catalog_job_count(catalog); i++) {
+        response.jobs[response.n_jobs++] = job_of(call, catalog_job_at(catalog, i));
+    }
+    admin__reply(call, &response.base);
+}
+
+// --- JobChange
+
+static void reply_changed(struct admin_call *call) {
+    const Lightcone__V1__JobChangeRequest *request = (const void *)call->request;
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct catalog_job *job = catalog_job(catalog, request->name);
+    if (catalog_version(catalog) < call->version) {
+        admin__fail(call, STATUS_UNAVAILABLE, NULL,
+                    "the job was changed, but the change has not reached this node yet");
+        return;
+    }
+    Lightcone__V1__JobChangeResponse response = LIGHTCONE__V1__JOB_CHANGE_RESPONSE__INIT;
+    response.job = job != NULL ? job_of(call, job) : NULL;
+    admin__reply(call, &response.base);
+}
+
+// A job that is created paused comes from a backup, which may have been restored only in part.
+static bool finds_source(struct admin_call *call, const Lightcone__V1__JobChangeRequest *request) {
+    const Lightcone__V1__JobSpec *spec = request->spec;
+    if (spec->keyspace[0] == '\0' || request->paused) { return true; }
+    const struct catalog_keyspace *keyspace = admin__keyspace_of(call, spec->keyspace, 0);
+    return keyspace != NULL &&
+           (spec->topic[0] == '\0' || admin__topic_of(call, keyspace, spec->topic) != 0);
+}
+
+static enum status take_spec(struct admin_call *call, struct catalog_job_change *command,
+                             struct err *err) {
+    const Lightcone__V1__JobSpec *spec =
+        ((const Lightcone__V1__JobChangeRequest *)(const void *)call->request)->spec;
+    const struct catalog_job *old =
+        catalog_job(node_core_catalog(admin__core(call)), command->job.name);
+    enum status st = proto_job_check(spec, err);
+    if (st == STATUS_OK && command->step == CATALOG_JOB_REPLACE) {
+        st = proto_job_check_replacement(spec_of(call, old), spec, err);
+    }
+    if (st != STATUS_OK) { return st; }
+    if (lightcone__v1__job_spec__get_packed_size(spec) > sizeof(command->job.spec)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "a job's fields may total at most %d bytes",
+                       CATALOG_JOB_SPEC_SIZE_MAX);
+    }
+    command->job.spec_size = (uint32_t)lightcone__v1__job_spec__pack(spec, command->job.spec);
+    return STATUS_OK;
+}
+
+void admin__job_change(struct admin_call *call) {
+    const Lightcone__V1__JobChangeRequest *request = (const void *)call->request;
+    struct node_core *core = admin__core(call);
+    struct catalog_job_change command = {
+        (enum catalog_job_step)(request->action - 1),
+        {request->id, .paused = request->paused != 0,
+         .created = hlc_now(node_core_hlc(core), node_core_wall_us(core))}};
+    const bool has_spec = command.step == CATALOG_JOB_CREATE || command.step == CATALOG_JOB_REPLACE;
+    struct catalog_job *job = &command.job;
+    struct err err;
+    enum status st =
+        (uint32_t)command.step < CATALOG_JOB_STEP_COUNT
+            ? admin__take_text("name", request->name, job->name, sizeof(job->name), &err)
+            : err_set(&err, STATUS_INVALID_ARGUMENT, "action: unknown or missing");
+    if (st == STATUS_OK) { st = admin__access_by(call, request->by, job->by, &err); }
+    if (st == STATUS_OK) { st = catalog_job_change_check(node_core_catalog(core), &command, &err); }
+    if (st == STATUS_OK && has_spec) { st = take_spec(call, &command, &err); }
+    if (admin__failed(call, st, &err) || (has_spec && !finds_source(call, request))) { return; }
+    struct codec_writer w;
+    codec_writer_init(&w, &call->payload);
+    catalog_job_change_encode(&w, &command);
+    ASSERT(w.status == STATUS_OK);
+    admin__change(call, reply_changed);
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+// A runner starts a job only if a list that it has read under the job's lock still wants that. So
+// `job delete`, which pauses the job and takes the lock, cannot be overtaken.
+#include "api/cli/base/interrupt.h"
+#include "api/cli/base/progress.h"
+#include "api/cli/base/retry.h"
+#include "api/cli/base/wait.h"
+#include "api/cli/job/job.h"
+#include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
+
+#include <string.h>
+
+#define MS_NS UINT64_C(1000000)
+// A free job waits one step for each job that this runner has, so a less busy one gets it first.
+enum { STEP_MS = 500, STEPS_MAX = 8, IDLE_MS = 2000, TICK_MS = 20 };
+
+struct slot {
+    struct slot *next;
+    struct job_worker worker;
+    struct retry retry;
+    pthread_t thread;
+    bool is_running;
+    uint64_t free_ns;   // since when the job has had no runner; 0 = it has one
+    uint64_t retry_ns;  // when this runner may try it again
+};
+
+struct runner {
+    struct cli *cli;
+    struct slot *slots;
+    uint32_t held_count;
+};
+
+static struct slice packed(const void *message) {
+    uint8_t *bytes = arena_alloc(1, protobuf_c_message_get_packed_size(message) + 1);
+    return slice_make(bytes, protobuf_c_message_pack(message, bytes));
+}
+
+static void fail(struct slot *slot, const char *name, struct err err) {
+    err_wrap(&err, "job %s", name);
+    retry_fail(&slot->retry, &err);
+    slot->retry_ns = progress_now_ns() + retry_delay_ms(&slot->retry) * MS_NS;
+}
+
+static void start(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job) {
+    const struct slice copy = packed(job);
+    struct job_worker *worker = &slot->worker;
+    worker->job = lightcone__v1__job__unpack(NULL, copy.size, copy.data);
+    worker->stopping = false;
+    worker->done = false;
+    if (slot->retry.failures == 0) { cli_warn(self->cli, "job %s: starting", job->name); }
+    if (worker->job == NULL || pthread_create(&slot->thread, NULL, job_worker_run, worker) != 0) {
+        FATAL("cannot start a thread");
+    }
+    slot->is_running = true;
+}
+
+static void reap(struct runner *self, struct slot *slot) {
+    struct job_worker *worker = &slot->worker;
+    (void)pthread_join(slot->thread, NULL);
+    if (worker->advanced) { retry_succeed(&slot->retry); }
+    if (worker->err.status != STATUS_OK) {
+        fail(slot, worker->job->name, worker->err);
+    } else {
+        cli_warn(self->cli, "job %s: stopped", worker->job->name);
+    }
+    lightcone__v1__job__free_unpacked(worker->job, NULL);
+    slot->is_running = false;
+    self->held_count--;
+}
+
+static void claim(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job) {
+    const uint64_t now_ns = progress_now_ns();
+    const uint64_t delay_ns = min_u64(self->held_count, STEPS_MAX) * STEP_MS * MS_NS;
+    const bool is_free = !job->paused && job->runner[0] == '\0';
+    struct err err;
+    if (!is_free || slot->free_ns == 0) { slot->free_ns = is_free ? now_ns : 0; }
+    if (!is_free || now_ns < max_u64(slot->free_ns + delay_ns, slot->retry_ns)) { return; }
+    const enum status st = job_claim_take(&slot->worker.claim, 0, &err);
+    slot->free_ns = 0;
+    if (st == STATUS_OK) {
+        self->held_count++;
+        return;
+    }
+    job_claim_release(&slot->worker.claim);
+    if (st != STATUS_CONDITION_FAILED) { fail(slot, job->name, err); }
+}
+
+// `job` is NULL if it is not listed, and `is_known` false if there is no list.
+static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job,
+                 bool is_known) {
+    struct job_worker *worker = &slot->worker;
+    const bool is_wanted = job != NULL && !job->paused;
+    if (slot->is_running && worker->done) {
+        reap(self, slot);
+    } else if (slot->is_running && is_known) {
+        if (!is_wanted || !slice_equal(packed(job->spec), packed(worker->job->spec))) {
+            worker->stopping = true;
+        }
+    } else if (!slot->is_running && worker->claim.lock != NULL) {
+        if (is_wanted) {
+            start(self, slot, job);
+        } else {
+            job_claim_release(&worker->claim);
+            self->held_count--;
+        }
+    }
+}
+
+static struct slot *slot_of(struct runner *self, uint64_t id) {
+    struct slot **link = &self->slots;
+    while (*link != NULL && (*link)->worker.claim.id != id) {
+        link = &(*link)->next;
+    }
+    if (*link == NULL) {
+        *link = mem_alloc(sizeof(**link));
+        (*link)->retry.cli = (*link)->worker.cli = self->cli;
+        (*link)->worker.claim.session = *self->cli->session;
+        (*link)->worker.claim.id = id;
+    }
+    return *link;
+}
+
+// Starts and stops workers to match the list, which may be NULL.
+static void match(struct runner *self, const Lightcone__V1__JobListResponse *list) {
+    for (struct slot **link = &self->slots; *link != NULL;) {
+        struct slot *slot = *link;
+        const Lightcone__V1__Job *job = NULL;
+        for (size_t i = 0; list != NULL && i < list->n_jobs; i++) {
+            if (list->jobs[i]->id == slot->worker.claim.id) { job = list->jobs[i]; }
+        }
+        tend(self, slot, job, list != NULL);
+        if (list == NULL || job != NULL || slot->is_running) {
+            link = &slot->next;
+            continue;
+        }
+        *link = slot->next;
+        retry_deinit(&slot->retry);
+        mem_free(slot);
+    }
+}
+
+// Returns how long to pause. A round ends early enough to start the jobs that it has claimed.
+static uint32_t claim_free_jobs(struct runner *self, const Lightcone__V1__JobListResponse *list) {
+    const uint32_t held_before = self->held_count;
+    const struct wait round = wait_start(IDLE_MS, 0);
+    for (size_t i = 0; i < list->n_jobs && !interrupt_came() && !wait_is_over(&round); i++) {
+        struct slot *slot = slot_of(self, list->jobs[i]->id);
+        if (!slot->is_running) { claim(self, slot, list->jobs[i]); }
+    }
+    if (self->held_count > held_before) { return 0; }
+    return list->n_jobs > 0 ? STEP_MS : IDLE_MS;
+}
+
+// Running jobs do not depend on the list, so they continue while it is unavailable.
+static enum status serve(struct runner *self, struct err *err) {
+    struct retry retry = {.cli = self->cli};
+    char reason[REASON_SIZE] = "";
+    enum status st = STATUS_OK;
+    while (!interrupt_came() && st == STATUS_OK) {
+        ARENA_SCOPE;
+        const Lightcone__V1__JobListResponse *list =
+            CALL(self->cli->session, JobList, NULL, err, .reason = reason);
+        match(self, list);
+        if (list != NULL) {
+            retry_succeed(&retry);
+            struct wait pause = wait_start(claim_free_jobs(self, list), TICK_MS);
+            while (!interrupt_came() && wait_again(&pause)) {}
+        } else if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ||
+                   !(retry_is_transient(err->status) || err->status == STATUS_NOT_SUPPORTED)) {
+            st = err->status;
+        } else {
+            retry_pause(&retry, err);
+        }
+    }
+    retry_deinit(&retry);
+    return st;
+}
+
+static enum cli_exit run(struct cli *cli) {
+    struct runner self = {.cli = cli};
+    struct err err = {0};
+    enum cli_exit exit = session_locate(cli);
+    if (exit == CLI_OK) { exit = session_connect(cli, &(struct session_options){.patient = true}); }
+    if (exit != CLI_OK) { return exit; }
+    interrupt_catch();
+    cli_warn(cli, "running jobs; press Ctrl-C to stop");
+    const enum status st = serve(&self, &err);
+    for (; self.slots != NULL; wait_pause(TICK_MS)) {
+        match(&self, &(Lightcone__V1__JobListResponse){0});
+    }
+    interrupt_release();
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+static const struct args_option options[] = {
+    {.name = "secrets",
+     .kind = ARGS_TEXT,
+     .placeholder = "DIR",
+     .help = "directory of the key and settings files that jobs name",
+     .fallback = "/etc/lightcone/jobs"},
+    {.name = "write-dir",
+     .kind = ARGS_TEXT,
+     .placeholder = "DIR",
+     .help = "refuse local destinations outside this absolute path"},
+};
+
+const struct cli_command commands_job_run = {
+    .noun = "job",
+    .verb = "run",
+    .operands = "",
+    .summary = "run the cluster's jobs",
+    .details = "Runs until interrupted, and restarts a job after any failure. Runners share the "
+               "jobs, and take over those of a dead or frozen runner within 30 seconds. Give all "
+               "of them the same secrets. Requires the admin role.",
+    .examples = "  lightcone job run --secrets /etc/lightcone/jobs\n",
+    .options = {options, sizeof(options) / sizeof(options[0])},
+    .run = run,
+    .runs_until_stopped = true,
+};

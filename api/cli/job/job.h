@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+// job.h - runs the jobs of the catalog.
+// See:        api/cli/job/README.md; docs/how-to/jobs.md; tests/cluster/jobs
+#pragma once
+
+#include "api/cli/session/call.h"
+#include "api/client/lightcone_lock.h"
+#include "api/proto/job.h"
+
+#include <pthread.h>
+
+// --- A job's lock, and the rows that it guards.
+// Invariants: a row is written only while the lock is held.
+// Ownership:  borrows the client. The caller ends a claim with job_claim_release, even if it failed.
+// Thread:     one at a time.
+
+enum { JOB_PINS_MAX = 2048 };  // twice the keyspaces of a cluster
+
+struct job_pin {
+    uint32_t keyspace;
+    uint64_t id;
+};
+
+struct job_claim {
+    struct session session;  // in SHARD_JOBS_KEYSPACE
+    uint64_t id;
+    struct lc_lock *lock;
+    // The rows, as loaded. The holder changes them, and saves them.
+    uint64_t position;
+    uint64_t failing_since;
+    char problem[ERR_MESSAGE_SIZE];
+    bool pins_changed;
+    uint32_t pin_count;
+    struct job_pin pins[JOB_PINS_MAX];  // the last to be reported comes last
+};
+
+// Creates the keyspace if necessary, takes the lock and loads the rows. The caller has set the
+// session and the id. CONDITION_FAILED: the lock was held throughout `wait_ms`.
+NODISCARD enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err *err);
+void job_claim_add_pin(struct job_claim *self, struct job_pin pin);
+NODISCARD enum status job_claim_save(struct job_claim *self, struct err *err);
+NODISCARD enum status job_claim_erase(struct job_claim *self, struct err *err);
+void job_claim_release(struct job_claim *self);
+
+// Returns the job of that name, or NULL and cli->failure. If it `is_optional` and does not exist,
+// that is CLI_OK.
+const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_optional);
+
+// --- The command line of a job.
+// Ownership:  results belong to the arena.
+
+// Returns the words, terminated by NULL. `secrets` is a directory.
+const char **job_command(const Lightcone__V1__Job *job, const char *secrets);
+// Returns the NAME of `feed send`, which no other job has ever had.
+const char *job_feed_name(const Lightcone__V1__Job *job);
+
+// --- Runs a job's command once, as a child process, and saves what it reports.
+// Invariants: the child ends when the lock is lost or the runner dies, even if that is frozen.
+// Ownership:  the runner owns the struct, and joins the thread once `done` is set.
+// Thread:     its own. Others may use the atomic fields.
+
+struct job_worker {
+    struct cli *cli;
+    struct job_claim claim;   // taken; the worker releases it
+    Lightcone__V1__Job *job;  // not in an arena
+    atomic_bool stopping;
+    atomic_bool done;
+    // Results.
+    bool advanced;   // the job's position
+    struct err err;  // why the command has ended, unless it was stopped
+};
+void *job_worker_run(void *worker);
+
+// In a job's command, starts the thread that upholds that invariant. Elsewhere, does nothing.
+void job_watch_runner(void);

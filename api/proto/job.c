@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "api/proto/job.h"
+
+#include "dataplane/base/utf8.h"
+
+#include <string.h>
+
+#define KIND(name) (1U << LIGHTCONE__V1__JOB_KIND__JOB_KIND_##name)
+#define TO(name)   (1U << PROTO_JOB_##name)
+#define STORES     (KIND(BACKUP) | KIND(LEDGER))
+#define SENDERS    (KIND(OUTBOX) | KIND(FEED))
+#define FILE_NAME  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+// A longer interval would raise the JobStalled alert.
+enum { INTERVAL_MS_MIN = 1000, INTERVAL_MS_MAX = 120000, CONCURRENCY_MAX = 4096 };
+#define KEEP_MS_MIN UINT64_C(3600000)
+#define KEEP_MS_MAX (UINT64_C(3650) * 24 * 3600000)
+
+const struct proto_job_field proto_job_fields[] = {
+    {"interval_ms", "interval", .kinds = STORES},
+    {"keep_ms", "keep", .kinds = KIND(BACKUP)},
+    {"rate", "rate", .kinds = KIND(BACKUP)},
+    {"key_file", "key-file", KIND(BACKUP), .is_file = true},
+    {"s3_config", "s3-config", STORES, TO(S3), .is_file = true},
+    {"signing_key", "signing-key", KIND(LEDGER), .is_required = true, .is_file = true},
+    {"accept_gap", "accept-gap", .kinds = KIND(LEDGER)},
+    {"topic", "topic", KIND(OUTBOX), .is_required = true},
+    {"concurrency", "concurrency", .kinds = KIND(OUTBOX)},
+    {"trust_rejections", "trust-rejections", .kinds = KIND(OUTBOX)},
+    {"secret_file", "secret-file", SENDERS, TO(WEBHOOK), .is_required = true, .is_file = true},
+    {"ca_file", "ca-file", SENDERS, TO(WEBHOOK), .is_file = true},
+    {"kafka_config", "kafka-config", SENDERS, TO(KAFKA), .is_file = true},
+    {"start", "start", .kinds = KIND(FEED)},
+    {"end", "end", .kinds = KIND(FEED)},
+    {"scan", "scan", .kinds = KIND(FEED)},
+    {"old_values", "old", .kinds = KIND(FEED)},
+    {.name = NULL},
+};
+
+const char *proto_job_kind_name(Lightcone__V1__JobKind kind) {
+    static const char *const names[] = {NULL, "backup", "ledger", "outbox", "feed"};
+    return (size_t)kind < sizeof(names) / sizeof(names[0]) ? names[kind] : NULL;
+}
+
+enum proto_job_destination proto_job_destination(const Lightcone__V1__JobSpec *spec) {
+    const struct slice to = slice_from_string(spec->destination);
+    if (slice_has_prefix(to, SLICE_LITERAL("/"))) { return PROTO_JOB_PATH; }
+    if (slice_has_prefix(to, SLICE_LITERAL("s3://"))) { return PROTO_JOB_S3; }
+    if (slice_has_prefix(to, SLICE_LITERAL(PROTO_JOB_KAFKA_SCHEME))) { return PROTO_JOB_KAFKA; }
+    const bool is_http = slice_has_prefix(to, SLICE_LITERAL("http://")) ||
+                         slice_has_prefix(to, SLICE_LITERAL("https://"));
+    return is_http ? PROTO_JOB_WEBHOOK : PROTO_JOB_DESTINATION_COUNT;
+}
+
+const ProtobufCFieldDescriptor *proto_job_descriptor(const struct proto_job_field *field) {
+    return protobuf_c_message_descriptor_get_field_by_name(&lightcone__v1__job_spec__descriptor,
+                                                           field->name);
+}
+
+static const void *value_of(const Lightcone__V1__JobSpec *spec,
+                            const struct proto_job_field *field) {
+    return (const char *)spec + proto_job_descriptor(field)->offset;
+}
+
+bool proto_job_has(const Lightcone__V1__JobSpec *spec, const struct proto_job_field *field) {
+    const ProtobufCType type = proto_job_descriptor(field)->type;
+    const void *value = value_of(spec, field);
+    if (type == PROTOBUF_C_TYPE_STRING) { return **(char *const *)value != '\0'; }
+    if (type == PROTOBUF_C_TYPE_BYTES) { return ((const ProtobufCBinaryData *)value)->len > 0; }
+    if (type == PROTOBUF_C_TYPE_BOOL) { return *(const protobuf_c_boolean *)value != 0; }
+    return *(const uint64_t *)value != 0;
+}
+
+static struct slice key_of(ProtobufCBinaryData key) {
+    return slice_make(key.data, key.len);
+}
+
+// --- Checks
+
+static enum status check_destination(const Lightcone__V1__JobSpec *spec, struct err *err) {
+    const char *to = spec->destination;
+    const bool stores = (1U << spec->kind & STORES) != 0;
+    const uint32_t allowed = TO(PATH) | (stores ? TO(S3) : TO(WEBHOOK) | TO(KAFKA));
+    const enum proto_job_destination type = proto_job_destination(spec);
+    const char *host = type == PROTO_JOB_PATH ? NULL : strstr(to, "://");
+    const size_t host_size = host != NULL ? strcspn(host += strlen("://"), "/?#") : 0;
+    if (host != NULL && (memchr(host, '@', host_size) != NULL || strchr(host, '?') != NULL)) {
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "--to must not contain a user, a password or a query: a job holds no secrets");
+    }
+    const bool lacks_part =
+        host != NULL &&
+        (host_size == 0 || (type == PROTO_JOB_KAFKA && strlen(host) <= host_size + 1));
+    if ((allowed >> type & 1) == 0 || lacks_part || !utf8_is_valid(slice_from_string(to)) ||
+        strpbrk(to, "\t\r\n") != NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--to must be %s, or an absolute path",
+                       stores ? "s3://BUCKET/PREFIX" : "a webhook's URL, kafka://BROKERS/TOPIC");
+    }
+    return STATUS_OK;
+}
+
+static enum status check_field(const Lightcone__V1__JobSpec *spec,
+                               const struct proto_job_field *field, struct err *err) {
+    const char *kind = proto_job_kind_name(spec->kind);
+    const bool fits_kind = (field->kinds >> spec->kind & 1) != 0;
+    const bool applies = fits_kind && (field->destinations == 0 ||
+                                       (field->destinations >> proto_job_destination(spec) & 1));
+    if (!proto_job_has(spec, field)) {
+        return applies && field->is_required
+                   ? err_set(err, STATUS_INVALID_ARGUMENT, "this %s job needs --%s", kind,
+                             field->option)
+                   : STATUS_OK;
+    }
+    if (!applies) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, "--%s does not apply to %s jobs%s",
+                       field->option, kind, fits_kind ? " with this destination" : "");
+    }
+    const char *name = field->is_file ? *(char *const *)value_of(spec, field) : "";
+    if (name[0] != '.' && strspn(name, FILE_NAME) == strlen(name)) { return STATUS_OK; }
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT,
+        "--%s must be the name of a file in the runners' --secrets directory, not a path",
+        field->option);
+}
+
+static const char *value_fault(const Lightcone__V1__JobSpec *spec) {
+    const bool is_backup = spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP;
+    if (spec->keyspace[0] == '\0' && !is_backup) { return "specify the keyspace with --keyspace"; }
+    if (spec->interval_ms != 0 &&
+        (spec->interval_ms < INTERVAL_MS_MIN || spec->interval_ms > INTERVAL_MS_MAX)) {
+        return "--interval must be from 1s to 2m";
+    }
+    if (spec->keep_ms != 0 && (spec->keep_ms < KEEP_MS_MIN || spec->keep_ms > KEEP_MS_MAX)) {
+        return "--keep must be from 1h to 3650d";
+    }
+    if (spec->concurrency > CONCURRENCY_MAX) { return "--concurrency must be at most 4096"; }
+    const bool is_empty =
+        spec->end.len > 0 && slice_compare(key_of(spec->start), key_of(spec->end)) >= 0;
+    return is_empty ? "--start must be less than --end" : NULL;
+}
+
+enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err) {
+    if (spec == NULL || proto_job_kind_name(spec->kind) == NULL ||
+        spec->base.n_unknown_fields > 0) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "this release does not know the job's kind, or one of its fields");
+    }
+    enum status st = check_destination(spec, err);
+    for (const struct proto_job_field *it = proto_job_fields; it->name != NULL && st == STATUS_OK;
+         it++) {
+        st = check_field(spec, it, err);
+    }
+    const char *fault = st == STATUS_OK ? value_fault(spec) : NULL;
+    return fault != NULL ? err_set(err, STATUS_INVALID_ARGUMENT, "%s", fault) : st;
+}
+
+enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
+                                        const Lightcone__V1__JobSpec *spec, struct err *err) {
+    const bool moves =
+        (1U << spec->kind & STORES) != 0 && strcmp(old->destination, spec->destination) != 0;
+    if (old->kind == spec->kind && strcmp(old->keyspace, spec->keyspace) == 0 && !moves &&
+        strcmp(old->topic, spec->topic) == 0 && old->scan == spec->scan &&
+        slice_equal(key_of(old->start), key_of(spec->start)) &&
+        slice_equal(key_of(old->end), key_of(spec->end))) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "a job keeps its kind, keyspace, topic, range and --scan, and a backup or a "
+                   "ledger also its destination; create a new job, and then delete this one");
+}
