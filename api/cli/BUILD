@@ -78,6 +78,7 @@ lightcone_cc_library(
         "//api/cli/dev/relay",
         "//api/cli/diagnose",
         "//api/cli/etcd",
+        "//api/cli/feed",
         "//api/cli/formats",
         "//api/cli/job",
         "//api/cli/ledger",

@@ -75,6 +75,7 @@ const struct commands_noun commands_nouns[] = {
     {"txn", "run and inspect transactions"},
     {"outbox", "manage and deliver outbox messages"},
     {"watch", "stream changes as they are committed"},
+    {"feed", "deliver changes to a webhook, a file or Kafka"},
     {"lock", "run a command while holding a lock"},
     {"elect", "run a command as the elected leader"},
     {"history", "list the versions of a key"},

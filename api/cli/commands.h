@@ -160,6 +160,7 @@ bool commands_stands_alone(const char *noun);
     X(outbox_dead_back)      \
     X(outbox_dead_drop)      \
     X(watch)                 \
+    X(feed_send)             \
     X(lock)                  \
     X(elect)                 \
     X(history)               \

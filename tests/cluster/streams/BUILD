@@ -7,6 +7,13 @@ cluster_suite(
         "queue_test": ["//tests/cluster/security:visit"],
     },
     slow = {
+        "feed_test": [
+            "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
+            "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",
+            "FeedTest.test_kafka_gets_every_change_through_kills_splits_and_merges",
+            "FeedTest.test_one_huge_commit_needs_little_memory",
+            "HomeFeedTest",
+        ],
         "outbox_test": [
             "OutboxTest.test_a_replica_that_returns_by_a_snapshot_has_the_effects",
             "OutboxTest.test_work_is_done_once_while_nodes_and_workers_die",
