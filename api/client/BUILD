@@ -41,6 +41,7 @@ lightcone_cc_library(
     ),
     hdrs = glob(["lightcone*.h"]) + [
         "admin.h",
+        "epoch.h",
         "history.h",
         "home_state.h",
         "stale.h",

@@ -34,6 +34,7 @@ struct lc_admin_call {
     bool (*keeps_waiting)(void *ctx);
     void *ctx;
     uint32_t keyspace;  // helps to choose a node; lc_admin takes it from the request
+    uint64_t epoch;     // is sent in place of the client's, unless it is 0
 };
 NODISCARD enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                                ProtobufCMessage **out_response, struct err *err);

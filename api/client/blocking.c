@@ -94,7 +94,7 @@ static enum status lc_attempt_result(struct lc_attempt *self, grpc_byte_buffer *
     if (error.status == STATUS_OK) { error.status = STATUS_CORRUPT; }
     struct slice text = error.message;
     if (text.size == 0) { text = slice_from_string(status_text(error.status)); }
-    if (error.field.size > 0) {
+    if (error.field.size > 0 && error.status != STATUS_UNAVAILABLE) {
         return err_set(err, error.status, "%.*s: %.*s", (int)error.field.size,
                        (const char *)error.field.data, (int)text.size, (const char *)text.data);
     }
@@ -110,7 +110,12 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
                               struct err *err) {
     grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
     struct lc_attempt attempt = {.out = lc__byte_buffer(call->request)};
-    attempt.open = lc__link_open(call->link);
+    attempt.open = lc__link_open(call->link, &attempt.ending);
+    // The node then does not check the client's own epoch, so its answer must not advance that.
+    if (call->admin.epoch != 0) {
+        attempt.ending.sent[0] = lc__epoch_header(call->admin.epoch);
+        attempt.ending.epoch = NULL;
+    }
     attempt.call = call->path != NULL
                        ? lc__link_call(call->link, call->path, cq, call->deadline_ns)
                        : lc__link_route(call->link, LC_ROUTE_MAP, cq, call->deadline_ns);

@@ -12,6 +12,8 @@
 
 #include <grpc/grpc.h>
 
+#include <stdatomic.h>
+
 // --- gRPC operations, and the metadata and status that they receive ---
 // Invariants: the status is valid once its operation has completed.
 // Ownership:  an operation borrows its argument until its batch completes.
@@ -19,14 +21,21 @@
 
 // Starts zeroed.
 struct lc_ending {
+    grpc_metadata sent[2];
+    _Atomic uint64_t *epoch;  // the client's, which the response may advance; or NULL
     grpc_metadata_array initial;
     grpc_metadata_array trailing;
     grpc_status_code code;
     grpc_slice details;
 };
 
+grpc_metadata lc__epoch_header(uint64_t epoch);
+// Adopts a newer epoch from the headers, which must have arrived.
+void lc__epoch_learn(const struct lc_ending *ending);
+
 // Frees the contents, and leaves the struct ready for another call.
 static inline void lc__ending_clear(struct lc_ending *self) {
+    lc__epoch_learn(self);
     grpc_metadata_array_destroy(&self->initial);
     grpc_metadata_array_destroy(&self->trailing);
     grpc_slice_unref(self->details);

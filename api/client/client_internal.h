@@ -215,11 +215,12 @@ struct lc_client {
     uint32_t near_rotor;
     uint32_t witness_rotor;
     uint32_t standby_rotor;
-    uint64_t tick_ns;   // of the next liveness tick; UINT64_MAX = none
-    bool any_answered;  // since the last tick
-    uint64_t hlc;       // largest seen
-    uint64_t session;   // largest timestamp of a snapshot or commit seen
-    uint32_t restore;   // see lc_set_restore
+    uint64_t tick_ns;       // of the next liveness tick; UINT64_MAX = none
+    bool any_answered;      // since the last tick
+    uint64_t epoch_due_ns;  // see lc__epoch_refresh
+    uint64_t hlc;           // largest seen
+    uint64_t session;       // largest timestamp of a snapshot or commit seen
+    uint32_t restore;       // see lc_set_restore
     uint64_t run;
     _Atomic bool raw;    // see lc_set_raw; read without the mutex
     struct buf message;  // being encoded
@@ -292,6 +293,11 @@ void lc__on_map(struct lc_unary *unary);
 // Starts a liveness probe unless one is in flight; the mutex is held, and given up meanwhile.
 void lc__health_ask(struct lc_node *node, uint64_t now_ns);
 void lc__on_health(struct lc_unary *unary);
+
+// --- epoch.c ---
+// Only a new call learns a new epoch, so streams start one now and then. The mutex is held, and
+// given up meanwhile.
+void lc__epoch_refresh(struct lc_node *node);
 
 // --- request.c ---
 // A new request with empty body and route, or NULL at outstanding_max. Takes the mutex.

@@ -204,8 +204,8 @@ static bool dial(struct lc_follow *self, uint64_t until_ns) {
     self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
     self->answered = 0;
     self->received = 0;
-    const grpc_op sends[] = {lc__link_open(node->link), message_op(self, buf_slice(&self->request)),
-                             LC_OP_CLOSE};
+    const grpc_op sends[] = {lc__link_open(node->link, &self->ending),
+                             message_op(self, buf_slice(&self->request)), LC_OP_CLOSE};
     start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
     start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
     start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
@@ -276,8 +276,12 @@ enum status lc__follow_next(struct lc_follow *self, uint64_t until_ns, struct sl
             grpc_slice_unref(self->message);
             self->message = lc__flat(self->in);
             self->failing_ns = self->failures = 0;
+            if (self->pending[LC_FOLLOW_INITIAL] && await(self, LC_FOLLOW_INITIAL, UINT64_MAX)) {
+                lc__epoch_learn(&self->ending);
+            }
             (void)pthread_mutex_lock(&self->client->mu);
             lc__failover_answered(self->node);
+            lc__epoch_refresh(self->node);
             (void)pthread_mutex_unlock(&self->client->mu);
             *out = lc__slice(&self->message);
             break;

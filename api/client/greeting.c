@@ -14,7 +14,7 @@ static const uint64_t SOON_NS = UINT64_C(100000000);
 static const uint64_t FOREIGN_NS = UINT64_C(1000000000);  // a proxy may choose another node
 
 static void start(struct lc_greeting *self, enum step step, grpc_channel *channel,
-                  struct lc_cluster *cluster) {
+                  struct lc_credentials *credentials) {
     static const char *const paths[] = {[HELLO] = "/lightcone.v1.Data/Hello",
                                         [MAP] = "/lightcone.v1.Admin/MapGet",
                                         [HEALTH] = "/grpc.health.v1.Health/Check"};
@@ -26,9 +26,12 @@ static void start(struct lc_greeting *self, enum step step, grpc_channel *channe
     self->call = grpc_channel_create_call(channel, NULL, 0, self->cq,
                                           grpc_slice_from_static_string(paths[step]), NULL,
                                           lc__timespec(lc__now_ns() + TIMEOUT_NS), NULL);
-    const grpc_op ops[] = {
-        lc__cluster_open(cluster),    LC_OP_SEND(self->out),    LC_OP_CLOSE,
-        LC_OP_HEADERS(&self->ending), LC_OP_RECEIVE(&self->in), LC_OP_STATUS(&self->ending)};
+    const grpc_op ops[] = {lc__cluster_open(credentials, &self->ending),
+                           LC_OP_SEND(self->out),
+                           LC_OP_CLOSE,
+                           LC_OP_HEADERS(&self->ending),
+                           LC_OP_RECEIVE(&self->in),
+                           LC_OP_STATUS(&self->ending)};
     const grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
 }
@@ -88,6 +91,7 @@ static enum lc_verdict evaluate_error(struct lc_greeting *self) {
     struct lc_error error;
     lc__error_of_call(&self->ending, &error);
     if (slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_WRONG_CLUSTER))) {
+        self->was_reset = slice_equal(error.field, SLICE_LITERAL(PROTO_EPOCH_KEY));
         return LC_VERDICT_FOREIGN;
     }
     if (self->step == HELLO && error.status == STATUS_NOT_SUPPORTED) { return LC_VERDICT_PENDING; }
@@ -110,21 +114,22 @@ static enum lc_verdict evaluate(struct lc_greeting *self, struct lc_cluster *clu
 }
 
 bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
-                       struct lc_cluster *cluster) {
+                       struct lc_credentials *credentials) {
     if (self->call == NULL) {
         if (self->again_ns == UINT64_MAX || lc__now_ns() < self->again_ns) { return false; }
         // A known stranger is passed over while it is asked again.
         const bool foreign = self->verdict == LC_VERDICT_FOREIGN;
         *self = (struct lc_greeting){.verdict = foreign ? LC_VERDICT_FOREIGN : LC_VERDICT_PENDING,
+                                     .was_reset = foreign && self->was_reset,
                                      .began_ns = lc__now_ns(),
                                      .again_ns = UINT64_MAX};
-        start(self, HELLO, channel, cluster);
+        start(self, HELLO, channel, credentials);
     }
     if (!has_ended(self, 0)) { return false; }
-    const enum lc_verdict verdict = evaluate(self, cluster);
+    const enum lc_verdict verdict = evaluate(self, credentials->cluster);
     release(self);
     if (verdict == LC_VERDICT_PENDING) {
-        start(self, self->step == HELLO ? MAP : HEALTH, channel, cluster);
+        start(self, self->step == HELLO ? MAP : HEALTH, channel, credentials);
         return false;
     }
     if (verdict != LC_VERDICT_OURS) {

@@ -294,7 +294,7 @@ static void lc_note_health(struct lc_link *self, bool serving) {
 // Returns the state of a link whose channel is READY.
 static grpc_connectivity_state lc_greet(struct lc_link *self) {
     struct lc_greeting *greeting = &self->greeting;
-    if (lc__greeting_poll(greeting, self->channel, self->credentials->cluster)) {
+    if (lc__greeting_poll(greeting, self->channel, self->credentials)) {
         self->node = greeting->node;
         self->health = LC_SILENT;
         if (greeting->verdict == LC_VERDICT_OURS) { lc_note_health(self, greeting->serving); }
@@ -445,8 +445,12 @@ enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns) {
     return reach;
 }
 
-grpc_op lc__link_open(const struct lc_link *self) {
-    return lc__cluster_open(self->credentials->cluster);
+grpc_op lc__link_open(const struct lc_link *self, struct lc_ending *ending) {
+    return lc__cluster_open(self->credentials, ending);
+}
+
+static const char *lc_why_foreign(const struct lc_link *self) {
+    return self->greeting.was_reset ? PROTO_RESET_MESSAGE : LC_FOREIGN;
 }
 
 // Cancels a call unless the connection has been greeted. Does not continue the greeting, which
@@ -460,7 +464,7 @@ static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns
     struct err why;
     const bool foreign = verdict == LC_VERDICT_FOREIGN;
     (void)err_set(&why, STATUS_UNAVAILABLE, "%.80s: %s", self->address,
-                  foreign ? LC_FOREIGN : "the node cannot be reached");
+                  foreign ? lc_why_foreign(self) : "the node cannot be reached");
     const bool late = !foreign && lc__now_ns() >= deadline_ns;
     (void)grpc_call_cancel_with_status(
         call, late ? GRPC_STATUS_DEADLINE_EXCEEDED : GRPC_STATUS_UNAVAILABLE, why.message, NULL);
@@ -506,8 +510,8 @@ bool lc__links_refusal(struct lc_link *const *links, uint32_t count, struct err 
         }
         if (link->greeting.verdict == LC_VERDICT_FOREIGN && refused == 0 && !foreign) {
             foreign = true;
-            (void)err_set(err, STATUS_UNAVAILABLE, "%s%.80s: " LC_FOREIGN,
-                          count > 1 ? "no usable node; " : "", link->address);
+            (void)err_set(err, STATUS_UNAVAILABLE, "%s%.80s: %s",
+                          count > 1 ? "no usable node; " : "", link->address, lc_why_foreign(link));
         }
         (void)pthread_mutex_unlock(&link->mu);
     }

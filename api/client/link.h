@@ -24,6 +24,7 @@ enum { LC_CLUSTER_ID_SIZE = 16 };
 #define LC_FOREIGN "the node belongs to another cluster than the one that was reached first"
 
 struct lc_cluster;
+struct lc_credentials;
 
 // Returns a new cluster, or the one of lc_share_cluster.
 struct lc_cluster *lc__cluster_acquire(void);
@@ -31,8 +32,8 @@ void lc__cluster_release(struct lc_cluster *self);
 // Returns false if a node with this ID belongs to another cluster. Adopts the first ID. An empty
 // one, from a node that has not joined, is admitted.
 bool lc__cluster_admits(struct lc_cluster *self, struct slice id);
-// Returns the operation that opens a call, with `lightcone-cluster` if the ID is known.
-grpc_op lc__cluster_open(struct lc_cluster *self);
+// Returns the operation that opens a call, with the epoch, and with the ID if that is known.
+grpc_op lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending);
 
 // --- Certificates and token ---
 // Invariants: with a folder there is always a checked set; files that fail the check are ignored.
@@ -53,6 +54,7 @@ struct lc_credentials {
     bool prefer;         // use plaintext if a node has no TLS
     char token[LC_TOKEN_SIZE];
     struct lc_cluster *cluster;
+    _Atomic uint64_t epoch;  // not shared with the cluster, so that a new client outlives a reset
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];
@@ -135,6 +137,7 @@ struct lc_greeting {
     enum lc_verdict verdict;
     uint32_t node;  // 0 = not known
     bool serving;
+    bool was_reset;  // why the verdict is FOREIGN
     uint64_t began_ns;
     // Private.
     uint32_t step;
@@ -147,7 +150,8 @@ struct lc_greeting {
 };
 
 // Starts or continues the greeting on a READY channel. Returns true when it has a new verdict.
-bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel, struct lc_cluster *cluster);
+bool lc__greeting_poll(struct lc_greeting *self, grpc_channel *channel,
+                       struct lc_credentials *credentials);
 void lc__greeting_reset(struct lc_greeting *self);
 
 // Returns whether a response, which may be NULL, is HealthCheckResponse{status: SERVING}.
@@ -203,7 +207,7 @@ void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_
 enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns);
 
 // Returns the first operation of a call.
-grpc_op lc__link_open(const struct lc_link *self);
+grpc_op lc__link_open(const struct lc_link *self, struct lc_ending *ending);
 // Wait for the link first. Unless it is READY, the call fails with UNAVAILABLE without being sent.
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
                          uint64_t deadline_ns);

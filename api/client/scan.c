@@ -133,8 +133,8 @@ static void lc_scan_start(struct lc_scan *self, struct slice request) {
     self->cq = grpc_completion_queue_create_for_pluck(NULL);
     self->call =
         lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
-    const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(self->out), LC_OP_CLOSE,
-                           LC_OP_HEADERS(&self->ending)};
+    const grpc_op ops[] = {lc__link_open(self->node->link, &self->ending), LC_OP_SEND(self->out),
+                           LC_OP_CLOSE, LC_OP_HEADERS(&self->ending)};
     lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
     lc_scan_batch(self, ops, 4, LC_SCAN_SENT);
 }

@@ -117,8 +117,9 @@ static void lc_start_read(struct lc_stream *stream) {
 }
 
 static void lc_start_write(struct lc_stream *stream, bool first) {
-    const grpc_op ops[] = {lc__link_open(stream->node->link), LC_OP_SEND(stream->out)};
-    lc__start_batch(stream->call, first ? ops : &ops[1], first ? 2 : 1, &stream->written);
+    grpc_op ops[2] = {LC_OP_SEND(stream->out)};
+    if (first) { ops[1] = lc__link_open(stream->node->link, &stream->ending); }
+    lc__start_batch(stream->call, ops, first ? 2 : 1, &stream->written);
 }
 
 static void lc_start_receiving(struct lc_stream *stream) {
@@ -405,14 +406,17 @@ static void lc_on_ended(struct lc_stream *stream) {
     stream->ended = true;
     stream->refused = lc__is_refusal(error.status) ||
                       (error.status == STATUS_OVERLOADED && lc__was_told(&stream->ending)) ||
-                      slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_WRONG_CLUSTER));
+                      slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_WRONG_CLUSTER)) ||
+                      slice_equal(error.field, SLICE_LITERAL(PROTO_EPOCH_KEY));
     if (!stream->refused) { lc_stream_over(stream); }
 }
 
 void lc__on_stream_event(struct lc_stream *stream, enum lc_event event, bool ok) {
     struct lc_client *self = stream->client;
+    if (event == LC_EVENT_STREAM_INITIAL) { lc__epoch_learn(&stream->ending); }
     if (event == LC_EVENT_STREAM_READ) { lc_on_read(stream, ok); }
     (void)pthread_mutex_lock(&self->mu);
+    if (event == LC_EVENT_STREAM_READ) { lc__epoch_refresh(stream->node); }
     stream->lossy = stream->lossy || !ok;
     if (event == LC_EVENT_STREAM_ENDED) { lc_on_ended(stream); }
     if (event == LC_EVENT_STREAM_WRITTEN) {

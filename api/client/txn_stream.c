@@ -74,8 +74,9 @@ static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
 // Sends the encoded message; waits until the transport has taken it.
 static bool lc_txn_transmit(struct lc_txn *self, struct slice message, bool first) {
     grpc_byte_buffer *out = lc__byte_buffer(message);
-    const grpc_op ops[] = {lc__link_open(self->node->link), LC_OP_SEND(out)};
-    lc_txn_batch(self, first ? ops : &ops[1], first ? 2 : 1, LC_TXN_TAG_SENT);
+    grpc_op ops[2] = {LC_OP_SEND(out)};
+    if (first) { ops[1] = lc__link_open(self->node->link, &self->ending); }
+    lc_txn_batch(self, ops, first ? 2 : 1, LC_TXN_TAG_SENT);
     bool sent = lc_txn_wait(self, LC_TXN_TAG_SENT);
     grpc_byte_buffer_destroy(out);
     return sent;

@@ -38,9 +38,12 @@ static void lc_unary_free(struct lc_unary *unary) {
 
 // Releases the mutex while the call starts.
 static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
-    const grpc_op ops[] = {
-        lc__link_open(unary->node->link), LC_OP_SEND(unary->out),    LC_OP_CLOSE,
-        LC_OP_HEADERS(&unary->ending),    LC_OP_RECEIVE(&unary->in), LC_OP_STATUS(&unary->ending)};
+    const grpc_op ops[] = {lc__link_open(unary->node->link, &unary->ending),
+                           LC_OP_SEND(unary->out),
+                           LC_OP_CLOSE,
+                           LC_OP_HEADERS(&unary->ending),
+                           LC_OP_RECEIVE(&unary->in),
+                           LC_OP_STATUS(&unary->ending)};
     (void)pthread_mutex_unlock(&self->mu);
     lc__start_batch(unary->call, ops, 6, &unary->tag);
     lc__started(self);
@@ -110,6 +113,7 @@ static bool lc_node_answered(const struct lc_unary *unary) {
 
 void lc__on_unary(struct lc_unary *unary) {
     struct lc_client *self = unary->client;
+    lc__epoch_learn(&unary->ending);
     (void)pthread_mutex_lock(&self->mu);
     if (lc_node_answered(unary)) { lc__failover_answered(unary->node); }
     struct lc_request *request = lc__request_of(self, unary->slot, unary->generation);

@@ -16,6 +16,7 @@
 #include "api/proto/services.descriptor.h"
 #include "api/rpc/setup.h"
 #include "api/stream/stream.h"
+#include "controlplane/catalog/catalog_epochs.h"
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_limits.h"
@@ -49,6 +50,7 @@ enum daemon_directory { DIRECTORY_NONE, DIRECTORY_STALE, DIRECTORY_CONFIRMED };
 struct daemon {
     enum daemon_directory directory;  // loop: as published
     enum node_health health;          // loop: as published
+    uint64_t epochs_stamp;            // identifies what publish_epochs last published
     uint64_t health_due_ns;
     struct directory *published;  // owned by `data`, until the next one replaces it
     uint64_t renew_due_ns;
@@ -228,10 +230,25 @@ static void reorder_homes(struct daemon *self) {
     if (home_lookup_distances(self->node) != self->distances) { publish_directory(self); }
 }
 
+// Every node of the catalog prepares for a version before the cluster reaches it. So one that has
+// not is not merely behind a client that has an epoch.
+static void publish_epochs(struct daemon *self) {
+    struct node_core *core = node_core_get(self->node);
+    const struct catalog_epochs *epochs = catalog_epochs(node_core_catalog(core));
+    struct node_versions versions;
+    (void)node_core_versions_wanted(core, &versions);
+    const bool had_none = versions.needed < CLUSTER_VERSION_EPOCHS && node_core_is_registered(core);
+    const uint64_t stamp = had_none ? UINT64_MAX : epochs->version + 1;
+    if (stamp == self->epochs_stamp) { return; }
+    self->epochs_stamp = stamp;
+    rpc_epochs_set(self->server, had_none ? NULL : &epochs->list);
+}
+
 static void on_turn(void *ctx) {
     struct daemon *self = ctx;
     if (self->data != NULL) { open_when_current(self); }
     if (self->directory != DIRECTORY_NONE) {
+        publish_epochs(self);
         renew_directory(self);
         publish_health(self);
     }

@@ -38,6 +38,12 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_QUOTA_EXCEEDED      "QUOTA_EXCEEDED"
 #define PROTO_REASON_RATE_LIMITED        "RATE_LIMITED"
 
+// The metadata that carries an epoch, and the `field` of a refusal that is due to it.
+#define PROTO_EPOCH_KEY "lightcone-epoch"
+#define PROTO_RESET_MESSAGE                                                                    \
+    "all nodes were reset to older copies of their files, which may have undone commits that " \
+    "the client has seen; restart the client"
+
 // Returns the reason that follows from a node's status and unmodified message, or NULL. Clients can
 // use it where an error has no reason: on releases up to 0.3, and for STREAM_STALLED.
 const char *proto_reason_of(enum status st, struct slice message);

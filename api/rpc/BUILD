@@ -36,6 +36,7 @@ lightcone_cc_library(
         ":core_init",
         "//api/proto:errors",
         "//api/proto:wire",
+        "//controlplane/catalog:epoch_list",
         "//dataplane/base",
         "//dataplane/base:fair_pool",
         "//dataplane/loop",

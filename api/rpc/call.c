@@ -84,6 +84,7 @@ struct rpc_batch {
     grpc_op ops[RPC_OPS_MAX];
     size_t count;
     grpc_slice text;
+    grpc_metadata epoch;
     grpc_metadata trailing[3];  // detail, status, pushback
     size_t trailing_count;
 };
@@ -99,7 +100,9 @@ static grpc_op *rpc_batch_add(struct rpc_batch *batch, grpc_op_type type) {
 static void rpc_batch_metadata(struct rpc_batch *batch, struct rpc_call *call) {
     if (call->metadata_sent) { return; }
     call->metadata_sent = true;
-    (void)rpc_batch_add(batch, GRPC_OP_SEND_INITIAL_METADATA);
+    grpc_op *op = rpc_batch_add(batch, GRPC_OP_SEND_INITIAL_METADATA);
+    op->data.send_initial_metadata.count = rpc__epoch_header(call, &batch->epoch);
+    op->data.send_initial_metadata.metadata = &batch->epoch;
 }
 
 static void rpc_batch_buffer(struct rpc_batch *batch, struct rpc_call *call) {

@@ -44,12 +44,16 @@ static struct metric *refusals(void) {
     return metric_of(METRIC_rpc_refused_total, "wrong_cluster", NULL);
 }
 
-static bool is_well_formed(struct slice hex) {
-    for (size_t i = 0; i < hex.size; i++) {
-        const uint8_t c = hex.data[i];
+void rpc__count_wrong_cluster(void) {
+    metric_add(refusals(), 1);
+}
+
+bool rpc__is_hex(struct slice text, size_t size) {
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t c = text.data[i];
         if ((c < '0' || c > '9') && (c < 'a' || c > 'f')) { return false; }
     }
-    return hex.size == HEX_SIZE;
+    return text.size == size;
 }
 
 static void explain(const struct rpc_cluster *own, struct slice wanted, struct err *err) {
@@ -71,8 +75,8 @@ bool rpc__cluster_refuses(const struct rpc_call *call, struct err *err, struct r
     const struct slice wanted = rpc_call_metadata(call, SLICE_LITERAL(CLUSTER_KEY));
     const struct rpc_cluster *own = cluster_of(call->server);
     if (own != NULL && slice_equal(wanted, slice_make(own->hex, HEX_SIZE))) { return false; }
-    metric_add(refusals(), 1);
-    if (!is_well_formed(wanted)) {
+    rpc__count_wrong_cluster();
+    if (!rpc__is_hex(wanted, HEX_SIZE)) {
         *out = (struct rpc_error){
             STATUS_INVALID_ARGUMENT, CLUSTER_KEY,
             .message = SLICE_LITERAL("send the metadata " CLUSTER_KEY " at most once, as the 32 "

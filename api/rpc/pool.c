@@ -211,6 +211,7 @@ static void rpc_clear(struct rpc_call *call) {
     call->finish_message = NULL;
     call->finish_retry_ms = 0;
     call->metadata_sent = false;
+    call->learns_epoch = false;
     call->writing = false;
     call->write_sizes[0] = 0;
     call->broken = false;

@@ -125,6 +125,8 @@ struct rpc_call {
     struct rpc_queued *queue;
     size_t queued_size;
     bool metadata_sent;
+    bool learns_epoch;  // the client has named a valid epoch, and is told of a newer one
+    uint64_t epoch;
     bool writing;
     bool flush_queued;  // it is among its poller's replies, which hold a reference
     bool broken;        // a write failed: nothing goes out any more
@@ -202,6 +204,15 @@ struct rpc_cluster {
     char region[RPC_REGION_SIZE];  // set before the server starts
 };
 
+struct rpc_epochs {
+    _Atomic uint64_t newest;
+    uint64_t started_ns;
+    pthread_mutex_t mu;  // guards the rest
+    bool is_set;
+    bool precedes_all;
+    struct catalog_epoch_list list;
+};
+
 enum { RPC_LISTENERS_MAX = 2 };
 
 enum { RPC_SOCKETS_MAX = 16 };
@@ -234,6 +245,7 @@ struct rpc_server {
     struct bytes *descriptors;
     struct rpc_health health;
     struct rpc_cluster cluster;
+    struct rpc_epochs epochs;
     struct rpc_admission *admission;
     uint64_t upload_excess;  // of all calls; guarded by the mutex of uploads.c
     // Relaxed counters, but for stopping: released by rpc_stop, acquired by accepts.
@@ -304,6 +316,13 @@ void rpc__release_pools(struct rpc_call *call);
 
 // cluster.c: checks the metadata `lightcone-cluster`. The error's message may point into `err`.
 bool rpc__cluster_refuses(const struct rpc_call *call, struct err *err, struct rpc_error *out);
+bool rpc__is_hex(struct slice text, size_t size);
+void rpc__count_wrong_cluster(void);
+
+// epoch.c: checks the metadata `lightcone-epoch`.
+bool rpc__epoch_refuses(struct rpc_call *call, struct rpc_error *out);
+// Returns false if the response needs no such header.
+bool rpc__epoch_header(const struct rpc_call *call, grpc_metadata *out);
 
 // uploads.c: a call is a reader from its admission until its status has been sent.
 void rpc__reader_add(struct rpc_call *call);

@@ -110,7 +110,7 @@ static void rpc_admit(struct rpc_call *call) {
     struct rpc_error error;
     rpc__identify(call);
     rpc__reader_add(call);
-    if (rpc__cluster_refuses(call, &err, &error)) {
+    if (rpc__cluster_refuses(call, &err, &error) || rpc__epoch_refuses(call, &error)) {
         rpc_refuse(call, &error);
     } else if (!rpc_pool_take(call, slot->pool, 1)) {
         rpc__refuse_overload(call, slot->pool);
@@ -218,6 +218,8 @@ enum status rpc_create(const struct rpc_config *config, struct rpc_server **out_
     rpc_pool_set_capacity(self, RPC_POOL_UPLOADS, 2 * self->config.bytes_max);
     rpc_pool_set_capacity(self, RPC_POOL_REPLIES, self->config.reply_bytes_max);
     rpc__health_init(self);
+    self->epochs =
+        (struct rpc_epochs){.started_ns = loop_monotonic_ns(), .mu = PTHREAD_MUTEX_INITIALIZER};
     enum status st = rpc_bind(self, config->address, err);
     if (st != STATUS_OK) {
         rpc_destroy(self);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "api/rpc/rpc.h"
+#include "controlplane/catalog/catalog_epoch_list.h"
 
 // --- A second port, for another API ---
 // Invariants: it has its own methods, certificates and gate. It shares the server's pollers and
@@ -50,6 +51,9 @@ void rpc_hello_register(struct rpc_server *server, const char *region);
 // One thread at a time. A repeated call must pass the same values.
 void rpc_cluster_set(struct rpc_server *server, const uint8_t id[RPC_CLUSTER_ID_SIZE],
                      uint32_t node);
+// Sets the epochs that calls are checked against. NULL means that the cluster never had any. Until
+// the first call, the node counts as behind every client that has an epoch.
+void rpc_epochs_set(struct rpc_server *server, const struct catalog_epoch_list *list);
 
 // --- Testing whether the loaded gRPC library calls the functions that this package replaces ---
 // Invariants: the test opens no network port and no file, and counts in no metric.

@@ -2,6 +2,12 @@
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
+    name = "epoch_list",
+    hdrs = ["catalog_epoch_list.h"],
+    visibility = ["//api/rpc:__pkg__"],
+)
+
+lightcone_cc_library(
     name = "catalog",
     srcs = glob([
         "*.c",
@@ -9,10 +15,14 @@ lightcone_cc_library(
     ]),
     hdrs = glob(
         ["*.h"],
-        exclude = ["*_internal.h"],
+        exclude = [
+            "*_internal.h",
+            "catalog_epoch_list.h",
+        ],
     ),
     visibility = ["//visibility:public"],
     deps = [
+        ":epoch_list",
         "//controlplane/placement",
         "//dataplane/base",
         "//dataplane/codec",

@@ -399,6 +399,7 @@ uint64_t catalog_digest(const struct catalog *self) {
     codec_put_u32(&w, self->next_keyspace);
     codec_put_u64(&w, self->next_shard);
     if (self->cluster_version > CLUSTER_VERSION_1) { codec_put_u32(&w, self->cluster_version); }
+    if (self->epochs.version > 0) { catalog__epochs_encode(&w, &self->epochs); }
     if (self->settings.version > 0) { catalog__settings_encode(&w, &self->settings); }
     if (self->removals.version > 0) { catalog__removals_encode(&w, &self->removals); }
     if (self->access.version > 0) { catalog__access_encode(&w, &self->access); }

@@ -238,6 +238,7 @@ enum catalog_command_kind {
     CATALOG_SET_HOMES,            // catalog_homes.h
     CATALOG_RECOVER_RANGES = 48,  // from version 12 on, like the next; catalog_recover.h
     CATALOG_REPLACE,
+    CATALOG_ADD_EPOCH = 50,   // catalog_epochs.h
     CATALOG_CHANGE_JOB = 64,  // catalog_jobs.h
 };
 

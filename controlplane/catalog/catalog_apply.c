@@ -169,6 +169,9 @@ static enum status catalog_apply_order(struct catalog *self, const struct catalo
     if (command->kind == CATALOG_REPLACE) {
         return catalog__apply_replace(self, command->replace, err);
     }
+    if (command->kind == CATALOG_ADD_EPOCH) {
+        return catalog__apply_add_epoch(self, &command->add_epoch, err);
+    }
     if (command->kind == CATALOG_REBUILD) {
         return catalog__apply_rebuild(self, &command->rebuild, err);
     }
@@ -198,72 +201,79 @@ static void catalog_put_result(struct buf *out, uint64_t id, const char *detail,
     buf_deinit(&encoded);
 }
 
+static enum status dispatch(struct catalog *self, const struct catalog__command *command,
+                            uint64_t *out_id, struct catalog_receipt *out_receipt,
+                            struct err *err) {
+    enum status st = STATUS_OK;
+    switch (command->kind) {
+    case CATALOG_REGISTER_NODE:
+        st = catalog_apply_register(self, &command->register_node, out_id, err);
+        break;
+    case CATALOG_CREATE_KEYSPACE:
+        st = catalog__apply_create(self, &command->create_keyspace, out_id, err);
+        break;
+    case CATALOG_PLACE_SHARD:
+        *out_id = command->place_shard.shard.v;
+        st = catalog__apply_place(self, &command->place_shard, err);
+        if (st == STATUS_OK) { catalog__note_manual_learners(self, &command->place_shard); }
+        break;
+    case CATALOG_CANCEL_SHARD:
+        *out_id = command->cancel_shard.shard.v;
+        st = catalog__apply_cancel(self, &command->cancel_shard, err);
+        break;
+    case CATALOG_REPORT_SHARD:
+        *out_id = command->report_shard.shard.v;
+        st = catalog__apply_report(self, &command->report_shard, err);
+        break;
+    case CATALOG_TAKE_ID:
+        st = catalog__apply_take_id(self, out_id, err);
+        break;
+    case CATALOG_REPORT_SPLIT:
+        *out_id = command->report_split.split.right.v;
+        st = catalog__apply_report_split(self, &command->report_split, err);
+        break;
+    case CATALOG_RAISE_VERSION:
+        *out_id = command->raise_version.cluster_version;
+        st = catalog_apply_raise(self, &command->raise_version, err);
+        break;
+    case CATALOG_CREATE_TOPIC:
+        *out_id = command->create_topic.keyspace;
+        st = catalog__apply_create_topic(self, &command->create_topic, err);
+        break;
+    case CATALOG_ALTER_TOPIC:
+    case CATALOG_DELETE_TOPIC:
+    case CATALOG_SET:
+    case CATALOG_SET_NODE_STATE:
+    case CATALOG_STEER_SHARDS:
+    case CATALOG_ALTER_KEYSPACE:
+    case CATALOG_RETIRE_KEYSPACE:
+    case CATALOG_RECOVER_SHARD:
+    case CATALOG_RECOVER_RANGES:
+    case CATALOG_REPLACE:
+    case CATALOG_ADD_EPOCH:
+    case CATALOG_REBUILD:
+    case CATALOG_MERGE:
+    case CATALOG_SET_HOMES:
+    case CATALOG_CHANGE_JOB:
+        st = catalog_apply_order(self, command, err);
+        *out_id = self->version;
+        break;
+    case CATALOG_CHANGE_ACCESS:
+        st = catalog__apply_access(self, &command->access, out_receipt, err);
+        break;
+    case CATALOG_COMMAND_KIND_COUNT:
+        assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
+    }
+    return st;
+}
+
 enum status catalog_apply(struct catalog *self, struct slice command, struct buf *out_result) {
     struct err err = {STATUS_OK, ""};
     uint64_t id = 0;
     struct catalog_receipt receipt = {0};
     struct catalog__command decoded;
     enum status st = catalog__command_decode(command, &decoded, &err);
-    if (st == STATUS_OK) {
-        switch (decoded.kind) {
-        case CATALOG_REGISTER_NODE:
-            st = catalog_apply_register(self, &decoded.register_node, &id, &err);
-            break;
-        case CATALOG_CREATE_KEYSPACE:
-            st = catalog__apply_create(self, &decoded.create_keyspace, &id, &err);
-            break;
-        case CATALOG_PLACE_SHARD:
-            id = decoded.place_shard.shard.v;
-            st = catalog__apply_place(self, &decoded.place_shard, &err);
-            if (st == STATUS_OK) { catalog__note_manual_learners(self, &decoded.place_shard); }
-            break;
-        case CATALOG_CANCEL_SHARD:
-            id = decoded.cancel_shard.shard.v;
-            st = catalog__apply_cancel(self, &decoded.cancel_shard, &err);
-            break;
-        case CATALOG_REPORT_SHARD:
-            id = decoded.report_shard.shard.v;
-            st = catalog__apply_report(self, &decoded.report_shard, &err);
-            break;
-        case CATALOG_TAKE_ID:
-            st = catalog__apply_take_id(self, &id, &err);
-            break;
-        case CATALOG_REPORT_SPLIT:
-            id = decoded.report_split.split.right.v;
-            st = catalog__apply_report_split(self, &decoded.report_split, &err);
-            break;
-        case CATALOG_RAISE_VERSION:
-            id = decoded.raise_version.cluster_version;
-            st = catalog_apply_raise(self, &decoded.raise_version, &err);
-            break;
-        case CATALOG_CREATE_TOPIC:
-            id = decoded.create_topic.keyspace;
-            st = catalog__apply_create_topic(self, &decoded.create_topic, &err);
-            break;
-        case CATALOG_ALTER_TOPIC:
-        case CATALOG_DELETE_TOPIC:
-        case CATALOG_SET:
-        case CATALOG_SET_NODE_STATE:
-        case CATALOG_STEER_SHARDS:
-        case CATALOG_ALTER_KEYSPACE:
-        case CATALOG_RETIRE_KEYSPACE:
-        case CATALOG_RECOVER_SHARD:
-        case CATALOG_RECOVER_RANGES:
-        case CATALOG_REPLACE:
-        case CATALOG_REBUILD:
-        case CATALOG_MERGE:
-        case CATALOG_SET_HOMES:
-        case CATALOG_CHANGE_JOB:
-            st = catalog_apply_order(self, &decoded, &err);
-            id = self->version;
-            break;
-        case CATALOG_CHANGE_ACCESS:
-            st = catalog__apply_access(self, &decoded.access, &receipt, &err);
-            break;
-        case CATALOG_COMMAND_KIND_COUNT:
-            assert_fail(__FILE__, __LINE__, "a decoded command has a kind");
-        }
-    }
+    if (st == STATUS_OK) { st = dispatch(self, &decoded, &id, &receipt, &err); }
     catalog__command_deinit(&decoded);
     catalog_put_result(out_result, id, st == STATUS_OK ? "" : err.message, &receipt);
     return st;

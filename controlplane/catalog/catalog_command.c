@@ -184,6 +184,8 @@ enum status catalog__command_decode(struct slice encoded, struct catalog__comman
         catalog__recover_ranges_decode(&r, &out->recover_ranges);
     } else if (kind == CATALOG_REPLACE) {
         out->replace = codec_get_raw(&r, codec_remaining(&r));
+    } else if (kind == CATALOG_ADD_EPOCH) {
+        catalog__add_epoch_decode(&r, &out->add_epoch);
     } else if (kind == CATALOG_REBUILD) {
         catalog__rebuild_decode(&r, &out->rebuild);
     } else if (kind == CATALOG_CHANGE_ACCESS) {

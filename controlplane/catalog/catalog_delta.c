@@ -12,7 +12,8 @@
 // and tokens, which come whole behind those, and another the jobs.
 //
 // A third flag announces the version up to which absorbed shards were forgotten. A delta from
-// before that version has all shards, and they replace the receiver's.
+// before that version has all shards, and they replace the receiver's. A last one announces the
+// epochs, which come whole.
 //
 // LIMIT: a delta is one message: a full one of 16384 shards is about 2 MB with short keys.
 #include "controlplane/catalog/catalog_internal.h"
@@ -23,7 +24,8 @@
 
 enum { DELTA_FORMAT = 1, DELTA_FORMAT_VERSIONED = 2, DELTA_FORMAT_SETTINGS = 3 };
 // Added to the format.
-enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20, DELTA_JOBS = 0x08 };
+enum { DELTA_REMOVES = 0x80, DELTA_ACCESS = 0x40, DELTA_FORGOTTEN = 0x20 };
+enum { DELTA_EPOCHS = 0x10, DELTA_JOBS = 0x08 };
 
 // Such a copy may have changes that the rebuilt catalog never saw, so it is replaced as a whole.
 static bool precedes_rebuild(uint64_t copy, uint64_t version) {
@@ -63,9 +65,10 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     const bool access = self->access.version > since;
     const bool jobs = self->jobs.version > since;
     const uint64_t forgotten = self->absorbed.forgotten;
+    const bool epochs = self->epochs.version > since;
     codec_put_u8(w, (settings ? DELTA_FORMAT_SETTINGS : plain) | (removes ? DELTA_REMOVES : 0) |
                         (access ? DELTA_ACCESS : 0) | (forgotten > 0 ? DELTA_FORGOTTEN : 0) |
-                        (jobs ? DELTA_JOBS : 0));
+                        (epochs ? DELTA_EPOCHS : 0) | (jobs ? DELTA_JOBS : 0));
     codec_put_varint(w, since);
     codec_put_varint(w, self->version);
     codec_put_u32(w, self->next_node);
@@ -73,6 +76,7 @@ void catalog_encode_delta(const struct catalog *self, uint64_t since, struct cod
     codec_put_u64(w, self->next_shard);
     if (versioned) { codec_put_u32(w, self->cluster_version); }
     if (settings) { catalog__settings_encode(w, &self->settings); }
+    if (epochs) { catalog__epochs_encode(w, &self->epochs); }
     if (removes) { put_removals(self, w); }
     if (access) { catalog__access_encode(w, &self->access); }
     if (jobs) { catalog__jobs_encode(w, &self->jobs); }
@@ -107,6 +111,7 @@ struct catalog_delta_head {
     uint32_t cluster_version;
     uint64_t forgotten;
     struct catalog__settings settings;
+    struct catalog_epochs epochs;
     struct catalog__removals removals;  // owned
     struct catalog__access access;      // owned
     struct catalog__jobs jobs;          // owned
@@ -144,6 +149,12 @@ static struct catalog_delta_head catalog_delta_head(struct codec_reader *r) {
     const bool versioned = format >= DELTA_FORMAT_VERSIONED;
     head.cluster_version = versioned ? codec_get_u32(r) : CLUSTER_VERSION_1;
     if (format == DELTA_FORMAT_SETTINGS) { catalog__settings_decode(r, &head.settings); }
+    if ((first & DELTA_EPOCHS) != 0) {
+        catalog__epochs_decode(r, &head.epochs);
+        if (head.cluster_version < CLUSTER_VERSION_EPOCHS || head.epochs.version > head.version) {
+            codec_fail(r);
+        }
+    }
     if (first >= DELTA_REMOVES) {
         catalog__removals_decode(r, &head.removals);
         head.nodes = get_ids(r);
@@ -297,6 +308,7 @@ static enum status take(struct catalog *self, struct catalog_delta_head *head,
     if (head->cluster_version > self->cluster_version) {
         self->cluster_version = head->cluster_version;
     }
+    if (head->epochs.version > self->epochs.version) { self->epochs = head->epochs; }
     if (head->settings.version > self->settings.version) { self->settings = head->settings; }
     if (head->access.version > self->access.version) { catalog__take_access(self, &head->access); }
     if (head->jobs.version > self->jobs.version) { catalog__take_jobs(self, &head->jobs); }
@@ -315,6 +327,8 @@ enum status catalog_apply_delta(struct catalog *self, struct slice delta) {
     enum status st = catalog_delta_walk(NULL, self, &head, &r);
     if (st == STATUS_OK && self->machine_fed) {
         MARK("catalog.delta.machine_fed");
+        // Without a quorum the log stands still, and clients with a newer epoch would be refused.
+        if (head.epochs.version > self->heard_epochs.version) { self->heard_epochs = head.epochs; }
     } else if (st == STATUS_OK) {
         st = take(self, &head, &again);
     }

@@ -11,6 +11,7 @@
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/catalog/catalog_access.h"
 #include "controlplane/catalog/catalog_adopt_internal.h"
+#include "controlplane/catalog/catalog_epochs.h"
 #include "controlplane/catalog/catalog_homes.h"
 #include "controlplane/catalog/catalog_jobs.h"
 #include "controlplane/catalog/catalog_merge.h"
@@ -79,6 +80,8 @@ struct catalog {
     uint32_t shard_capacity;
     struct catalog__absorbed absorbed;
     struct catalog__settings settings;
+    struct catalog_epochs epochs;
+    struct catalog_epochs heard_epochs;  // not replicated: from deltas that a replica skips
     struct catalog__removals removals;
     struct catalog__access access;
     struct catalog__jobs jobs;
@@ -173,6 +176,7 @@ struct catalog__command {
     struct catalog__rebuild rebuild;
     struct catalog__recover_ranges recover_ranges;
     struct slice replace;
+    struct catalog_add_epoch add_epoch;
     struct catalog_access_change access;
     struct catalog_job_change job;
     struct catalog_steer *steer;  // owned
@@ -201,6 +205,16 @@ void catalog__take_jobs(struct catalog *self, struct catalog__jobs *jobs);
 void catalog__job_change_decode(struct codec_reader *r, struct catalog_job_change *out);
 NODISCARD enum status catalog__apply_job(struct catalog *self,
                                          const struct catalog_job_change *command, struct err *err);
+
+// --- Epochs (catalog_epochs.c) ------------------------------------------------------------------
+void catalog__epochs_encode(struct codec_writer *w, const struct catalog_epochs *self);
+void catalog__epochs_decode(struct codec_reader *r, struct catalog_epochs *out);
+void catalog__add_epoch_decode(struct codec_reader *r, struct catalog_add_epoch *out);
+NODISCARD enum status catalog__apply_add_epoch(struct catalog *self,
+                                               const struct catalog_add_epoch *command,
+                                               struct err *err);
+// As a part of the current version.
+void catalog__forget_epochs(struct catalog *self);
 
 // --- Splits (catalog_range.c) -------------------------------------------------------------------
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out);

@@ -204,7 +204,11 @@ static void machine_put_meta(struct catalog_machine *self) {
         codec_put_u32(&w, catalog->cluster_version);
     }
     if (catalog->settings.version > 0) { catalog__settings_encode(&w, &catalog->settings); }
-    if (catalog->absorbed.forgotten > 0) { codec_put_u64(&w, catalog->absorbed.forgotten); }
+    const bool has_epochs = catalog->epochs.version > 0;
+    if (catalog->absorbed.forgotten > 0 || has_epochs) {
+        codec_put_u64(&w, catalog->absorbed.forgotten);
+    }
+    if (has_epochs) { catalog__epochs_encode(&w, &catalog->epochs); }
     machine_put(self, &w, KEY_META, 0);
 }
 
@@ -252,6 +256,9 @@ static enum status load_meta(struct catalog_load *self, uint8_t format, struct c
     if (format == FORMAT_VERSION_SETTINGS) { catalog__settings_decode(r, &catalog->settings); }
     if (catalog->cluster_version >= CLUSTER_VERSION_SHARD_MERGES && codec_remaining(r) > 0) {
         catalog->absorbed.forgotten = codec_get_u64(r);
+    }
+    if (catalog->cluster_version >= CLUSTER_VERSION_EPOCHS && codec_remaining(r) > 0) {
+        catalog__epochs_decode(r, &catalog->epochs);
     }
     self->begun = true;
     if (catalog->version == 0) { codec_fail(r); }
@@ -394,6 +401,7 @@ void catalog__assign(struct catalog *to, struct catalog *from) {
     to->version = from->version;
     to->cluster_version = from->cluster_version;
     to->settings = from->settings;
+    to->epochs = from->epochs;
     to->next_node = from->next_node;
     to->next_keyspace = from->next_keyspace;
     to->next_shard = from->next_shard;

@@ -91,6 +91,9 @@ static void on_leader_changed(void *ctx, struct shard_id shard, struct node_id l
         router_on_leader(self->router, shard, leader, term);
     }
     if (node_id_equal(leader, self->config.self.id)) { node_core__watch(self, shard); }
+    if (shard_id_equal(shard, SHARD_CATALOG)) {
+        node_core__schedule(self, NODE_TASK_UPKEEP, TIMER_AT_ONCE);  // for the leader's epoch
+    }
     if (self->shy && node_id_equal(leader, self->config.self.id)) {
         node_core__operations_hurry(self);
     }
@@ -277,6 +280,7 @@ static void upkeep(void *ctx) {
     node_last_copy_drop_remnants(self);
     node_tombstones_drop_batch(self);
     node_core__infer_commits(self);
+    node_core__epoch_check(self);
 }
 
 static void start_tasks(struct node_core *self) {
@@ -315,6 +319,7 @@ enum status node_core_create(const struct node_core_config *config, struct node_
     buf_init(&self->register_payload, 1 << 16);
     buf_init(&self->report_payload, 1 << 16);
     buf_init(&self->upgrade_payload, 1 << 12);
+    buf_init(&self->epoch_payload, 1 << 6);
     hlc_init(&self->hlc, config->clock_lead_us_max);
     node_core__clock_init(self);
     init_support(self);
@@ -395,6 +400,7 @@ void node_core_destroy(struct node_core *self) {
     buf_deinit(&self->register_payload);
     buf_deinit(&self->report_payload);
     buf_deinit(&self->upgrade_payload);
+    buf_deinit(&self->epoch_payload);
     heap_deinit(&self->task_timers);
     node_core__detours_destroy(self);
     mem_free(self->watches);

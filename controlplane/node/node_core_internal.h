@@ -134,6 +134,9 @@ struct node_core {
     bool was_confirmed;    // and a quorum has said so since the start
     uint64_t isolated_ns;  // when it last heard no quorum of the catalog; 0 = it has caught up
 
+    struct router_call epoch_call;  // in flight while its `done` is set
+    struct buf epoch_payload;
+
     // Registration.
     struct router_call register_call;
     struct buf register_payload;
@@ -186,6 +189,11 @@ const struct state_machine *node_core__group_machine(struct node_core *self);
 void node_core__group_peers(struct node_core *self);
 // Removes the replica of the catalogue when the delta shows that it is no member.
 void node_core__group_check(struct node_core *self, struct slice delta);
+
+// node_epoch.c
+// Returns the term of this node's catalog replica if that term still needs an epoch, or else 0.
+uint64_t node_core__term_without_epoch(const struct node_core *self);
+void node_core__epoch_check(struct node_core *self);
 
 // node_freshness.c: call it before a peer counts as heard.
 void node_core__freshness_update(struct node_core *self);

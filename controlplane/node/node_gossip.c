@@ -12,12 +12,20 @@
 
 #define CURRENT_WAIT_NS UINT64_C(3000000000)
 
+// A starting node waits for the leader's epoch, so that a client that it serves can notice if these
+// commits are undone later.
+static bool awaits_epoch(const struct node_core *self) {
+    return !self->current && env_now(self->config.env) - self->started_ns < CURRENT_WAIT_NS &&
+           node_core__term_without_epoch(self) != 0;
+}
+
 // A member that was restarted holds what its store had flushed, which may be far behind what it
 // helped to commit: until it has caught up with a leader its version is no witness. Nor is that of
 // a former member, which starts with an old catalog while others may still take it for a founder.
 static bool is_settled(const struct node_core *self) {
     const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
-    return replica != NULL ? replica_is_caught_up(replica) : !node_core__may_regroup(self);
+    if (replica == NULL) { return !node_core__may_regroup(self); }
+    return replica_is_caught_up(replica) && !awaits_epoch(self);
 }
 
 // A node goes by a raised cluster version only once it has written that version down.
@@ -145,7 +153,7 @@ bool node_core_was_confirmed(struct node_core *self) {
 bool node_core_is_current(struct node_core *self) {
     if (self->current) { return true; }
     bool waited = env_now(self->config.env) - self->started_ns >= CURRENT_WAIT_NS;
-    self->current = waited || node_core_is_confirmed_current(self);
+    self->current = waited || (node_core_is_confirmed_current(self) && !awaits_epoch(self));
     return self->current;
 }
 

@@ -108,7 +108,7 @@ func Open(url string, options ...Option) (*DB, error) {
 	if batching != "auto" && batching != "always" && batching != "never" {
 		return nil, invalid("LIGHTCONE_BATCH must be auto, always or never, not %q", batching)
 	}
-	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string])}
+	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string]), epoch: new(atomic.Uint64)}
 	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" {
 		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
 			return nil, err

@@ -26,6 +26,7 @@ type pool struct {
 	credentials *credentials // nil for plaintext
 	lookup      func(ctx context.Context, host string) ([]string, error)
 	cluster     *atomic.Pointer[string] // the first ID seen, in hex
+	epoch       *atomic.Uint64          // the newest seen; a node refuses it after a reset of all nodes
 	chosen      atomic.Pointer[string]  // the address that spreading has made the first choice
 
 	ctx    context.Context // ends at close
@@ -48,7 +49,7 @@ type search struct {
 
 // twin returns a pool for the same cluster, with connections of its own.
 func (p *pool) twin() *pool {
-	twin := &pool{names: p.names, credentials: p.credentials, lookup: p.lookup, cluster: p.cluster}
+	twin := &pool{names: p.names, credentials: p.credentials, lookup: p.lookup, cluster: p.cluster, epoch: p.epoch}
 	twin.ctx, twin.cancel = context.WithCancel(context.Background())
 	return twin
 }

@@ -4,7 +4,9 @@ package lightcone
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,7 +58,8 @@ type stream struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stalled atomic.Bool
-	sentAt  moment // of a small unary request, until its response begins
+	epoch   *atomic.Uint64 // the pool's, until the first response
+	sentAt  moment         // of a small unary request, until its response begins
 }
 
 // endOfStream is the result of receive when the node has closed the stream with OK.
@@ -66,6 +69,7 @@ var bidirectional = &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 
 func (p *pool) open(ctx context.Context, c *conn, method string) (*stream, *Error) {
 	md := metadata.MD{} // replaces the caller's, which is meant for other services
+	md.Set("lightcone-epoch", fmt.Sprintf("%016x", p.epoch.Load()))
 	if cluster := p.cluster.Load(); cluster != nil {
 		md.Set("lightcone-cluster", *cluster)
 	}
@@ -75,7 +79,7 @@ func (p *pool) open(ctx context.Context, c *conn, method string) (*stream, *Erro
 	if parent, ok := ctx.Value(traceparentKey{}).(string); ok {
 		md.Set("traceparent", parent)
 	}
-	s := &stream{conn: c}
+	s := &stream{conn: c, epoch: p.epoch}
 	s.ctx, s.cancel = context.WithCancel(metadata.NewOutgoingContext(ctx, md))
 	// NewStream blocks while the connection has all the streams that its peer allows, which watches
 	// may never give back. Later calls then get a connection of their own.
@@ -157,12 +161,27 @@ func (s *stream) receive(response any, l *limits) *Error {
 	defer s.watch(l)()
 	switch err := s.grpc.RecvMsg(response); err {
 	case nil:
+		s.learnEpoch()
 		return nil
 	case io.EOF:
 		return endOfStream
 	default:
 		return s.failure(err, s.grpc.Trailer())
 	}
+}
+
+func (s *stream) learnEpoch() {
+	if s.epoch == nil {
+		return
+	}
+	headers, _ := s.grpc.Header()
+	for _, text := range headers["lightcone-epoch"] {
+		told, err := strconv.ParseUint(text, 16, 64)
+		for known := s.epoch.Load(); err == nil && known < told && !s.epoch.CompareAndSwap(known, told); {
+			known = s.epoch.Load()
+		}
+	}
+	s.epoch = nil
 }
 
 // expect is receive where the stream must not end.

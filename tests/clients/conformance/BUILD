@@ -54,6 +54,15 @@ cluster_test(
 )
 
 cluster_test(
+    name = "reset_test",
+    data = FIXTURES,
+    slow = [
+        "ElectionTest",
+        "OtherClientsTest",
+    ],
+)
+
+cluster_test(
     name = "batching_test",
     data = FIXTURES,
     slow = ["BatchedAsyncioTest", "BatchedGoTest"] + ["%sTest" % client for client in CLIENTS[1:]],

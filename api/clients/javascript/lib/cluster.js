@@ -20,6 +20,7 @@ class Cluster {
   id = ''; // in hex, of the first cluster that was reached; it never changes
   foreign = new Set(); // addresses that last led to another cluster
   preferred; // the address that spreading chose, which ranks first
+  #epoch = '0'.repeat(16); // the newest seen; a node refuses it after a reset of all nodes
   #lookups = 0; // in progress
   #resolved;
   #nextLookup; // by name; infinite during a lookup
@@ -31,8 +32,14 @@ class Cluster {
   }
 
   get headers() {
-    return this.id ? { 'lightcone-cluster': this.id } : {};
+    return { 'lightcone-epoch': this.#epoch, ...(this.id && { 'lightcone-cluster': this.id }) };
   }
+
+  // Listens to the `metadata` event of every call.
+  onHeaders = (metadata) => {
+    const [epoch] = metadata.get('lightcone-epoch');
+    if (epoch > this.#epoch) this.#epoch = epoch;
+  };
 
   get mayHaveSeveral() {
     return this.addresses.length > 1 || this.#lookups > 0;

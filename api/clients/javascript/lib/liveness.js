@@ -17,6 +17,7 @@ const ROUND_TRIPS = 2;
 const ROUND_TRIP_MAX_MS = 5000;
 const WITNESS_TICKS = 30; // until the other nodes are dialed again
 const SEARCH_TICKS = 8; // to find a node that is serving
+const REFRESH_PAUSES = 16; // between the probes of a single node, from which long streams learn a new epoch
 const NOISE_BYTES = 1024; // per sample; more than health checks and pings need
 
 const same = (bytes) => bytes;
@@ -48,7 +49,7 @@ class Probe {
       this.response = error ? undefined : response;
       this.#wake?.();
       onDone?.();
-    });
+    }).on('metadata', nodes.cluster.onHeaders);
   }
 
   // Also gives up when no call uses the link, because a pending probe keeps the process alive.
@@ -145,6 +146,12 @@ async function check(nodes, link) {
   else await pause(SEARCH_TICKS);
 }
 
+async function refresh(nodes, link) {
+  const probe = new Probe(nodes, link);
+  await probe.endsWithin(SEARCH_TICKS);
+  probe.cancel();
+}
+
 // Records how long a call took. Fast calls cause no probes, so nothing else would lower an estimate that a freeze has raised.
 function answered(nodes, link, ms) {
   link.answers += 1;
@@ -156,9 +163,10 @@ async function monitor(nodes, link) {
   if (link.isMonitored) return;
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
-  while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {
+  for (let pauses = 1; !nodes.isClosed && !link.abandoned && link.calls.size > 0; pauses += 1) {
     sample(link);
     if (nodes.cluster.mayHaveSeveral) await check(nodes, link);
+    else if (pauses % REFRESH_PAUSES === 0) await refresh(nodes, link);
     await pause(PAUSE_TICKS);
   }
   link.isMonitored = false;

@@ -107,7 +107,7 @@ async function unary(nodes, link, method, request, options) {
   try {
     const answer = await new Promise((resolve, reject) => {
       call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options), (error, value) => (error ? reject(error) : resolve(value)));
-      link.calls.add(call);
+      link.calls.add(call.on('metadata', nodes.cluster.onHeaders));
       unsubscribe = onAbort(options.signal, () => call.cancel());
       disarm = options.deadline ? watchProgress(link, options, () => {
         isSilent = true;
@@ -130,7 +130,8 @@ async function unary(nodes, link, method, request, options) {
 }
 
 function duplex(nodes, link, method, options) {
-  return link.client.makeBidiStreamRequest(METHODS[method].path, same, METHODS[method].responseDeserialize, ...settings(nodes, link, options));
+  return link.client.makeBidiStreamRequest(METHODS[method].path, same, METHODS[method].responseDeserialize, ...settings(nodes, link, options))
+    .on('metadata', nodes.cluster.onHeaders);
 }
 
 // A call that streams its answers. Without a `request` it streams its requests too.
@@ -156,7 +157,7 @@ class Stream {
     this.#slot = options.slot;
     this.#place = options.place;
     this.#call = request
-      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options))
+      ? link.client.makeServerStreamRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options)).on('metadata', nodes.cluster.onHeaders)
       : duplex(nodes, link, method, options);
     // grpc-js emits an error without destroying the stream, so it would miss an iterator that has not begun.
     this.#call.on('error', (error) => this.#call.destroy(error));

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What all connections of a database know about its cluster: the ID, and the addresses behind the URL's names."""
+"""What all connections of a database know about its cluster: the ID, the epoch, and the addresses behind the URL's names."""
 import functools
 import ipaddress
 import math
 import socket
+import threading
 import time
 
-from .runtime import Metadata, Runtime
+from .runtime import Headers, Metadata, Runtime
 
 _LOOKUP_INTERVAL = 1.0  # seconds
 
@@ -31,6 +32,8 @@ def _look_up(name: str) -> list[str]:
 class Cluster:
     def __init__(self, runtime: Runtime, listed: list[str]) -> None:
         self.id = b""  # of the first cluster that was reached; it never changes
+        self._epoch = "0" * 16  # the newest seen; a node refuses it after a reset of all nodes
+        self._learning = threading.RLock()
         self.foreign: set[str] = set()  # addresses that last led to another cluster
         self.preferred = ""  # the address that `spread` has put first
         self._runtime = runtime
@@ -40,7 +43,14 @@ class Cluster:
 
     @property
     def metadata(self) -> Metadata:
-        return (("lightcone-cluster", self.id.hex()),) if self.id else ()
+        epoch = ("lightcone-epoch", self._epoch)
+        return (epoch, ("lightcone-cluster", self.id.hex())) if self.id else (epoch,)
+
+    def on_headers(self, headers: Headers) -> None:
+        for name, value in headers or ():
+            if name == "lightcone-epoch":
+                with self._learning:
+                    self._epoch = max(self._epoch, value)
 
     @property
     def may_have_several(self) -> bool:

@@ -18,7 +18,7 @@ from .credentials import HOST, Credentials, Files
 from .errors import Cancelled, LightconeError
 from .failback import Failback
 from .meter import Meter
-from .runtime import Flag, HealthCheck, Runtime
+from .runtime import Flag, HealthCheck, OnHeaders, Runtime
 from .throttle import Throttles
 
 if TYPE_CHECKING:
@@ -35,17 +35,17 @@ _OPTIONS = [
 class Link:
     """A connection to one node; without files a plain one."""
 
-    def __init__(self, runtime: Runtime, address: str, files: Files | None = None, token: str = "") -> None:
+    def __init__(self, runtime: Runtime, on_headers: OnHeaders, address: str, files: Files | None = None, token: str = "") -> None:
         self.address, self.files = address, files
         self.metadata = (("authorization", f"Bearer {token}"),) if token and files and not files.pair else ()
         fork_guard.note_channel_change()
         self.meter = Meter()
         options = [*_OPTIONS, *self.meter.channel_options(), *fork_guard.channel_options()]
         if files is None:
-            self.channel = runtime.channel(f"dns:///{address}", None, options)
+            self.channel = runtime.channel(f"dns:///{address}", None, options, on_headers)
         else:
             shown = grpc.ssl_channel_credentials(files.ca, *reversed(files.pair))
-            self.channel = runtime.channel(f"dns:///{address}", shown, [*options, ("grpc.ssl_target_name_override", HOST)])
+            self.channel = runtime.channel(f"dns:///{address}", shown, [*options, ("grpc.ssl_target_name_override", HOST)], on_headers)
         self.batcher = Batcher()
         self.calls = 0  # so far
         self.has_answered = False
@@ -190,7 +190,7 @@ class Nodes:
         with self._lock:
             if self.closed.is_set():
                 raise Cancelled("the database is closed")
-            other = Link(self.runtime, address, link.files)
+            other = Link(self.runtime, self.cluster.on_headers, address, link.files)
             self._users[other] = 1
         try:
             yield other
@@ -222,7 +222,7 @@ class Nodes:
         fork.connected.add(self._fork_token)
         fork_guard.register(self)
         self._idle_channel = self._idle_channel or fork.keep_running()
-        link = Link(self.runtime, self._address, files, self._credentials.token if self._credentials else "")
+        link = Link(self.runtime, self.cluster.on_headers, self._address, files, self._credentials.token if self._credentials else "")
         self._users[link] = 1  # Being the present link counts as a use.
         old, self._present = self._present, link
         if old is not None:

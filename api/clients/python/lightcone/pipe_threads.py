@@ -16,14 +16,14 @@ import grpc
 
 from . import fork
 from .pipe import CLOSED, FINISHED, PATH, Listener, Status, Ticket, status_of, take_message
-from .runtime import Metadata
+from .runtime import Metadata, OnHeaders
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
 class _Pipe(abc.ABC):
-    def __init__(self, listener: Listener) -> None:
-        self._listener = listener
+    def __init__(self, listener: Listener, on_headers: OnHeaders) -> None:
+        self._listener, self._on_headers = listener, on_headers
         self._queued: collections.deque[bytes] = collections.deque()
         self._alarms: queue.SimpleQueue[None] = queue.SimpleQueue()  # Unlike an Event, it is safe in finalizers and signal handlers.
         self._has_ended = False
@@ -54,8 +54,8 @@ class _Pipe(abc.ABC):
 
 
 class Shared(_Pipe):
-    def __init__(self, channel: Any, metadata: Metadata, listener: Listener) -> None:
-        super().__init__(listener)
+    def __init__(self, channel: Any, metadata: Metadata, listener: Listener, on_headers: OnHeaders) -> None:
+        super().__init__(listener, on_headers)
         self._has_more: queue.SimpleQueue[bool] = queue.SimpleQueue()
         self._method, self._metadata = channel.stream_stream(PATH), metadata
         self._call: Any = None  # The reader starts it, because an interrupt during that would wedge the channel.
@@ -96,6 +96,7 @@ class Shared(_Pipe):
             self._call = fork.protect(self._method(self._messages(), metadata=self._metadata))
             if self._is_canceled:
                 return
+            self._on_headers(self._call.initial_metadata())
             for message in self._call:
                 self._listener.on_message(message)
             status = FINISHED
@@ -113,8 +114,8 @@ class Solo(_Pipe):
     It uses the private API beneath gRPC's blocking unary calls. If that has changed, the constructor raises AttributeError or TypeError.
     """
 
-    def __init__(self, channel: Any, metadata: Metadata, listener: Listener) -> None:
-        super().__init__(listener)
+    def __init__(self, channel: Any, metadata: Metadata, listener: Listener, on_headers: OnHeaders) -> None:
+        super().__init__(listener, on_headers)
         core = grpc._cython.cygrpc
         self._sending, self._receiving = core.SendMessageOperation, core.ReceiveMessageOperation
         self._half_closing = core.SendCloseFromClientOperation(0)
@@ -183,6 +184,8 @@ class Solo(_Pipe):
             self._may_read = message is not None
             if self._may_read:
                 self._listener.on_message(message)
+        elif event.tag == "headers":
+            self._on_headers(event.batch_operations[0].initial_metadata())
         elif event.tag == "status":
             told = event.batch_operations[1]
             code = _CODES.get(told.code(), grpc.StatusCode.UNKNOWN)

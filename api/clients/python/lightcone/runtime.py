@@ -8,7 +8,7 @@ import logging
 import math
 import operator
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from . import fork
@@ -17,6 +17,8 @@ from .pipe import Listener, Pipe
 T = TypeVar("T")
 Job = Callable[[], Coroutine[Any, Any, object]]
 Metadata = tuple[tuple[str, str], ...]
+Headers = Iterable[tuple[str, str]] | None  # of a response
+OnHeaders = Callable[[Headers], None]
 Decoder = Callable[[bytes], Any]
 Patience = Callable[[], float]  # returns the seconds left to wait, which can grow
 
@@ -127,7 +129,8 @@ class Runtime(Protocol):
     def check(self) -> None:
         """Raises an error if the caller is in the wrong process or event loop."""
 
-    def channel(self, target: str, credentials: Any, options: list[Any]) -> Channel: ...
+    def channel(self, target: str, credentials: Any, options: list[Any], on_headers: OnHeaders) -> Channel:
+        """The channel reports the headers of each call before its first response."""
 
     def monitor(self) -> Monitor: ...
 

@@ -18,7 +18,7 @@ import grpc.aio
 from . import fork
 from .errors import FailedPrecondition
 from .pipe import CLOSED, FINISHED, PATH, Listener, Status, Ticket, status_of, take_message
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
 from .values import check_callable
 
 _EXIT_WAIT = 1.0  # seconds for background tasks to notice that the database is closed
@@ -51,6 +51,21 @@ def _isolate(awaitable: Awaitable[T]) -> asyncio.Future[T]:
     task = asyncio.create_task(wait())
     task.add_done_callback(lambda done: done.cancelled() or done.exception())  # Its caller may be gone.
     return task
+
+
+async def _response(call: Any, on_headers: OnHeaders) -> Any:
+    response = await call
+    on_headers(await call.initial_metadata())
+    return response
+
+
+async def _responses(call: Any, on_headers: OnHeaders) -> AsyncIterator[Any]:
+    has_headers = False
+    async for response in call:
+        if not has_headers:
+            on_headers(await call.initial_metadata())
+            has_headers = True
+        yield response
 
 
 def _result(task: asyncio.Future[T]) -> T:
@@ -96,10 +111,10 @@ class _Monitor(Monitor):
 class _Stream:
     """A canceled `receive` loses nothing: the next one continues the same read."""
 
-    def __init__(self, call: Any, requests: asyncio.Queue[bytes | None]) -> None:
+    def __init__(self, call: Any, requests: asyncio.Queue[bytes | None], on_headers: OnHeaders) -> None:
         self._call, self._requests = call, requests
         self._loop = asyncio.get_running_loop()
-        self._responses = aiter(call)
+        self._responses = _responses(call, on_headers)
         self._read: asyncio.Future[Any] | None = None
         self._patience: Patience = float
 
@@ -132,8 +147,8 @@ def _resolve(*futures: asyncio.Future[None] | None) -> None:
 class _Pipe:
     """The writer runs after the tasks that are ready, so their items share a message."""
 
-    def __init__(self, runtime: "Asyncio", call: Any, listener: Listener) -> None:
-        self._runtime, self._call, self._listener = runtime, call, listener
+    def __init__(self, runtime: "Asyncio", call: Any, listener: Listener, on_headers: OnHeaders) -> None:
+        self._runtime, self._call, self._listener, self._on_headers = runtime, call, listener, on_headers
         self._loop = asyncio.get_running_loop()
         self._queued: collections.deque[bytes] = collections.deque()
         self._has_more: asyncio.Future[None] | None = None  # set while the writer is idle
@@ -217,7 +232,7 @@ class _Pipe:
 
     async def _read(self) -> None:
         try:
-            async for message in self._call:
+            async for message in _responses(self._call, self._on_headers):
                 try:
                     self._listener.on_message(message)
                 finally:
@@ -232,8 +247,8 @@ class _Pipe:
 
 
 class _HealthCheck:
-    def __init__(self, call: Any) -> None:
-        self._call, self._task = call, _isolate(call)
+    def __init__(self, call: Any, on_headers: OnHeaders) -> None:
+        self._call, self._task = call, _isolate(_response(call, on_headers))
 
     async def wait(self, timeout: float) -> bool:
         await asyncio.wait([self._task], timeout=timeout)
@@ -249,8 +264,8 @@ class _HealthCheck:
 class _Channel:
     hands_off = has_solo_pipes = False
 
-    def __init__(self, runtime: "Asyncio", channel: Any) -> None:
-        self._runtime, self._channel = runtime, fork.protect(channel)
+    def __init__(self, runtime: "Asyncio", channel: Any, on_headers: OnHeaders) -> None:
+        self._runtime, self._channel, self._on_headers = runtime, fork.protect(channel), on_headers
         self._calls: set[Any] = set()  # Closing a grpc.aio channel does not cancel its streams.
         self._is_closed = False
 
@@ -264,7 +279,7 @@ class _Channel:
 
     async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
         call = self._start(self._channel.unary_unary, path, request, decode, timeout=timeout, metadata=metadata)
-        task = _isolate(call)
+        task = _isolate(_response(call, self._on_headers))
         try:
             if patience is None:
                 await asyncio.wait([task])
@@ -282,13 +297,14 @@ class _Channel:
             while (item := await requests.get()) is not None:
                 yield item
         shape = self._channel.stream_stream if request is None else self._channel.unary_stream
-        return _Stream(self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata), requests)
+        call = self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata)
+        return _Stream(call, requests, self._on_headers)
 
     def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> _Pipe:
-        return _Pipe(self._runtime, self._start(self._channel.stream_stream, PATH, None, bytes, metadata=metadata), listener)
+        return _Pipe(self._runtime, self._start(self._channel.stream_stream, PATH, None, bytes, metadata=metadata), listener, self._on_headers)
 
     def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
-        return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, request, bytes, metadata=metadata))
+        return _HealthCheck(self._start(self._channel.unary_unary, HEALTH_CHECK, request, bytes, metadata=metadata), self._on_headers)
 
     def is_connected(self) -> bool:
         return bool(self._channel.get_state() == grpc.ChannelConnectivity.READY)
@@ -317,9 +333,10 @@ class Asyncio:
         if loop is not self._loop:
             raise FailedPrecondition("the database belongs to another event loop: connect once per loop")
 
-    def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
+    def channel(self, target: str, credentials: Any, options: list[Any], on_headers: OnHeaders) -> _Channel:
         fork.connected.add(grpc.aio)  # Its poller thread can outlive all channels.
-        return _Channel(self, grpc.aio.secure_channel(target, credentials, options) if credentials else grpc.aio.insecure_channel(target, options))
+        channel = grpc.aio.secure_channel(target, credentials, options) if credentials else grpc.aio.insecure_channel(target, options)
+        return _Channel(self, channel, on_headers)
 
     def monitor(self) -> Monitor:
         return _Monitor()

@@ -19,7 +19,7 @@ import grpc.experimental.gevent
 
 from . import fork, pipe_threads
 from .pipe import Listener, Pipe
-from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, Patience, ReadTimeout, T
+from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
 from .values import check_callable
 
 _GEVENT_POLL = 5.0  # seconds
@@ -134,8 +134,9 @@ class _Watchdog:
 
 
 class _Stream:
-    def __init__(self, call: Any, requests: queue.SimpleQueue[bytes | None], watchdog: _Watchdog) -> None:
+    def __init__(self, call: Any, requests: queue.SimpleQueue[bytes | None], watchdog: _Watchdog, on_headers: OnHeaders) -> None:
         self.has_timed_out = False
+        self._on_headers: OnHeaders | None = on_headers
         self.patience: Patience = float
         self._call, self._requests, self._watchdog = fork.protect(call), requests, watchdog
 
@@ -146,7 +147,11 @@ class _Stream:
         self.patience = patience
         self._watchdog.arm(self)
         try:
-            return next(self._call, None)
+            response = next(self._call, None)
+            if self._on_headers and response is not None:
+                self._on_headers(self._call.initial_metadata())
+                self._on_headers = None
+            return response
         except grpc.RpcError:
             if self.has_timed_out:
                 raise ReadTimeout from None
@@ -160,8 +165,8 @@ class _Stream:
 
 
 class _HealthCheck:
-    def __init__(self, future: Any) -> None:
-        self._future = fork.protect(future)
+    def __init__(self, future: Any, on_headers: OnHeaders) -> None:
+        self._future, self._on_headers = fork.protect(future), on_headers
 
     async def wait(self, timeout: float) -> bool:
         with contextlib.suppress(grpc.FutureTimeoutError, grpc.FutureCancelledError):
@@ -169,14 +174,19 @@ class _HealthCheck:
         return bool(self._future.done())
 
     def response(self) -> bytes | None:
-        return self._future.result() if self._future.done() and self._future.code() == grpc.StatusCode.OK else None
+        if not self._future.done() or self._future.code() != grpc.StatusCode.OK:
+            return None
+        self._on_headers(self._future.initial_metadata())
+        response: bytes = self._future.result()
+        return response
 
     def cancel(self) -> None:
         self._future.cancel()
 
 
 class _Channel:
-    def __init__(self, channel: Any, has_gevent: bool) -> None:
+    def __init__(self, channel: Any, has_gevent: bool, on_headers: OnHeaders) -> None:
+        self._on_headers = on_headers
         self._conditions = _guard_against_interrupts(channel)
         self.hands_off, self.has_solo_pipes = True, not has_gevent  # gevent polls on other threads in any case.
         self._channel, self._watchdog = fork.protect(channel), _Watchdog()
@@ -186,7 +196,9 @@ class _Channel:
         if path not in self._methods:
             self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
         if patience is None or sys.is_finalizing():  # A future needs a thread.
-            return self._methods[path](request, timeout=timeout, metadata=metadata)
+            response, call = self._methods[path].with_call(request, timeout=timeout, metadata=metadata)
+            self._on_headers(call.initial_metadata())
+            return response
         future = fork.protect(self._methods[path].future(request, timeout=timeout, metadata=metadata))
         try:
             # Waiting in `result` wakes the thread ten times a second. Hundreds of them starve the one thread that receives responses.
@@ -196,7 +208,9 @@ class _Channel:
             is_main = threading.current_thread() is threading.main_thread()  # Not every interrupt ends a wait.
             while (left := patience()) > 0:
                 if pending.acquire(timeout=min(left, 0.1) if is_main else left):
-                    return future.result()
+                    response = future.result()
+                    self._on_headers(future.initial_metadata())
+                    return response
             raise ReadTimeout
         except grpc.FutureCancelledError:
             raise ConnectionAbortedError from None
@@ -206,19 +220,20 @@ class _Channel:
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> _Stream:
         requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         method = (self._channel.stream_stream if request is None else self._channel.unary_stream)(path, response_deserializer=decode)
-        return _Stream(method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata), requests, self._watchdog)
+        call = method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata)
+        return _Stream(call, requests, self._watchdog, self._on_headers)
 
     def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> Pipe:
         if not is_solo:
-            return pipe_threads.Shared(self._channel, metadata, listener)
+            return pipe_threads.Shared(self._channel, metadata, listener, self._on_headers)
         try:
-            return pipe_threads.Solo(self._channel, metadata, listener)
+            return pipe_threads.Solo(self._channel, metadata, listener, self._on_headers)
         except (AttributeError, TypeError) as error:
             self.has_solo_pipes = False
             raise NotImplementedError from error
 
     def check_health(self, request: bytes, metadata: Metadata) -> _HealthCheck:
-        return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(request, metadata=metadata))
+        return _HealthCheck(self._channel.unary_unary(HEALTH_CHECK).future(request, metadata=metadata), self._on_headers)
 
     def is_connected(self) -> bool:
         if sys.is_finalizing():  # Each call begins here. Other threads have been stopped, possibly while they held the channel's lock.
@@ -244,9 +259,10 @@ class Threads:
     def check(self) -> None:
         fork.check()
 
-    def channel(self, target: str, credentials: Any, options: list[Any]) -> _Channel:
+    def channel(self, target: str, credentials: Any, options: list[Any], on_headers: OnHeaders) -> _Channel:
         has_gevent = _adapt_to_gevent()
-        return _Channel(grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options), has_gevent)
+        channel = grpc.secure_channel(target, credentials, options) if credentials else grpc.insecure_channel(target, options)
+        return _Channel(channel, has_gevent, on_headers)
 
     def monitor(self) -> Monitor:
         return _Monitor()

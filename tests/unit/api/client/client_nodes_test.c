@@ -2,10 +2,12 @@
 // Which nodes a client uses. It is handed shard maps directly, since it would fetch only
 // ten per second.
 #include "api/client/client_internal.h"
+#include "api/client/epoch.h"
 #include "api/client/failover.h"
 #include "api/client/stale.h"
 #include "api/proto/lightcone.pb-c.h"
 #include "api/rpc/setup.h"
+#include "dataplane/base/system_time.h"
 #include "tests/unit/api/client/world.h"
 
 #include <poll.h>
@@ -91,6 +93,45 @@ static void test_a_client_keeps_to_its_first_cluster(void **state) {
     assert_int_not_equal(lc_commit_wait(world->client, &commit, 300, &reply), STATUS_OK);
     assert_int_equal(fake_node_applied(world->node), 0);
     lc_reply_free(&reply);
+}
+
+static void set_epochs(const struct world *world, uint64_t first, uint64_t second) {
+    rpc_epochs_set(fake_node_server(world->node),
+                   &(struct catalog_epoch_list){.count = 2, .items = {first, second}});
+}
+
+static void test_an_epoch_is_checked_against_the_history(void **state) {
+    struct world *world = *state;
+    struct err err;
+    assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_UNAVAILABLE);
+    set_epochs(world, 10, 20);
+    (void)world_put(world->client, "k", "v");
+    assert_int_equal(lc_client_epoch(world->client), 20);
+    assert_int_equal(lc_client_check_epoch(world->client, 0, &err), STATUS_OK);
+    assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_OK);
+    assert_int_equal(lc_client_check_epoch(world->client, 15, &err), STATUS_WRONG_CLUSTER);
+    assert_non_null(strstr(err.message, "reset"));
+    assert_int_equal(lc_client_check_epoch(world->client, 25, &err), STATUS_UNAVAILABLE);
+    // The client's own epoch is undone. Checking an older one must not carry it across the reset.
+    set_epochs(world, 10, 30);
+    assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_OK);
+    assert_int_equal(lc_client_epoch(world->client), 20);
+    assert_int_equal(lc_client_check_epoch(world->client, 20, &err), STATUS_WRONG_CLUSTER);
+    rpc_epochs_set(fake_node_server(world->node), NULL);
+    assert_int_equal(lc_client_check_epoch(world->client, 30, &err), STATUS_WRONG_CLUSTER);
+}
+
+static void test_a_node_serves_an_unknown_epoch_that_began_while_it_ran(void **state) {
+    struct world *world = *state;
+    const uint64_t ms = UINT64_C(1) << CATALOG_EPOCH_RANDOM_BITS;
+    const uint64_t started = system_time_ns(CLOCK_REALTIME) / 1000000 * ms;
+    set_epochs(world, 10, 20);
+    (void)poll(NULL, 0, 1100);
+    assert_int_equal(lc_client_check_epoch(world->client, started + 1100 * ms, NULL), STATUS_OK);
+    assert_int_equal(lc_client_check_epoch(world->client, started - 600000 * ms, NULL),
+                     STATUS_UNAVAILABLE);
+    assert_int_equal(lc_client_check_epoch(world->client, started + 600000 * ms, NULL),
+                     STATUS_UNAVAILABLE);
 }
 
 static bool comes_to_write_to(struct lc_client *client, const struct fake_node *node) {
@@ -187,6 +228,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BOTH(test_a_new_address_replaces_one_that_left_the_map),
         WORLD_BOTH(test_a_client_keeps_to_its_first_cluster),
+        WORLD_BOTH(test_an_epoch_is_checked_against_the_history),
+        WORLD_BATCH(test_a_node_serves_an_unknown_epoch_that_began_while_it_ran),
         WORLD_UNARY(test_the_first_address_is_used_only_while_it_serves),
         WORLD_UNARY(test_a_timeout_moves_only_its_own_keyspace),
         WORLD_BATCH(test_messages_grow_on_a_fast_link),

@@ -75,6 +75,16 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "catalog_epochs_test",
+    srcs = ["catalog_epochs_test.c"],
+    deps = [
+        ":catalog_kit",
+        "//controlplane/catalog",
+        "//tests/sim/disk",
+    ],
+)
+
+lightcone_cc_test(
     name = "catalog_merge_test",
     srcs = ["catalog_merge_test.c"],
     deps = [
