@@ -84,7 +84,7 @@ static const struct args_option options[] = {
      .unit = UNITS_US,
      .number_min = ARGS_SECOND_US,
      .number_max = 366 * ARGS_DAY_US,
-     .help = "for scheduled backups: raise the BackupStalled alert once the last backup taken with "
+     .help = "for scheduled backups: raise the JobStalled alert once the last backup taken with "
              "this option is this old, such as 26h"},
     BACKUP_RATE_OPTION,
     {.name = "object-size",

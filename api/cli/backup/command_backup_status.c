@@ -135,8 +135,9 @@ const struct cli_command commands_backup_status = {
     .verb = "status",
     .operands = "[KEYSPACE]",
     .summary = "show how recent each keyspace's backups are",
-    .details = "Lists what the BackupStalled alert monitors: each `backup follow`, and the runs of "
-               "`backup create --alert-after`. Exits with code 4 if a keyspace is unavailable.",
+    .details =
+        "Lists the backups that the JobStalled alert monitors: each `backup follow`, and the runs of "
+        "`backup create --alert-after`. Exits with code 4 if a keyspace is unavailable.",
     .examples = "  lightcone backup status\n",
     .operand_max = 1,
     .run = run_status,

@@ -171,6 +171,7 @@ static enum status read_catalog(struct saving *self) {
     }
     enum status st =
         backup_grants_read(session, json_object_get(self->cluster, "grants"), &self->err);
+    if (st == STATUS_OK) { st = backup_jobs_read(session, self->cluster, &self->err); }
     if (st == STATUS_OK) { st = backup_revocations_read(session, self->cluster, &self->err); }
     if (st != STATUS_OK) { return st; }
     if (backup_has_version(session, CLUSTER_VERSION_TOKEN_RESTORE)) {

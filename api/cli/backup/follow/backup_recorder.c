@@ -334,6 +334,7 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
         }
     }
     enum status st = backup_grants_read(self->session, json_object_get(out, "grants"), err);
+    if (st == STATUS_OK) { st = backup_jobs_read(self->session, out, err); }
     if (st == STATUS_OK) { st = backup_revocations_read(self->session, out, err); }
     return st == STATUS_OK ? backup_tokens_read(self->session, json_object_get(out, "tokens"), err)
                            : st;

@@ -165,6 +165,12 @@ NODISCARD enum status backup_tokens_read(const struct session *session, json_t *
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.
 NODISCARD enum status backup_tokens_add(const struct session *session, const json_t *tokens,
                                         json_t *skipped, struct err *err);
+// Sets the member "jobs" of `object`, unless the cluster version has none.
+NODISCARD enum status backup_jobs_read(const struct session *session, json_t *object,
+                                       struct err *err);
+// Creates the jobs whose names are free, paused, and appends those names to `added`.
+NODISCARD enum status backup_jobs_add(const struct session *session, const json_t *jobs,
+                                      json_t *added, struct err *err);
 // Sets the member "revocations" of `object`, unless the cluster version has none.
 NODISCARD enum status backup_revocations_read(const struct session *session, json_t *object,
                                               struct err *err);

@@ -289,6 +289,19 @@ static enum status restore_tokens(struct restoring *self) {
     return st;
 }
 
+// The original cluster may still run them, with the same destinations.
+static enum status restore_jobs(struct restoring *self) {
+    json_t *added = cli_json_array(self->report, "jobs");
+    const enum status st =
+        backup_jobs_add(&self->session, json_object_get(self->cluster, "jobs"), added, &self->err);
+    for (size_t i = 0; i < json_array_size(added); i++) {
+        const char *name = json_string_value(json_array_get(added, i));
+        cli_warn(self->cli, "job %s was restored, and is paused until `lightcone job resume %s`",
+                 name, name);
+    }
+    return st;
+}
+
 static const json_t *newer_of(const json_t *best, const json_t *other) {
     if (json_object_get(other, "revocations") == NULL) { return best; }
     return backup_stale_supersedes(other, best) ? other : best;
@@ -369,6 +382,7 @@ static enum cli_exit restore_all(struct restoring *self, backup_cluster_restore_
     enum status st = restore_grants(self);
     if (st == STATUS_OK) { st = restore_tokens(self); }
     if (st == STATUS_OK) { st = restore_settings(self); }
+    if (st == STATUS_OK) { st = restore_jobs(self); }
     if (st != STATUS_OK) { return cli_fail_err(cli, &self->err, "run it again with --resume"); }
     if (cli->format == CLI_TABLE) {
         (void)fprintf(cli->out, "restored %s\n", id);

@@ -354,7 +354,7 @@ enum status backup_until_choose(const struct backup_until *self,
 
 enum status backup_until_access(const struct backup_until *self, json_t **cluster,
                                 struct err *err) {
-    static const char *const fields[] = {"settings", "grants", "tokens"};
+    static const char *const fields[] = {"settings", "grants", "tokens", "jobs"};
     const struct backup_history history = {
         self->inventory->store,
         *cluster != NULL ? backup_json_text(*cluster, "cluster_id") : default_cluster(self),
