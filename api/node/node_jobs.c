@@ -86,7 +86,7 @@ static void end_scan(struct node_jobs *self, bool succeeded) {
 static void copy_text(char *out, size_t size, struct slice text) {
     size = min_u64(size - 1, text.size);
     for (size_t i = 0; i < size; i++) {
-        out[i] = text.data[i] >= ' ' && text.data[i] <= '~' ? (char)text.data[i] : '?';
+        out[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
     }
     out[size] = '\0';
 }

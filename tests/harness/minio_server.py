@@ -17,11 +17,15 @@ CLONE_NEWNET = 0x40000000
 REGION = "eu-test-1"
 
 
-def install_and_isolate() -> None:
-    """Call it before starting any node or thread: only what this thread starts afterwards shares its new network."""
+def install() -> None:
     if not (CACHE / "bin/minio").exists():
         subprocess.run(["micromamba", "create", "-qy", "-p", CACHE, "--override-channels", "-c", "conda-forge",
                         f"minio-server={VERSION}"], check=True)
+
+
+def install_and_isolate() -> None:
+    """Call it before starting any node or thread: only what this thread starts afterwards shares its new network."""
+    install()
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "cannot create a network namespace for MinIO")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
@@ -60,6 +64,11 @@ class Minio:
     def call(self, service: str, path: str, *options: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(["curl", "-fsS", "--noproxy", "*", "--cacert", self.certificate, "-u", f"tester:{self.password}",
                                "--aws-sigv4", f"aws:amz:{REGION}:{service}", *options, self.url + path], capture_output=True, text=True, check=False)
+
+    def settings(self, certificate: str) -> dict[str, str]:
+        """Returns the settings for the root user, with a copy of the certificate."""
+        return dict(AWS_ENDPOINT_URL=self.url, AWS_CA_BUNDLE=certificate, AWS_DEFAULT_REGION=REGION,
+                    AWS_ACCESS_KEY_ID="tester", AWS_SECRET_ACCESS_KEY=self.password)
 
     def session(self) -> dict[str, str]:
         """Returns the settings for new temporary credentials."""

@@ -20,6 +20,7 @@
 #define LOCK_VARIABLE "LIGHTCONE_JOB_LOCK_FD"
 #define SAVE_NS       UINT64_C(1000000000)
 #define GRACE_NS      UINT64_C(10000000000)  // from SIGTERM to SIGKILL
+#define SETTLE_NS     UINT64_C(30000000000)  // until an earlier child's problem counts as solved
 enum { TICK_MS = 100, LINE_SIZE = 4096 };
 
 // --- In the child
@@ -163,6 +164,7 @@ static int supervise(struct child *self) {
     struct job_worker *worker = self->worker;
     struct pollfd fds[] = {{.fd = self->output.fds[0], .events = POLLIN},
                            {.fd = self->reports.fds[0], .events = POLLIN}};
+    const uint64_t settled_ns = progress_now_ns() + SETTLE_NS;
     uint64_t save_ns = 0;
     uint64_t kill_ns = UINT64_MAX;
     for (;;) {
@@ -171,6 +173,10 @@ static int supervise(struct child *self) {
         const bool is_stopped = has_changed && WIFSTOPPED(how);
         const bool was_idle = !drain(self, &self->output) && !drain(self, &self->reports);
         if (has_changed && !is_stopped) { return how; }
+        if (worker->claim.problem[0] != '\0' && !self->has_problem &&
+            progress_now_ns() > settled_ns) {
+            set_problem(self, "");
+        }
         if (worker->stopping && kill_ns == UINT64_MAX) {
             (void)kill(self->pid, SIGTERM);
             kill_ns = progress_now_ns() + GRACE_NS;

@@ -189,6 +189,7 @@ def admin(side: Side, method: str) -> str:
         "GrantRemove": {"user": "ann"},
         "TokenCreate": {"user": "bob"},
         "TokenRevoke": {"id": side.token},
+        "JobChange": {"action": "JOB_ACTION_CREATE", "name": "nightly", "spec": {"kind": "JOB_KIND_BACKUP", "destination": "/backups"}},
         "CertRevoke": {"add": {"subject": "user/bob", "key_sha256": "0" * 64}},
     }
     try:

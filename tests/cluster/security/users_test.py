@@ -166,7 +166,7 @@ ROWS = [
     *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "TopicList")),
     *((ADMIN + name, OPERATORS, b"") for name in (
         "NodeList", "NodeShow", "NodeSkew", "OpList", "ShardList", "ShardShow", "ShardHeat", "ShardTroubles", "TxnList", "TxnWhy", "TxnTrace",
-        "NodeLog", "NodeInspect", "RevocationList",
+        "NodeLog", "NodeInspect", "RevocationList", "JobList",
         "KeyspaceHomes", "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover", "ClusterUnsafeRecover")),
     (ADMIN + "NodeChange", OPERATORS, pb.NodeChangeRequest(nodes=[NONE], action=pb.NODE_ACTION_DRAIN, plan=True)),
     (ADMIN + "ShardPlace", OPERATORS, pb.ShardPlaceRequest(shard=NONE, plan=True)),
@@ -181,7 +181,7 @@ ROWS = [
     *((ADMIN + name, ADMINS, b"") for name in (
         "ClusterInit", "ClusterUpgrade", "NodeChange", "KeyspaceCreate", "KeyspaceAlter", "KeyspaceDelete", "KeyspaceRestore", "KeyspaceErase",
         "TopicCreate", "TopicAlter", "ShardPlace", "ShardCancel", "ShardSplit", "ShardMerge", "ShardTransferLeader",
-        "GrantAdd", "GrantRemove", "TokenCreate", "CertRevoke",
+        "GrantAdd", "GrantRemove", "TokenCreate", "CertRevoke", "JobChange",
         "TopicDelete", "KeyspaceFence", "TokenRevoke", "NodeTrustClock", "NodePurge",
         "DevBlock", "DevClock")),
 ]

@@ -9,11 +9,13 @@ from collections.abc import Iterable
 from typing import Any
 
 from box_office import BoxOffice
+from minio_server import Minio, install
 from network import move_thread
 from packages import made
 from programs import PATIENCE_S, commands, run, until
 from root import Root
 from scraper import Scraper
+from webhook import Receiver
 
 REGIONS = ("eu", "us", "ap")
 BACKUPS = "/var/lib/lightcone-backup"
@@ -53,7 +55,10 @@ class Deployment:
         root.install(made("lightcone_*.deb"), "etcd-server")
         self.shell("systemctl stop lightcone etcd")
         self.prometheus = Scraper(root, [it.http for it in self.machines])
+        install()
         move_thread(root.pid)
+        (root.work / "minio").mkdir()
+        self.minio, self.receiver = Minio(root.work / "minio"), Receiver()
         self.network("ip", "-batch", "-", input="".join(f"address add {it.host} dev lo\n" for it in self.machines))
 
     def network(self, *words: str, **options: Any) -> None:

@@ -10,6 +10,7 @@ sys.path += [str(pathlib.Path(__file__).resolve().parents[3] / name)
 
 import command_steps as command  # noqa: E402
 import failure_steps as failure  # noqa: E402
+import job_steps as job  # noqa: E402
 import routine_steps as routine  # noqa: E402
 from deployment import Deployment  # noqa: E402
 from packages import OBSTACLE  # noqa: E402
@@ -19,8 +20,8 @@ STEPS = (
     routine.deploy, routine.sandbox, routine.checklist, routine.console,
     command.keys, command.transactions, command.keyspaces, command.shards, command.nodes, command.access, command.outbox, command.ledger,
     command.scheduled_backups, command.etcd_import, command.diagnostics,
-    routine.certificate_rotation, routine.rolling_restart,
-    failure.crash, failure.region_outage, failure.point_in_time_restore, failure.cluster_restore,
+    job.start, routine.certificate_rotation, routine.rolling_restart,
+    failure.crash, failure.region_outage, failure.point_in_time_restore, job.takeover, failure.cluster_restore, job.restored,
     routine.node_replacement, failure.shard_recovery, failure.cluster_recovery, failure.restore_after_recovery,
     command.every_command_has_run,
 )
@@ -36,6 +37,8 @@ class Production(unittest.TestCase):
         cls.addClassCleanup(root.close)
         cls.site = Deployment(root)
         cls.addClassCleanup(cls.site.app.stop)
+        cls.enterClassContext(cls.site.receiver)
+        cls.enterClassContext(cls.site.minio)
 
     def follow(self, step):
         if self.unfinished:

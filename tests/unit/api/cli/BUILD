@@ -27,6 +27,7 @@ lightcone_cc_test(
     "journal_test",
     "keyset_test",
     "moment_test",
+    "retry_test",
     "rows_test",
     "sample_test",
     "table_test",

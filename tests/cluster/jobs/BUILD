@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+load("//tests/harness:suite.bzl", "cluster_suite")
+
+cluster_suite(
+    data = ["job_case.py"],
+    slow = {
+        "job_runners_test": [
+            "RunnersTest.test_a_cluster_backup_restores_the_jobs_paused",
+            "RunnersTest.test_a_frozen_machine_is_replaced",
+            "RunnersTest.test_a_frozen_runner_is_replaced",
+            "RunnersTest.test_a_killed_runner_is_replaced",
+        ],
+    },
+)

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`lightcone job`, and what the cluster says about jobs."""
+import os
+import pathlib
+import subprocess
+
+import grpc
+from cluster import LIGHTCONE, wait
+from job_case import JobCase, children, is_alive
+from scrape import series
+from stubs import pb
+
+
+class CommandsTest(JobCase):
+    def findings(self):
+        return {(it["severity"], it["text"]) for it in self.json("cluster status")["findings"] if it["check"] == "jobs"}
+
+    def test_a_wrong_field_is_refused_at_creation(self):
+        hook = "--keyspace shop --to https://example.com/a --secret-file s"
+        for line, code, cause in (
+                ("cron a --all --to /a", 2, "KIND must be"),
+                ("backup a --to /a", 2, "either --keyspace or"),
+                ("ledger a --all --to /a --signing-key k", 2, "specify the keyspace"),
+                ("backup a --all", 2, "specify a destination"),
+                ("backup a --all --to backups", 2, "absolute path"),
+                ("backup a --all --to https://example.com", 2, "s3://BUCKET"),
+                ("backup a --all --to /a --s3-config s3.conf", 2, "with this destination"),
+                ("backup a --all --to /a --key-file /etc/key", 2, "not a path"),
+                ("backup a --all --to /a --key-file ..", 2, "not a path"),
+                ("backup a --all --to /a --interval 1h", 2, "from 1s to 2m"),
+                ("backup a --all --to /a --keep 1s", 2, "--keep must be"),
+                ("backup a --all --to /a --prefix p", 2, "does not apply to backup jobs"),
+                ("ledger a --keyspace shop --to /a", 2, "needs --signing-key"),
+                (f"outbox a {hook}", 2, "needs --topic"),
+                ("feed a --keyspace shop --to https://example.com/a", 2, "needs --secret-file"),
+                ("feed a --keyspace shop --to https://ada:pw@example.com/a --secret-file s", 2, "holds no secrets"),
+                ("feed a --keyspace shop --to https://example.com/a?token=1 --secret-file s", 2, "holds no secrets"),
+                ("feed a --keyspace shop --to kafka://broker:9092", 2, "kafka://BROKERS/TOPIC"),
+                (f"feed a {hook} --keep 1d", 2, "does not apply to feed jobs"),
+                (f"outbox a {hook} --topic post", 1, "post"),
+                ("backup a --keyspace ship --to /a", 1, "ship"),
+                ("backup A --all --to /a", 1, "a-z"),
+                (f"backup a --all --to /{'a' * 2048}", 1, "at most 2048 bytes")):
+            with self.subTest(line[:80]):
+                self.assertIn(cause, self.cli(f"job create {line}", code))
+        for change in (dict(action=pb.JOB_ACTION_CREATE), dict(action=9), dict(spec=pb.JobSpec(kind=pb.JOB_KIND_BACKUP, destination="/a")),
+                       dict(action=pb.JOB_ACTION_CREATE, spec=pb.JobSpec(kind=pb.JOB_KIND_BACKUP, destination="/a", key_file="../key"))):
+            with self.subTest(change), self.assertRaises(grpc.RpcError) as refusal:
+                self.node.admin.JobChange(pb.JobChangeRequest(name="a", **change), timeout=30)
+            self.assertEqual(refusal.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
+        self.assertEqual(self.jobs(), {})
+        self.assertIn('there is no job "a"', self.cli("job pause a", 1))
+
+    def test_a_feed_keeps_its_position_until_it_is_deleted(self):
+        self.cli("kv put shop order/1 a")
+        self.create_feed("--scan --prefix order/")
+        self.assertIn("already exists", self.cli("job create backup feed --all --to /a", 1))
+        self.assertEqual(len(self.json("pin list shop")["pins"]), 1)
+        self.cli("kv put shop order/2 b")
+        runner = self.runner()
+        self.catch_up("feed")
+        self.assertEqual([(it["kind"], it["key"]) for it in self.receiver.events("/feed") if "key" in it], [("row", "order/1"), ("put", "order/2")])
+        self.cli("job pause feed")
+        self.assertEqual(children(runner.pid), [])
+        self.cli("kv put shop order/3 c")
+        replace = f"job create feed feed --replace --keyspace shop --to {self.receiver.url}/new --secret-file hook.secret --scan"
+        self.assertIn("a job keeps its", self.cli(replace, 1))
+        self.cli(f"{replace} --prefix order/")
+        self.assertRegex(self.cli("job show feed"), r"feed send --webhook=\S+/new .* shop job-\d+\nstate +paused")
+        self.cli("job resume feed")
+        self.catch_up("feed")
+        self.assertEqual(self.keys("/new"), {"order/3"})
+        self.cli(f"{replace} --prefix order/ --old")
+        wait(lambda: any("--old" in pathlib.Path(f"/proc/{it}/cmdline").read_text() for it in children(runner.pid)), 60, "the new options")
+        self.cli("job delete feed")
+        self.assertEqual((self.jobs(), self.json("pin list shop")["pins"], self.cli("kv count lightcone-jobs")), ({}, [], "0\n"))
+        runner.terminate()
+        self.assertEqual(runner.wait(60), 0)
+
+    def test_an_unusable_destination_shows_with_its_cause(self):
+        (self.folder / "file").touch()
+        self.cli(f"job create backup blocked --keyspace shop --to {self.folder}/file/backups --interval 1s")
+        self.cli("job create backup outside --keyspace shop --to /backups")
+        self.cli(f"job create ledger keyless --keyspace shop --to {self.folder}/ledger --signing-key other.key")
+        self.receiver.status = 503
+        self.create_feed()
+        self.runner("--write-dir", self.folder)
+        for name, cause in (("blocked", "Not a directory"), ("outside", "writes only below"), ("keyless", "other.key: No such"), ("feed", "503")):
+            self.assertIn(cause, self.reaches(name, "failing")["problem"])
+            self.assertRegex(self.cli("job list"), f"\n{name}: .*{cause}")
+        self.assertTrue(any(text.startswith("job feed is failing: ") for _, text in self.findings()))
+        (self.folder / "file").unlink()
+        (self.folder / "file").mkdir()
+        self.receiver.status = 204
+        for name in ("blocked", "feed"):
+            self.assertIsNone(self.reaches(name, "running")["problem"])
+
+    def test_the_lag_shows_without_any_runner(self):
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")
+        self.assertIn("job run", self.reaches("mail", "waiting")["problem"])
+        self.assertEqual(self.findings(), {("notice", "job mail has no runner; start `job run`")})
+        self.node.admin.DevClock(pb.DevClockRequest(offset_ms=400000), timeout=10)
+        wait(lambda: series(self.node).get('job_lag_seconds{name="mail"}', 0) > 300, 60, "the lag")
+        self.assertIn("job mail", self.cli("cluster status --check", 1))
+        self.cli("cluster status --wait-healthy --timeout 60s")
+        self.cli("job delete mail")
+        wait(lambda: 'job_lag_seconds{name="mail"}' not in series(self.node), 60, "the end of the series")
+
+    def test_dev_up_starts_a_runner(self):
+        def dev(*words):
+            subprocess.run([LIGHTCONE, *words], env={**os.environ, "LIGHTCONE_DEV_DIR": str(folder)}, check=True, stdout=subprocess.DEVNULL)
+
+        folder = self.folder / "dev"
+        dev("dev", "up", "--nodes", "1")
+        runner = int((folder / "runner.pid").read_text().split()[0])
+        dev("keyspace", "create", "notes")
+        dev("job", "create", "feed", "notes", "--keyspace", "notes", "--to", folder / "jobs/notes.jsonl")
+        dev("kv", "put", "notes", "greeting", "hello")
+        wait(lambda: any("hello" in it.read_text() for it in folder.glob("jobs/*")), 60, "the change")
+        dev("dev", "down", "--wipe")
+        self.assertFalse(is_alive(runner))
+        self.assertEqual([it.name for it in folder.glob("jobs/*")], ["notes.jsonl"])

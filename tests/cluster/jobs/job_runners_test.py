@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runners share the jobs, and take over from each other."""
+import os
+import signal
+
+import s3_mock
+from cluster import Cluster, wait
+from job_case import JobCase, children, is_alive
+
+NAMES = ("backup", "ledger", "mail", "feed")
+
+
+class RunnersTest(JobCase):
+    def setUp(self):
+        super().setUp()
+        bucket = self.enterContext(s3_mock.serve())
+        (self.folder / "s3.conf").write_text("".join(f"{name}={value}\n" for name, value in bucket.settings().items()))
+        self.s3, self.orders = f"s3://{s3_mock.NAME}", set()
+
+    def create_all(self):
+        self.cli(f"job create backup backup --all --to {self.s3}/backups --s3-config s3.conf --interval 1s --keep 30d")
+        self.cli(f"job create ledger ledger --keyspace shop --to {self.s3}/ledger --s3-config s3.conf --signing-key shop.key --interval 1s")
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.receiver.url}/mail --secret-file hook.secret")
+        self.create_feed("--prefix order/")
+
+    def order(self):
+        key = f"order/{len(self.orders)}"
+        self.cli("txn run shop -", stdin=f"put {key} paid\nemit mail {key} {key}\n")
+        self.orders.add(key)
+
+    def owners(self):
+        return {name: it["runner"] and int(it["runner"].rsplit("/")[1]) for name, it in self.jobs().items()}
+
+    def check_takeover(self, fail, recover=lambda runner, commands: None):
+        first = self.runner()
+        self.create_all()
+        self.order()
+        self.catch_up(*NAMES)
+        second, commands = self.runner(), children(first.pid)
+        self.assertEqual(len(commands), 4)
+        self.order()
+        fail(first.pid, commands)
+        self.order()
+        wait(lambda: set(self.owners().values()) == {second.pid}, 120, "the takeover")
+        self.catch_up(*NAMES)
+        recover(first.pid, commands)
+        wait(lambda: not any(map(is_alive, commands)), 60, "the end of the former commands")
+        self.order()
+        self.catch_up(*NAMES)
+        self.assertEqual({it["state"] for it in self.jobs().values()}, {"running"})
+        self.assertEqual((self.keys(), {it.decode() for it in self.receiver.bodies("/mail")}), (self.orders, self.orders))
+        config = f"--s3-config {self.folder}/s3.conf"
+        self.assertEqual(self.json(f"ledger verify {self.s3}/ledger --public-key {self.folder}/shop.pub --live shop {config}")["gaps"], [])
+        self.assertEqual([it["keyspace"] for it in self.json(f"backup list {self.s3}/backups {config}")["backups"]], ["shop"])
+        self.cli(f"backup restore {self.s3}/backups --keyspace shop --until latest --into copy {config}")
+        self.assertEqual(self.cli("kv export copy"), self.cli("kv export shop"))
+        for name in NAMES:
+            self.cli(f"job delete {name}")
+        self.assertEqual((self.json("pin list shop")["pins"], children(second.pid)), ([], []))
+        self.assertNotIn("continuous", self.cli("backup status"))
+
+    def test_a_killed_runner_is_replaced(self):
+        self.check_takeover(lambda runner, commands: os.kill(runner, signal.SIGKILL))
+
+    def test_a_frozen_runner_is_replaced(self):
+        self.check_takeover(lambda runner, commands: os.kill(runner, signal.SIGSTOP))
+
+    def test_a_frozen_machine_is_replaced(self):
+        self.check_takeover(lambda runner, commands: [os.kill(it, signal.SIGSTOP) for it in (runner, *commands)],
+                            lambda runner, commands: [os.kill(it, signal.SIGCONT) for it in (*commands, runner)])
+
+    def test_a_command_that_dies_or_stops_is_restarted(self):
+        runner = self.runner()
+        self.create_feed("--prefix order/")
+        for number in (signal.SIGKILL, signal.SIGSTOP):
+            self.catch_up("feed")
+            os.kill(*children(runner.pid), number)
+            self.order()
+        self.catch_up("feed")
+        self.assertEqual(self.keys(), self.orders)
+
+    def test_a_job_leaves_a_runner_that_lacks_its_secret(self):
+        self.runner(secrets=self.folder / "missing")
+        self.create_feed()
+        self.reaches("feed", "failing")
+        second = self.runner()
+        self.catch_up("feed")
+        self.assertEqual(self.owners(), {"feed": second.pid})
+
+    def test_runners_share_the_jobs(self):
+        runners = {self.runner().pid for _ in range(2)}
+        for number in range(6):
+            self.create_feed(name=f"feed{number}")
+        wait(lambda: set(self.owners().values()) == runners, 90, "work for both")
+
+    def test_a_cluster_backup_restores_the_jobs_paused(self):
+        def fields():
+            return {name: {field: it.get(field) for field in ("kind", "keyspace", "destination", "keep_ms", "start", "secret_file")}
+                    for name, it in self.jobs().items()}
+
+        runner = self.runner()
+        self.create_all()
+        self.catch_up(*NAMES)
+        runner.terminate()
+        self.assertEqual(runner.wait(60), 0)
+        self.cli(f"backup create --all --to {self.folder}/once")
+        saved = fields()
+        for source in (f"{self.folder}/once", f"{self.s3}/backups --until latest --s3-config {self.folder}/s3.conf"):
+            self.node = self.enterContext(Cluster(1)).found().nodes[0]
+            self.cli(f"backup restore --all {source}")
+            self.assertEqual(fields(), saved)
+            self.assertEqual({it["state"] for it in self.jobs().values()}, {"paused"})
+            self.assertNotIn("lightcone-jobs", self.cli("keyspace list"))
