@@ -40,6 +40,7 @@ TOPICS = {
     "shard-status": ("Shard diagnostics", "Admin.ShardShow Admin.ShardHeat Admin.ShardTroubles"),
     "contention": ("Lock contention", "Admin.TxnList Admin.TxnWhy"),
     "tracing": ("Transaction tracing", "Admin.TxnTrace"),
+    "jobs": ("Jobs", "Admin.Job*"),
     "backup": ("Backup and restore", "Admin.ShardRetain Admin.Record* Admin.KeyspaceFence"),
     "recovery": ("Recovery from quorum loss", "Admin.*UnsafeRecover Admin.NodeRescue ShardRecovery"),
     "access": ("Access control", "Admin.Grant* Admin.Token* Admin.WhoAmI"),
