@@ -253,6 +253,13 @@ class OtherClustersTest(PageCase):
         self.open(cluster.addresses)
         browser.shows("[data-keyspace=shop] .voters", "^1 of 3$")
 
+    def test_a_job_shows_its_state_and_problem(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found()
+        cli("job", "create", "backup", "nightly", "--all", "--to", "/backups", address=cluster.addresses)
+        self.open(cluster.addresses)
+        browser.shows("[data-job=nightly]", r"backup\W+all\W+waiting .*no runner")
+        browser.photograph("jobs")
+
     def test_a_keyspace_shows_its_cross_shard_commits(self) -> None:
         cluster = self.enterContext(Cluster(1)).found().create("shop", 2, 1)
         request = put_request("shop", b"\x00", b"v")
