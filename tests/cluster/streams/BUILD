@@ -22,6 +22,7 @@ cluster_suite(
             "SendTest.test_a_kafka_partition_without_a_leader_stalls_no_other",
             "SendTest.test_a_lone_rejection_counts_only_if_it_is_trusted",
             "SendTest.test_a_request_that_spans_a_failover_is_not_repeated",
+            "SendTest.test_a_runner_learns_the_position_and_the_problem",
             "SendTest.test_a_sender_that_cannot_connect_says_why_and_leaves_the_topic_to_others",
             "SendTest.test_an_outage_dead_letters_nothing",
             "SendTest.test_an_outage_with_one_key_pending_dead_letters_nothing",
@@ -33,6 +34,9 @@ cluster_suite(
             "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",
             "SubscribeTest.test_a_full_shard_refuses_emits_but_lets_a_pipeline_drain",
         ],
-        "watch_test": ["WatchTest.test_a_history_beyond_one_walk_comes_in_order"],
+        "watch_test": [
+            "WatchTest.test_a_history_beyond_one_walk_comes_in_order",
+            "WatchTest.test_a_stalled_watch_says_so_even_if_quiet",
+        ],
     },
 )

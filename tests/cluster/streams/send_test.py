@@ -16,7 +16,7 @@ import unittest
 from cluster import LIGHTCONE, wait
 from kafka_mock import Kafka
 from ports import free_ports
-from topic_case import TopicCase, emit
+from topic_case import TopicCase, emit, put
 
 SECRET = os.urandom(32)
 TEXT = base64.b64encode(SECRET).decode()
@@ -136,6 +136,21 @@ class SendTest(TopicCase):
         server.judge = lambda body: 200
         self.drained()
         self.assertIn("the receiver has recovered", self.stop(sender)[1])
+
+    def test_a_runner_learns_the_position_and_the_problem(self):
+        server = self.serve(lambda body: 503)
+        self.commit(emit(b"later", not_before=(int(time.time()) + 3600) * 10**6 << 12))
+        waiting = self.commit(*map(emit, KEYS)).timestamp
+        sender = self.spawn("env", "LIGHTCONE_JOB_FD=1", LIGHTCONE, "--address", self.cluster.addresses, "outbox", "send", self.name, "mail",
+                            "--webhook", self.url, "--secret-file", self.saved(TEXT.encode()), stdout=subprocess.PIPE)
+        reports = []
+        while len([it for it in reports if it[0] == "position"]) < 2 or not any("the receiver is down" in it[1] for it in reports):
+            reports.append(sender.stdout.readline().split(" ", 1))
+        self.assertLessEqual(max(int(text) for kind, text in reports if kind == "position"), waiting)
+        server.judge = lambda body: 200
+        self.assertIn("problem \n", sender.stdout)
+        recovered = self.commit(put(b"a")).timestamp
+        self.assertTrue(any(int(line.split()[1]) > recovered for line in sender.stdout if line.startswith("position")))
 
     def check_outage(self, status):
         server, delivered = self.serve(lambda body: status), []

@@ -38,6 +38,15 @@ class WatchTest(TopicCase):
         self.assertFalse(next(call).changes)
         return call
 
+    def test_a_stalled_watch_says_so_even_if_quiet(self):
+        watcher = self.command("--quiet", "--format", "json", "watch", self.name, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.assertIn("resolved", watcher.stdout.readline())
+        self.addCleanup(self.cluster.wait_until_whole)
+        for node in self.cluster.nodes[1:]:
+            self.addCleanup(node.start)
+            node.kill()
+        self.assertRegex(watcher.stderr.readline(), "retrying: the (watch is stalled|range is unavailable)")
+
     def test_all_kinds_of_writes_come_live_and_later_alike(self):
         first = self.commit(put(b"i", b"old")).timestamp
         live = self.watch(start=b"b", end=b"z", old_values=True, types=True)
