@@ -6,9 +6,12 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/feed/feed_internal.h"
+#include "api/cli/session/call.h"
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/range.h"
+#include "api/client/epoch.h"
 #include "api/client/watch_early.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -23,9 +26,10 @@ struct feed {
     const char *fence;              // LIGHTCONE_FENCE; NULL = none
     struct feed_position position;  // what is delivered
     struct wait next_save;
-    uint64_t saved;      // the position that all shards have
-    uint64_t announced;  // the last resolved timestamp that was sent
-    uint64_t progress;   // counts events
+    uint64_t saved;       // the position that all shards have
+    uint64_t announced;   // the last resolved timestamp that was sent
+    uint64_t cluster_id;  // a hash
+    uint64_t progress;    // counts events
     struct retry cluster;
     struct retry receiver;
     struct err err;  // that ends the command
@@ -35,8 +39,12 @@ struct feed {
 // Returns whether to try again after a call to the cluster.
 static bool retries(struct feed *self, enum status st, const struct err *err) {
     if (st == STATUS_OK || self->err.status != STATUS_OK || interrupt_came()) { return false; }
-    if (!retry_is_transient(st)) {
-        self->err = *err;
+    struct lc_client *client = self->cli->session->client;
+    struct err cause = {0};
+    const bool is_cut_off =
+        lc_client_check_epoch(client, lc_client_epoch(client), &cause) == STATUS_WRONG_CLUSTER;
+    if (is_cut_off || !retry_is_transient(st)) {
+        self->err = is_cut_off ? cause : *err;
         return false;
     }
     retry_pause(&self->cluster, err);
@@ -50,11 +58,21 @@ static void note_saved(struct feed *self) {
     retry_report_position(self->saved);
 }
 
+static enum status identify(const struct session *session, uint64_t *out_id, struct err *err) {
+    ARENA_SCOPE;
+    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
+    if (map != NULL) { *out_id = hash64(slice_make(map->cluster_id.data, map->cluster_id.len), 0); }
+    return err->status;
+}
+
 static bool claim(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
     do {
-        st = feed__claim(self->cli->session, self->name, &self->position, &err);
+        st = identify(self->cli->session, &self->cluster_id, &err);
+        if (st == STATUS_OK) {
+            st = feed__claim(self->cli->session, self->name, &self->position, &err);
+        }
     } while (retries(self, st, &err));
     if (st != STATUS_OK) { return false; }
     char time[TEXT_SIZE];
@@ -70,13 +88,17 @@ static bool claim(struct feed *self) {
 
 static bool save_if_due(struct feed *self) {
     if (!wait_is_over(&self->next_save)) { return true; }
+    const uint32_t failures = self->cluster.failures;
     struct err err = {0};
     enum status st = STATUS_OK;
     do {
         st = feed__advance(self->cli->session, self->name, self->position, &err);
     } while (retries(self, st, &err));
-    if (st == STATUS_OK) { note_saved(self); }
-    return st == STATUS_OK;
+    if (st != STATUS_OK) { return false; }
+    // Otherwise a success would hide a stalled watch.
+    if (self->cluster.failures > failures) { retry_succeed(&self->cluster); }
+    note_saved(self);
+    return true;
 }
 
 // --- Sending
@@ -99,6 +121,7 @@ static bool add(struct feed *self, struct slice key, json_t *event, uint32_t par
     if (self->fence != NULL) { cli_json_string(event, "fence", self->fence); }
     feed__batch_add(&self->batch, key, event, partition);
     self->progress++;
+    retry_succeed(&self->cluster);
     return !feed__batch_is_full(&self->batch) || flush(self);
 }
 
@@ -139,7 +162,6 @@ static enum status add_rows(struct feed *self, struct buf *start, struct err *er
     enum status st = lc_scan_open(self->cli->session->client, &options, &scan, err);
     if (st == STATUS_OK) { lc_scan_set_page_timeout(scan, self->cli->timeout_ms); }
     while (st == STATUS_OK && (st = lc_scan_next(scan, &row, err)) == STATUS_OK && row != NULL) {
-        retry_succeed(&self->cluster);
         buf_reset(start);
         text_add(start, row->key);
         if (!add_change(self, "row", &(struct lc_change){.row = *row})) { st = STATUS_CANCELLED; }
@@ -218,6 +240,29 @@ static void send_all(struct feed *self) {
     }
 }
 
+// Without the mark, a restarted sender would continue from the pin in the older files.
+static void mark_reset(struct feed *self) {
+    struct session fresh;
+    struct err err = {0};
+    uint64_t id = 0;
+    if (session_open(self->cli, &(struct session_options){.patient = true}, &fresh) != CLI_OK) {
+        return;
+    }
+    fresh.keyspace = self->cli->session->keyspace;
+    while (!interrupt_came()) {
+        enum status st = identify(&fresh, &id, &err);
+        if (st == STATUS_OK && id == self->cluster_id) {
+            st = feed_mark_reset(&fresh, self->name, &err);
+        }
+        if (!retry_is_transient(st)) { break; }
+        retry_pause(&self->cluster, &err);
+    }
+    if (id == self->cluster_id) {
+        (void)err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
+    }
+    session_close(&fresh);
+}
+
 static enum cli_exit report(struct feed *self) {
     char hint[ERR_MESSAGE_SIZE];
     if (self->err.status == STATUS_OK) { return CLI_OK; }
@@ -262,6 +307,7 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK) {
         interrupt_catch();
         send_all(self);
+        if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0) { mark_reset(self); }
         interrupt_release();
         exit = report(self);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// feed.h - reserves the position of a change feed before its sender starts.
+// feed.h - the position of a change feed, for those that manage its sender.
 // Invariants: an existing feed keeps its position.
 // Ownership:  everything is borrowed.
 // Thread:     one.
@@ -17,3 +17,7 @@ uint64_t feed_pin_id(const char *name);
 // as of then. Safe to retry. After a failure, some shards may have the pin.
 NODISCARD enum status feed_reserve(const struct session *session, const char *name, uint64_t at,
                                    bool scans, struct err *err);
+// Records that all nodes were reset, so that the feed refuses to continue. The older files cannot
+// show that, so whoever outlives the reset calls this, with a new session of the same cluster.
+NODISCARD enum status feed_mark_reset(const struct session *session, const char *name,
+                                      struct err *err);

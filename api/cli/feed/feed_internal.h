@@ -13,6 +13,7 @@
 
 // In the order of a feed's life. Pins store the numbers.
 enum feed_phase { FEED_MISSING, FEED_SCANNING, FEED_STREAMING, FEED_RESET };
+#define FEED_RESET_TEXT "all nodes were reset to older files, which may have undone sent changes"
 
 struct feed_position {
     enum feed_phase phase;

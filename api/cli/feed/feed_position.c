@@ -60,8 +60,7 @@ static enum status check_history(const struct session *session, const struct sto
                                  bool is_new, struct err *err) {
     ARENA_SCOPE;
     if (stored->position.phase == FEED_RESET) {
-        return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                       "the nodes were reset to older files, which may have undone sent changes");
+        return err_set(err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
     }
     if (stored->position.at < stored->gc) {
         return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
@@ -97,7 +96,7 @@ static enum status store(const struct session *session, const char *name,
     (void)snprintf(owner, sizeof(owner), FEED_PIN_OWNER "%.*s %x %" PRIx64 " %" PRIx64, NAME_SHOWN,
                    name, position.phase, position.at, position.fence);
     pin.id = feed_pin_id(name);
-    pin.at = position.phase == FEED_RESET ? 0 : position.at;
+    pin.at = position.at;
     pin.owner = owner;
     request.keyspace_id = session->keyspace;
     request.pin = &pin;
@@ -157,4 +156,8 @@ enum status feed_reserve(const struct session *session, const char *name, uint64
                          struct err *err) {
     struct feed_position position = {scans ? FEED_SCANNING : FEED_STREAMING, .at = at};
     return feed__claim(session, name, &position, err);
+}
+
+enum status feed_mark_reset(const struct session *session, const char *name, struct err *err) {
+    return store(session, name, (struct feed_position){.phase = FEED_RESET}, true, err);
 }

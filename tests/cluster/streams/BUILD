@@ -8,6 +8,7 @@ cluster_suite(
     },
     slow = {
         "feed_test": [
+            "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",
             "FeedTest.test_kafka_gets_every_change_through_kills_splits_and_merges",

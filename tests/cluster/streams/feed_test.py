@@ -7,6 +7,7 @@ import hmac
 import http.server
 import json
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -185,8 +186,6 @@ class FeedTest(TopicCase):
         self.assertEqual(histories(self.events), {key: ["0", "1", "2"] for key in KEYS})
         self.cli("pin", "release", self.name, self.pins()[0]["id"])
         self.ends(sender, 1, "position is lost: its pin expired or was released")
-        for pin in self.pins():  # a renewal may have passed the release on some shards
-            self.cli("pin", "release", self.name, pin["id"])
         shard = self.cluster.shards(self.name, self.node())[0].id
         wait(lambda: int(shard_space(shard, self.node().rpc)["gc"] or 0) > self.start, 60, "garbage collection")
         self.ends(self.begin(), 1, "position is lost")
@@ -325,6 +324,23 @@ class FeedTest(TopicCase):
             kafka.fail_next((19, 7, 45)[turn % 3])  # too few replicas, a timeout, and a sequence number that ends the producer
         last, expected = self.write_through_faults(strike)
         self.assertEqual(self.read_kafka(kafka, last), expected)
+
+    def restart_nodes(self, change_files):
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in self.cluster.nodes:
+            change_files(node.data, f"{node.data}.copy")
+            node.start()
+        self.cluster.wait_until_whole(120)
+
+    def test_a_reset_of_all_nodes_ends_the_feed_for_good(self):
+        sender = self.begin()
+        self.reach(self.start)
+        self.restart_nodes(shutil.copytree)
+        self.reach(self.client().put("a", "undone"))
+        self.restart_nodes(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+        self.ends(sender, 1, "position is lost: all nodes were reset")
+        self.ends(self.begin(), 1, "position is lost: all nodes were reset")
 
     def test_one_huge_commit_needs_little_memory(self):
         value, count = b"x" * (512 << 10), 600
