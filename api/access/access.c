@@ -296,6 +296,7 @@ enum status access_create(const char *audit_file, struct access **out, struct er
     for (size_t i = 0; i < sizeof(reasons) / sizeof(reasons[0]); i++) {
         (void)metric_of(METRIC_rpc_refused_total, reasons[i], NULL);
     }
+    metrics_set(METRIC_expiring_credential_used_timestamp_seconds, NULL, 0);
     *out = self;
     return STATUS_OK;
 }

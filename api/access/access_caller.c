@@ -93,6 +93,7 @@ void access__identify_token(struct access_pass *pass, struct access *access, str
         pass->caller.proof = ACCESS_TOKEN;
         pass->caller.token = token->id;
         memcpy(pass->caller.name, token->user, sizeof(pass->caller.name));
+        access__check_token_expiry(pass, access, token);
     } else if (header.size > 0 && table == NULL) {
         pass->fault = &ACCESS__TOO_EARLY;
     } else {
@@ -129,6 +130,7 @@ bool access__identify(struct access_pass *pass, struct access *access) {
         pass->caller.proof =
             name.kind == TLS_NODE ? ACCESS_NODE_CERTIFICATE : ACCESS_USER_CERTIFICATE;
         memcpy(pass->caller.name, name.name, sizeof(pass->caller.name));
+        if (name.kind != TLS_NODE) { access__check_certificate_expiry(pass, access); }
     } else if (proof == RPC_ANONYMOUS) {
         access__identify_token(pass, access, header_of(pass->call));
     } else {

@@ -16,6 +16,7 @@
 #include <stdatomic.h>
 
 enum { ACCESS_WRONG_TOKENS_MAX = 100 };  // a second
+enum { ACCESS_EXPIRY_SLOTS = 4096 };
 
 // A reason for refusal.
 struct access_fault {
@@ -35,6 +36,7 @@ struct access {
     struct access_table *table;  // guarded by mu; NULL = the catalog is not current yet
     uint64_t wrong_since_ns;     // guarded by mu
     uint32_t wrong_tokens;       // guarded by mu
+    _Atomic uint32_t checked[ACCESS_EXPIRY_SLOTS];  // see access_expiry.c
     // The loop's.
     uint64_t version;  // the sum of the versions that the table was compiled from
     uint32_t keyspace_count;
@@ -75,6 +77,11 @@ bool access__has_token(const struct rpc_call *call);
 extern const struct access_fault ACCESS__WRONG_TOKEN;
 extern const struct access_fault ACCESS__REVOKED;
 extern const struct access_fault ACCESS__TOO_EARLY;
+
+// access_expiry.c: these warn if the identified caller's credential expires soon.
+void access__check_token_expiry(const struct access_pass *pass, struct access *access,
+                                const struct catalog_token *token);
+void access__check_certificate_expiry(const struct access_pass *pass, struct access *access);
 
 // access_view.c: returns NULL when the caller has the level.
 const struct access_fault *access__level_fault(const struct access_view *view,

@@ -14,6 +14,7 @@
 #include "controlplane/node/node_skew.h"
 #include "controlplane/node/node_stored_catalog.h"
 #include "dataplane/base/plural.h"
+#include "dataplane/obs/metrics.h"
 #include "dataplane/tls/tls_keeper.h"
 
 #include <inttypes.h>
@@ -515,6 +516,14 @@ static bool certificate_expires_soon(const struct node *node) {
 
 static void check_certificate(struct node_verdict *self, const struct node *node) {
     const int64_t left_s = node_verdict_certificate_s(node);
+    const int64_t used_ns =
+        metric_value(metric_of(METRIC_expiring_credential_used_timestamp_seconds, NULL, NULL));
+    if (loop_wall_us() < (uint64_t)used_ns / 1000 + UINT64_C(2) * 3600 * SECOND_US) {
+        report(self, NODE_CHECK_CERTIFICATE, NODE_NOTICE,
+               "a client's certificate or token expires soon: see access.expires in the log of "
+               "node %" PRIu32,
+               node->self.id.v);
+    }
     if (!certificate_expires_soon(node)) { return; }
     report(self, NODE_CHECK_CERTIFICATE, left_s < 0 ? NODE_WARNING : NODE_NOTICE,
            "the certificate of node %" PRIu32 " or of its CA %s", node->self.id.v,

@@ -91,6 +91,7 @@ X(COUNTER, process_cpu_seconds_total, "User and system CPU time.", NULL)        
 X(GAUGE, process_resident_memory_bytes, "Resident memory.", NULL)                                  \
 X(GAUGE, process_open_fds, "Open file descriptors.", NULL)                                         \
 X(GAUGE, process_max_fds, "Limit on open file descriptors.", NULL)                                 \
+X(GAUGE, expiring_credential_used_timestamp_seconds, "Last use of an expiring credential.", NULL)  \
 X(GAUGE, certificate_expiry_timestamp_seconds, "Expiry, as Unix time.", "certificate")             \
 X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certificate")            \
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \

@@ -106,6 +106,12 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days"
           runbook: docs/OPERATIONS.md#certificateexpires
+      - alert: ClientCredentialExpires
+        expr: lightcone_expiring_credential_used_timestamp_seconds > time() - 2 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "A client of {{ $labels.instance }} uses a certificate or token that expires soon"
+          runbook: docs/OPERATIONS.md#clientcredentialexpires
       - alert: ReplicasDiffer
         expr: increase(lightcone_digest_mismatches_total[1h]) > 0
         for: 0m

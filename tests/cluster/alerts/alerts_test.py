@@ -215,6 +215,10 @@ class IncidentTest(unittest.TestCase):
                 self.fires("CertificateExpires", node)
                 self.assertEqual(self.prometheus.firing()["CertificateExpires"], {node.http})
         self.ends("CertificateExpires")
+        self.assertNotIn("ClientCredentialExpires", self.prometheus.firing())
+        cli("--certs", str(pki.client("root", days=(-300, 1))), "whoami", address=node.rpc)
+        self.fires("ClientCredentialExpires", node)
+        self.shows("ClientCredentialExpires")
 
     def test_dashboard_rules_and_docs_name_what_a_scrape_has(self):
         self.begin(secure=True)  # only then a node has the metric of its certificates

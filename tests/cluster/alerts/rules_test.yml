@@ -147,6 +147,14 @@ tests:
     promql_expr_test:
       - {expr: &CertificateExpires 'count by (instance) (ALERTS{alertname="CertificateExpires",alertstate="firing"})', eval_time: 59m, exp_samples: []}
       - {expr: *CertificateExpires, eval_time: 1h, exp_samples: [{labels: '{instance="a"}', value: 1}, {labels: '{instance="c"}', value: 1}]}
+  - name: ClientCredentialExpires
+    interval: 1m
+    input_series:
+      - {series: 'lightcone_expiring_credential_used_timestamp_seconds{instance="a"}', values: '0x179 10800x130'}
+    promql_expr_test:
+      - {expr: &ClientCredentialExpires 'count by (instance) (ALERTS{alertname="ClientCredentialExpires",alertstate="firing"})', eval_time: 179m, exp_samples: []}
+      - {expr: *ClientCredentialExpires, eval_time: 299m, exp_samples: [{labels: '{instance="a"}', value: 1}]}
+      - {expr: *ClientCredentialExpires, eval_time: 301m, exp_samples: []}
   - name: ReplicasDiffer
     interval: 30s
     input_series:

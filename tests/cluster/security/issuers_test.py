@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Certificates from other issuers, as the node, the CLI and `cert show` see them."""
+import contextlib
 import json
 import subprocess
 import unittest
@@ -85,6 +86,30 @@ class RenewalTest(unittest.TestCase):
             wait(lambda: ("expires within" in run("--address", self.node.rpc, "--certs", self.cluster.root, "cluster", "status").stdout)
                  == ("error" in levels))
         self.assertAlmostEqual(series(self.node)['certificate_lifetime_seconds{certificate="node"}'] / DAY, 1, places=2)
+
+    def test_client_credentials_in_use_warn_before_they_expire(self):
+        def as_user(folder, *words):
+            return run("--address", self.node.rpc, "--certs", folder, *words).stdout
+        self.assertIn("fresh", as_user(self.pki.client("fresh", days=(-0.1, 1)), "whoami"))
+        self.assertNotIn("access.expires", as_user(self.cluster.root, "cluster", "status"))
+        old = self.pki.client("old", days=(-300, 10))
+        as_user(old, "whoami")
+        self.assertEqual(line(self.node, "access.expires", user="old")["token"], "0")
+        self.assertIn("access.expires", as_user(self.cluster.root, "cluster", "status"))
+        self.assertEqual({it["user"] for it in lines(self.node, "access.expires")}, {"old"})
+
+    def test_a_token_in_use_warns_before_it_expires(self):
+        admin = rpc.AdminStub(self.enterContext(self.cluster.channel(self.pki.anonymous())))
+        secrets = [self.node.admin.TokenCreate(pb.TokenCreateRequest(user=user, **life), timeout=30).secret for user, life in (
+            ("lasting", {"never_expires": True}), ("fresh", {"ttl_ms": 3600000}), *(("app", {"ttl_ms": ms}) for ms in range(5000, 60000, 3000)))]
+
+        def use_all():
+            for secret in secrets:
+                with contextlib.suppress(grpc.RpcError):
+                    admin.WhoAmI(pb.WhoAmIRequest(), metadata=[("authorization", f"Bearer {secret}")], timeout=30)
+            return lines(self.node, "access.expires")
+        wait(use_all, 90, "a warning")
+        self.assertEqual({(it["user"], it["token"] != "0") for it in use_all()}, {("app", True)})
 
     # Regression: a reload ignored a changed tls.dir.
     def test_a_reload_switches_to_another_directory(self):
