@@ -6,6 +6,7 @@
 #include <ftw.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define RECORD(kind, time, rest) "{\"kind\":\"" kind "\",\"timestamp\":\"" time "\"," rest "}\n"
 #define SOURCE                   "\"cluster_id\":\"c\",\"keyspace_id\":1,\"started_at\":\"2\""
@@ -41,7 +42,8 @@ static const struct ledger_key *test_key(void) {
 
 struct book {
     char path[LEDGER_PATH_SIZE];
-    struct ledger_dir dir;
+    struct ledger_store *store;
+    int dir;
     struct buf files[FILE_COUNT];
     struct buf proof;  // of the key "k", after book_read
 };
@@ -66,16 +68,17 @@ static void book_init(struct book *self, struct slice lines) {
                                           "tile/entries/000.p"};
     *self = (struct book){.path = "/dev/shm/lightcone-fuzz-XXXXXX"};
     if (mkdtemp(self->path) == NULL) { FATAL("cannot create a directory in /dev/shm"); }
-    must(ledger_dir_open(&self->dir, self->path, true, NULL));
+    must(ledger_dir_open(self->path, LEDGER_FOLLOWER, &self->store, NULL));
+    self->dir = open(self->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     for (size_t i = 0; i < sizeof(folders) / sizeof(*folders); i++) {
-        (void)mkdirat(self->dir.fd, folders[i], 0700);
+        (void)mkdirat(self->dir, folders[i], 0700);
     }
     buf_init(&self->proof, TEXT_BUF_MAX);
     for (int i = 0; i < FILE_COUNT; i++) {
         buf_init(&self->files[i], TEXT_BUF_MAX);
     }
     text_add(&self->files[RECORDS], lines);
-    struct ledger_tree *tree = ledger_tree_create(-1);
+    struct ledger_tree *tree = ledger_tree_create(NULL);
     for (struct slice line;
          tree->count < LEDGER_TILE_WIDTH - 1 && ledger_take_field(&lines, '\n', &line);) {
         add_line(self, tree, line);
@@ -88,7 +91,7 @@ static void book_init(struct book *self, struct slice lines) {
         char tile[LEDGER_PATH_SIZE];
         (void)ledger_tile_path(ledger_tile_edge(i == HASHES ? 0 : LEDGER_ENTRIES, head.count),
                                tile);
-        must(ledger_file_write(self->dir.fd, i == HASHES || i == ENTRIES ? tile : paths[i],
+        must(ledger_file_write(self->dir, i == HASHES || i == ENTRIES ? tile : paths[i],
                                buf_slice(&self->files[i]), 0, NULL));
     }
 }
@@ -99,7 +102,8 @@ static int remove_path(const char *path, const struct stat *status, int kind, st
 }
 
 static void book_deinit(struct book *self) {
-    ledger_dir_close(&self->dir);
+    self->store->close(self->store);
+    (void)close(self->dir);
     (void)nftw(self->path, remove_path, 8, FTW_DEPTH | FTW_PHYS);  // NOLINT(concurrency-mt-unsafe)
     buf_deinit(&self->proof);
     for (int i = 0; i < FILE_COUNT; i++) {
@@ -118,13 +122,13 @@ static enum status check_proof(struct slice text) {
 // Proves and verifies. Like the command, it proves without a key.
 static enum status book_read(struct book *self) {
     struct ledger_report report = {0};
-    struct ledger_tree *tree = ledger_tree_create(self->dir.fd);
+    struct ledger_tree *tree = ledger_tree_create(self->store);
     buf_reset(&self->proof);
     const bool is_proven =
         ledger_tree_open(tree, LEDGER_CHECKPOINT, NULL, NULL) == STATUS_OK &&
         ledger_prove(tree, SLICE_LITERAL("k"), UINT64_MAX, &self->proof, NULL) == STATUS_OK;
     ledger_tree_destroy(tree);
-    tree = ledger_tree_create(self->dir.fd);
+    tree = ledger_tree_create(self->store);
     enum status st = ledger_tree_open(tree, LEDGER_CHECKPOINT, test_key(), NULL);
     if (st == STATUS_OK && is_proven) { must(check_proof(buf_slice(&self->proof))); }
     if (st == STATUS_OK) { st = ledger_verify(tree, test_key(), &report, NULL); }
@@ -141,7 +145,7 @@ static void run_records(struct slice in) {
     struct ledger_writer writer;
     book_init(&book, in);
     const bool was_valid = book_read(&book) == STATUS_OK;
-    if (ledger_writer_open(&writer, &book.dir, test_key(), NULL) == STATUS_OK) {
+    if (ledger_writer_open(&writer, book.store, test_key(), NULL) == STATUS_OK) {
         (void)!ledger_erase(&writer, (struct ledger_erasure){SLICE_LITERAL("k"), "r", false},
                             &(uint64_t){0}, NULL);
     }
@@ -164,7 +168,7 @@ static void run_files(struct slice in) {
     const struct slice contents = slice_make(in.data + 1, in.size - 1);
     book_init(&book, SLICE_LITERAL(SNAPSHOT CHANGES));
     const struct slice original = buf_slice(&book.files[file]);
-    must(ledger_file_write(book.dir.fd, paths[file], contents, 0, NULL));
+    must(ledger_file_write(book.dir, paths[file], contents, 0, NULL));
     const bool is_valid = book_read(&book) == STATUS_OK;
     const bool is_intact =
         file == RECORDS ? slice_has_prefix(contents, original) : slice_equal(contents, original);

@@ -44,10 +44,13 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.objects: dict[str, bytes] = {}
         self.modified: dict[str, float] = {}
         self.protected: set[str] = set()  # from deletion
+        self.ignored: set[str] = set()  # conditional headers, in lowercase
+        self.has_versioning = False  # only the response header
         self.region = "us-east-1"
         self.mutex = threading.Lock()
         # Runs on the request's own thread, after its signature was checked. It may block, or raise a Refusal.
         self.before: Callable[[Request], Any] = lambda request: None
+        self.after: Callable[[Request, bytes], Any] = lambda request, body: None  # may raise a Refusal, although the request took effect
 
     def settings(self, access_key: str = "user") -> dict[str, str]:
         return dict(AWS_ENDPOINT_URL=f"http://127.0.0.1:{self.server_port}", AWS_ACCESS_KEY_ID=access_key,
@@ -62,6 +65,10 @@ class Bucket(http.server.ThreadingHTTPServer):
 
 
 Response = tuple[int, bytes, dict[str, str]]
+
+
+def etag(data: bytes) -> str:
+    return f'"{hashlib.md5(data).hexdigest()}"'
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -115,13 +122,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
             objects.pop(key, None)
             return 204, b"", {}
         if request.method == "PUT":
-            if request.conditional and key in objects:
+            version = self.headers["if-match"] if "if-match" not in self.server.ignored else None
+            if version and key not in objects:
+                raise Refusal(404, "NoSuchKey")
+            is_taken = request.conditional and key in objects and "if-none-match" not in self.server.ignored
+            if is_taken or version and version != etag(objects[key]):
                 raise Refusal(412, "PreconditionFailed")
             objects[key], self.server.modified[key] = body, time.time()
-            return 200, b"", {}
+            self.server.after(request, body)
+            return 200, b"", {"etag": etag(body), **({"x-amz-version-id": "1"} if self.server.has_versioning else {})}
         if key not in objects:
             raise Refusal(404, "NoSuchKey")
-        headers = {"last-modified": self.date_time_string(int(self.server.modified.get(key, time.time())))}
+        headers = {"etag": etag(objects[key]), "last-modified": self.date_time_string(int(self.server.modified.get(key, time.time())))}
         if "range" not in self.headers:
             return 200, objects[key], headers
         first, last = map(int, self.headers["range"].removeprefix("bytes=").split("-"))

@@ -147,3 +147,8 @@ json_t *json_text_escaped(struct slice bytes) {
     ARENA_SCOPE;
     return json_string(arena_escape(bytes));
 }
+
+const char *json_text_member(const json_t *object, const char *name) {
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
+}

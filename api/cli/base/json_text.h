@@ -27,6 +27,9 @@ void json_text_quote(struct buf *out, struct slice text);
 // Appends a value, with Jansson's flags. Returns false if it cannot be encoded.
 bool json_text_dump(struct buf *out, const json_t *value, size_t flags);
 
+// Returns a member of an object, or "" if it is not a string.
+const char *json_text_member(const json_t *object, const char *name);
+
 // Return a new string, which the caller owns: the bytes through an encoder such as text_hex, or
 // escaped as in TEXT_LINE.
 json_t *json_text_encoded(struct slice bytes, void (*encode)(struct buf *, struct slice));

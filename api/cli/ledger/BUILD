@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
-NEEDS_CLUSTER = [
+COMMANDS = [
     "command_ledger.c",
+    "ledger_bucket.c",
     "ledger_cluster.c",
     "ledger_follow.c",
     "ledger_internal.h",
@@ -15,7 +16,7 @@ lightcone_cc_library(
     name = "files",
     srcs = glob(
         ["*.c"],
-        exclude = NEEDS_CLUSTER,
+        exclude = COMMANDS,
     ),
     hdrs = ["ledger.h"],
     visibility = [
@@ -33,7 +34,7 @@ lightcone_cc_library(
 # The commands.
 lightcone_cc_library(
     name = "ledger",
-    srcs = NEEDS_CLUSTER,
+    srcs = COMMANDS,
     visibility = [
         "//api/cli:__pkg__",
     ],
@@ -41,6 +42,7 @@ lightcone_cc_library(
         ":files",
         "//api/cli/backup/format",
         "//api/cli/backup/live",
+        "//api/cli/backup/store",
         "//api/cli/base",
         "//api/cli/formats",
         "//api/cli/session",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The `ledger` commands. Only `follow` and `verify --live` connect to a cluster.
+#include "api/cli/backup/store/backup_store.h"
 #include "api/cli/base/arena.h"
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
@@ -9,10 +10,11 @@
 #include "api/cli/session/read_options.h"
 #include "dataplane/base/plural.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { ERASE_REASON_SIZE_MAX = 1024 };
@@ -39,6 +41,34 @@ static enum cli_exit read_key(struct cli *cli, bool signing, struct ledger_key *
         st = ledger_file_blame(path, ledger_key_parse(buf_slice(text), signing, out, &err), &err);
     }
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
+}
+
+static bool is_bucket(const char *location) {
+    return strncasecmp(location, LEDGER_S3, strlen(LEDGER_S3)) == 0;
+}
+
+static enum status open_store(struct cli *cli, const char *location, enum ledger_role role,
+                              struct ledger_store **out, struct err *err) {
+    const char *config = args_text(&cli->args, "s3-config");
+    if (is_bucket(location)) { return ledger_bucket_open(location, config, role, out, err); }
+    return config == NULL
+               ? ledger_dir_open(location, role, out, err)
+               : err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config requires s3://BUCKET/PREFIX");
+}
+
+static void close_store(struct ledger_store *store) {
+    if (store != NULL) { store->close(store); }
+}
+
+// Read it before the ledger, since it may be a file that a running follower replaces.
+static enum status read_since(struct cli *cli, const struct ledger_key *key,
+                              struct ledger_checkpoint *out, struct err *err) {
+    const char *path = args_text(&cli->args, "since");
+    if (path == NULL) { return STATUS_OK; }
+    struct buf *text = scratch(LEDGER_NOTE_SIZE_MAX);
+    const enum status st = ledger_file_read(AT_FDCWD, path, text, err);
+    if (st != STATUS_OK) { return st; }
+    return ledger_file_blame(path, ledger_checkpoint_parse(buf_slice(text), key, out, err), err);
 }
 
 // --- keygen
@@ -85,24 +115,25 @@ static enum cli_exit run_keygen(struct cli *cli) {
 static enum cli_exit run_follow(struct cli *cli) {
     const struct args *args = &cli->args;
     struct ledger_key key;
-    struct ledger_dir dir;
     struct err err = {0};
     struct ledger_follow follow = {.cli = cli,
                                    .keyspace = args_operand(args, 0),
-                                   .dir = &dir,
                                    .key = &key,
                                    .interval_ms = args_number(args, "interval") / 1000,
                                    .once = args_flag(args, "once"),
                                    .accepts_gap = args_flag(args, "accept-gap")};
     const struct session_options options = {
         .keyspace = follow.keyspace, .patient = !follow.once, .needs_full_name = true};
-    if (!args_has(args, "to")) { return cli_usage(cli, "specify a directory with --to DIR"); }
+    if (!args_has(args, "to")) { return cli_usage(cli, "specify a directory or bucket with --to"); }
     enum cli_exit exit = read_key(cli, true, &key);
     if (exit == CLI_OK) { exit = session_connect(cli, &options); }
     if (exit != CLI_OK) { return exit; }
-    enum status st = ledger_dir_open(&dir, args_text(args, "to"), true, &err);
+    enum status st = read_since(cli, &key, &follow.since, &err);
+    if (st == STATUS_OK) {
+        st = open_store(cli, args_text(args, "to"), LEDGER_FOLLOWER, &follow.store, &err);
+    }
     if (st == STATUS_OK) { st = ledger_follow(&follow, &err); }
-    ledger_dir_close(&dir);
+    close_store(follow.store);
     if (st == STATUS_OK) { return CLI_OK; }
     // The first calls need only that role, but granting it would not help.
     if (st == STATUS_PERMISSION_DENIED && strstr(err.message, "operator role") != NULL) {
@@ -129,7 +160,7 @@ static enum cli_exit verify_proof(struct cli *cli, const char *path, const struc
     struct ledger_proof proof = {0};
     struct err err = {0};
     if (args_has(&cli->args, "since") || args_has(&cli->args, "live")) {
-        return cli_usage(cli, "--since and --live need a ledger's directory, not a proof");
+        return cli_usage(cli, "--since and --live need a ledger, not a proof");
     }
     enum status st = ledger_file_read(AT_FDCWD, path, text, &err);
     if (st == STATUS_OK) {
@@ -146,18 +177,16 @@ static enum cli_exit verify_proof(struct cli *cli, const char *path, const struc
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
-// --since is read first, since it may be a file that a running follower replaces.
-static enum status open_since(struct ledger_tree *tree, const char *path,
+static enum status open_since(struct cli *cli, struct ledger_tree *tree,
                               const struct ledger_key *key, struct err *err) {
-    if (path == NULL) { return ledger_tree_open(tree, LEDGER_CHECKPOINT, key, err); }
-    struct buf *text = scratch(LEDGER_NOTE_SIZE_MAX);
-    struct ledger_checkpoint older;
-    enum status st = ledger_file_read(AT_FDCWD, path, text, err);
-    if (st != STATUS_OK) { return st; }
-    st = ledger_file_blame(path, ledger_checkpoint_parse(buf_slice(text), key, &older, err), err);
+    struct ledger_checkpoint older = {0};
+    enum status st = read_since(cli, key, &older, err);
     if (st == STATUS_OK) { st = ledger_tree_open(tree, LEDGER_CHECKPOINT, key, err); }
-    if (st == STATUS_OK) { st = ledger_tree_extends(tree, &older, err); }
-    return st == STATUS_FAILED_PRECONDITION ? ledger_file_blame(path, st, err) : st;
+    if (st != STATUS_OK || older.count == 0) { return st; }
+    st = ledger_tree_extends(tree, &older, err);
+    return st == STATUS_FAILED_PRECONDITION
+               ? ledger_file_blame(args_text(&cli->args, "since"), st, err)
+               : st;
 }
 
 static void print_gap(struct cli *cli, const json_t *gap) {
@@ -199,15 +228,16 @@ static void print_report(struct cli *cli, uint64_t count, const struct ledger_re
     }
 }
 
-static enum cli_exit verify_directory(struct cli *cli, int dir, const struct ledger_key *key) {
+static enum cli_exit verify_ledger(struct cli *cli, struct ledger_store *store,
+                                   const struct ledger_key *key) {
     struct ledger_live live = {cli->session, .keyspace = args_text(&cli->args, "live")};
     const struct session_options options = {.keyspace = live.keyspace, .needs_full_name = true};
     const enum cli_exit exit = live.keyspace != NULL ? session_connect(cli, &options) : CLI_OK;
     if (exit != CLI_OK) { return exit; }
-    struct ledger_tree *tree = ledger_tree_create(dir);
+    struct ledger_tree *tree = ledger_tree_create(store);
     struct ledger_report report = {0};
     struct err err = {0};
-    enum status st = open_since(tree, args_text(&cli->args, "since"), key, &err);
+    enum status st = open_since(cli, tree, key, &err);
     if (st == STATUS_OK) {
         st = live.keyspace != NULL ? ledger_live_verify(&live, tree, key, &report, &err)
                                    : ledger_verify(tree, key, &report, &err);
@@ -218,23 +248,21 @@ static enum cli_exit verify_directory(struct cli *cli, int dir, const struct led
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 
-static enum cli_exit open_failed(struct cli *cli, const char *path) {
-    struct err err = {0};
-    (void)ledger_file_failed(path, &err);
-    return cli_fail_err(cli, &err, NULL);
-}
-
 static enum cli_exit run_verify(struct cli *cli) {
     const char *path = args_operand(&cli->args, 0);
+    struct ledger_store *store = NULL;
     struct ledger_key key;
+    struct stat info;
+    struct err err = {0};
     enum cli_exit exit = read_key(cli, false, &key);
     if (exit != CLI_OK) { return exit; }
-    const int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0) {
-        return errno == ENOTDIR ? verify_proof(cli, path, &key) : open_failed(cli, path);
+    if (!is_bucket(path) && stat(path, &info) == 0 && !S_ISDIR(info.st_mode)) {
+        return verify_proof(cli, path, &key);
     }
-    exit = verify_directory(cli, dir, &key);
-    (void)close(dir);
+    exit = open_store(cli, path, LEDGER_AUDITOR, &store, &err) == STATUS_OK
+               ? verify_ledger(cli, store, &key)
+               : cli_fail_err(cli, &err, NULL);
+    close_store(store);
     return exit;
 }
 
@@ -249,13 +277,13 @@ static enum cli_exit run_prove(struct cli *cli) {
     enum cli_exit exit = session_key(cli, args_operand(args, 1), args_flag(args, "literal"), key);
     if (exit == CLI_OK && args_has(args, "at")) { exit = read_options_timestamp(cli, "at", &at); }
     if (exit != CLI_OK) { return exit; }
-    const int dir = open(args_operand(args, 0), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0) { return open_failed(cli, args_operand(args, 0)); }
-    struct ledger_tree *tree = ledger_tree_create(dir);
-    enum status st = ledger_tree_open(tree, LEDGER_CHECKPOINT, NULL, &err);
+    struct ledger_store *store = NULL;
+    enum status st = open_store(cli, args_operand(args, 0), LEDGER_AUDITOR, &store, &err);
+    struct ledger_tree *tree = ledger_tree_create(store);
+    if (st == STATUS_OK) { st = ledger_tree_open(tree, LEDGER_CHECKPOINT, NULL, &err); }
     if (st == STATUS_OK) { st = ledger_prove(tree, buf_slice(key), at, proof, &err); }
     ledger_tree_destroy(tree);
-    (void)close(dir);
+    close_store(store);
     if (st != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
     if (cli->format == CLI_JSON) {
         json_t *object = json_object();
@@ -273,7 +301,7 @@ static enum cli_exit run_erase(struct cli *cli) {
     const struct slice text = reason != NULL ? slice_from_string(reason) : SLICE_EMPTY;
     struct buf *key = scratch(TEXT_BUF_MAX);
     struct ledger_key signer;
-    struct ledger_dir dir;
+    struct ledger_store *store = NULL;
     struct err err = {0};
     uint64_t count = 0;
     if (text.size == 0 || text.size > ERASE_REASON_SIZE_MAX || !utf8_is_valid(text)) {
@@ -282,8 +310,8 @@ static enum cli_exit run_erase(struct cli *cli) {
     enum cli_exit exit = session_key(cli, args_operand(args, 1), args_flag(args, "literal"), key);
     if (exit == CLI_OK) { exit = read_key(cli, true, &signer); }
     if (exit != CLI_OK) { return exit; }
-    enum status st = ledger_dir_open(&dir, args_operand(args, 0), false, &err);
-    if (st == STATUS_OK && !ledger_dir_is_claimed(&dir) && !args_flag(args, "moved")) {
+    enum status st = open_store(cli, args_operand(args, 0), LEDGER_ERASER, &store, &err);
+    if (st == STATUS_OK && !store->is_claimed && !args_flag(args, "moved")) {
         st = err_set(&err, STATUS_FAILED_PRECONDITION,
                      "the follower used another path, and erasing in a copy would fork the "
                      "ledger; if this is the original, use --moved");
@@ -291,11 +319,16 @@ static enum cli_exit run_erase(struct cli *cli) {
     if (st == STATUS_OK) {
         const struct ledger_erasure request = {buf_slice(key), reason, args_flag(args, "force")};
         struct ledger_writer writer;
-        st = ledger_writer_open(&writer, &dir, &signer, &err);
+        st = ledger_writer_open(&writer, store, &signer, &err);
         if (st == STATUS_OK) { st = ledger_erase(&writer, request, &count, &err); }
         ledger_writer_close(&writer);
     }
-    ledger_dir_close(&dir);
+    if (st == STATUS_OK && store->keeps_versions) {
+        st = err_set(&err, STATUS_FAILED_PRECONDITION,
+                     "the key is erased from the current objects, but the bucket has versioning: "
+                     "delete the noncurrent versions under records/, which still hold its data");
+    }
+    close_store(store);
     if (st != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
     if (cli->format == CLI_JSON) {
         cli_print_json(cli, json_pack("{s:I}", "erased", (json_int_t)count));
@@ -329,8 +362,11 @@ const struct cli_command commands_ledger_keygen = {
 };
 
 static const struct args_option follow_options[] = {
-    TEXT_OPTION("to", "DIR", "the ledger's directory (created if missing)"),
+    TEXT_OPTION("to", "LOCATION", "a directory (created if missing) or s3://BUCKET/PREFIX"),
     SIGNING_KEY_OPTION,
+    BACKUP_S3_OPTION,
+    TEXT_OPTION("since", "CHECKPOINT",
+                "refuse to continue a ledger that does not extend this checkpoint file"),
     {.name = "interval",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
@@ -365,12 +401,13 @@ static const struct args_option verify_options[] = {
     TEXT_OPTION("public-key", "FILE", "the ledger's .pub file"),
     TEXT_OPTION("since", "CHECKPOINT", "also check that the ledger extends this checkpoint file"),
     TEXT_OPTION("live", "KEYSPACE", "also compare the ledger with the keyspace at the last seal"),
+    BACKUP_S3_OPTION,
 };
 
 const struct cli_command commands_ledger_verify = {
     .noun = "ledger",
     .verb = "verify",
-    .operands = "DIR|PROOF",
+    .operands = "LOCATION|PROOF",
     .summary = "check a ledger or a proof",
     .details = "For a ledger, checks every sealed record, counts the erased ones and "
                "lists the gaps. For a proof, prints its record. Only --live needs a "
@@ -385,13 +422,14 @@ const struct cli_command commands_ledger_verify = {
 
 static const struct args_option prove_options[] = {
     TEXT_OPTION("at", "TIMESTAMP", "prove the key's last record up to this time"),
+    BACKUP_S3_OPTION,
     SESSION_OPTION_LITERAL,
 };
 
 const struct cli_command commands_ledger_prove = {
     .noun = "ledger",
     .verb = "prove",
-    .operands = "DIR KEY",
+    .operands = "LOCATION KEY",
     .summary = "print a proof of a key's last record",
     .details = "Anyone with the public key can check the proof. It reveals no other record.",
     .examples = "  lightcone ledger prove /srv/ledger invoice/7\n",
@@ -409,14 +447,15 @@ static const struct args_option erase_options[] = {
      .help = "also erase a key that still exists at the last seal"},
     {.name = "moved",
      .kind = ARGS_FLAG,
-     .help = "DIR is not a copy, although its path has changed"},
+     .help = "LOCATION is not a copy, although its path has changed"},
+    BACKUP_S3_OPTION,
     SESSION_OPTION_LITERAL,
 };
 
 const struct cli_command commands_ledger_erase = {
     .noun = "ledger",
     .verb = "erase",
-    .operands = "DIR KEY",
+    .operands = "LOCATION KEY",
     .summary = "erase all records of a deleted key",
     .details = "Records the erasure, and keeps all checkpoints valid. A running "
                "follower first seals all commits so far, and pauses meanwhile. Never "

@@ -9,6 +9,7 @@
 #include "dataplane/base/err.h"
 
 #include <fcntl.h>
+#include <limits.h>
 
 // --- The fields of the ledger's text formats.
 // Invariants: each value has only one accepted spelling.
@@ -48,6 +49,73 @@ NODISCARD enum status ledger_file_write(int dir, const char *path, struct slice 
                                         uint32_t flags, struct err *err);
 // Syncs a file or a directory.
 NODISCARD enum status ledger_file_sync(int dir, const char *path, struct err *err);
+
+// --- Where a ledger's files are: in a directory, or in an S3 bucket.
+// Invariants: only the writer that has the turn can change sealed files or commit. A location
+//             with neither `checkpoint` nor `checkpoint.next` is written only if it has no records.
+// Ownership:  close a store even if it failed to open, unless it is still NULL.
+// See:        tests/cluster/ledger/crash_test.py; tests/cluster/ledger/bucket_test.py
+
+#define LEDGER_CHECKPOINT      "checkpoint"
+#define LEDGER_NEXT_CHECKPOINT "checkpoint.next"
+#define LEDGER_RECORDS         "records"
+#define LEDGER_TILES           "tile"
+
+#define LEDGER_CHECKPOINT_MISSING "checkpoint: the file is missing; restore the latest copy of it"
+
+enum ledger_role { LEDGER_AUDITOR, LEDGER_ERASER, LEDGER_FOLLOWER };
+
+struct ledger_store {
+    // Replaces the contents of `out`. NOT_FOUND.
+    enum status (*read)(struct ledger_store *self, const char *path, struct buf *out,
+                        struct err *err);
+    // Adds the names in `records` to a JSON object.
+    enum status (*list_records)(struct ledger_store *self, json_t *names, struct err *err);
+
+    // Waits for the turn to write, and makes what earlier writers left durable.
+    enum status (*acquire)(struct ledger_store *self, struct err *err);
+    void (*release)(struct ledger_store *self);
+    // UNAVAILABLE: another writer has taken the turn.
+    enum status (*confirm)(struct ledger_store *self, struct err *err);
+    // Returns whether the follower should give up its turn.
+    bool (*is_wanted)(struct ledger_store *self);
+    // Records the follower's path, so that a copy can be recognized.
+    enum status (*claim)(struct ledger_store *self, struct err *err);
+
+    // These two are durable after `sync`. `offset` is the size of the record file so far.
+    enum status (*write_tile)(struct ledger_store *self, const char *path, struct slice bytes,
+                              struct err *err);
+    enum status (*append)(struct ledger_store *self, uint64_t file, size_t offset,
+                          struct slice lines, struct err *err);
+    enum status (*sync)(struct ledger_store *self, struct err *err);
+    // Makes a checkpoint durable, so that `read` returns it as `checkpoint.next`.
+    enum status (*commit)(struct ledger_store *self, struct slice note, struct err *err);
+    // Makes that checkpoint visible as `checkpoint`.
+    enum status (*publish)(struct ledger_store *self, struct slice note, struct err *err);
+
+    // Replaces a record file atomically and durably.
+    enum status (*replace)(struct ledger_store *self, const char *path, struct slice bytes,
+                           struct err *err);
+    enum status (*truncate)(struct ledger_store *self, const char *path, struct slice kept,
+                            struct err *err);
+    // Removes an unsealed record file. A bucket leaves a placeholder, at which a file must start.
+    enum status (*discard)(struct ledger_store *self, const char *path, struct err *err);
+    // Removes the tiles that lie beyond `count` records, or that a full tile has replaced.
+    // `folder` is `tile`, or holds the partial versions of a tile that is now full.
+    enum status (*clean_tiles)(struct ledger_store *self, const char *folder, uint64_t count,
+                               struct err *err);
+    void (*close)(struct ledger_store *self);
+
+    char path[PATH_MAX];
+    size_t append_size_max;  // a later commit does not continue a record file of this size
+    bool is_bucket;
+    bool is_claimed;      // the last follower used the same path
+    bool keeps_versions;  // replaced files stay readable
+};
+
+// A follower creates the directory if necessary, and excludes other followers.
+NODISCARD enum status ledger_dir_open(const char *path, enum ledger_role role,
+                                      struct ledger_store **out, struct err *err);
 
 // --- SHA-256, and the Merkle tree hashes of RFC 6962.
 // Invariants: an array of hashes has the layout of a tile.
@@ -102,10 +170,8 @@ NODISCARD enum status ledger_checkpoint_parse(struct slice text, const struct le
 // --- The Merkle tree of a ledger, stored as in C2SP's tlog-tiles.
 // Invariants: every hash and entry that it returns has been checked against the checkpoint. It
 //             holds two tiles per level, whatever the size of the tree.
-// Ownership:  borrows the directory's descriptor.
+// Ownership:  borrows the store.
 // Thread:     one. Another process may append to the ledger meanwhile.
-
-#define LEDGER_CHECKPOINT "checkpoint"
 
 enum { LEDGER_ENTRIES = -1 };  // the level of entry bundles
 
@@ -119,7 +185,7 @@ char *ledger_tile_path(struct ledger_tile tile, char out[LEDGER_PATH_SIZE]);
 struct ledger_tile ledger_tile_edge(int level, uint64_t count);
 
 struct ledger_tree {
-    int dir;
+    struct ledger_store *store;
     struct buf note;  // the text of the checkpoint
     // A writer advances these two.
     uint64_t count;
@@ -133,7 +199,7 @@ struct ledger_tree {
 };
 
 // Creates an empty tree.
-struct ledger_tree *ledger_tree_create(int dir);
+struct ledger_tree *ledger_tree_create(struct ledger_store *store);
 // NULL is allowed.
 void ledger_tree_destroy(struct ledger_tree *self);
 // Loads the checkpoint at `path`, and the right edge. Without a key, the signature is not checked.
@@ -202,9 +268,7 @@ json_t *ledger_source_json(const struct ledger_source *self);
 //             Lines beyond the tree are ignored.
 // Ownership:  borrows the tree. Close a reader even if it failed to open.
 
-#define LEDGER_RECORDS "records"
-
-// A file ends with the record that takes it to LEDGER_FILE_SIZE.
+// A file ends at the latest with the record that takes it to LEDGER_FILE_SIZE.
 enum { LEDGER_FILE_SIZE = 8 << 20, LEDGER_FILE_SIZE_MAX = 64 << 20 };
 
 // All fields are read-only.
@@ -240,61 +304,32 @@ NODISCARD enum status ledger_reader_last_seal(struct ledger_reader *self, struct
 // Returns CORRUPT, with the file and line of the current record.
 enum status ledger_reader_fail(const struct ledger_reader *self, const char *why, struct err *err);
 
-// --- Opens a ledger's directory for writing, and lets its writers take turns.
-// Invariants: a directory has at most one follower, and one writer at a time. One that has neither
-//             `checkpoint` nor `checkpoint.next` is written only if it holds no ledger files.
-// Ownership:  borrows the path. Close it even if it failed to open.
-// See:        tests/cluster/ledger/ledger_test.py
-
-#define LEDGER_NEXT_CHECKPOINT "checkpoint.next"
-
-struct ledger_dir {
-    const char *path;
-    int fd;
-    int lock;  // private
-};
-
-// A follower creates the directory if necessary.
-NODISCARD enum status ledger_dir_open(struct ledger_dir *self, const char *path, bool follows,
-                                      struct err *err);
-void ledger_dir_close(struct ledger_dir *self);
-// Returns false only if the file is known to be absent.
-bool ledger_dir_has(const struct ledger_dir *self, const char *path);
-// Makes all files and names durable, including those that an earlier process left unsynced.
-NODISCARD enum status ledger_dir_sync(const struct ledger_dir *self, struct err *err);
-
-// The follower stores the directory's path in `lock`, so that `erase` can recognize a copy.
-NODISCARD enum status ledger_dir_claim(const struct ledger_dir *self, struct err *err);
-bool ledger_dir_is_claimed(const struct ledger_dir *self);
-
-// Waits for the turn to write.
-NODISCARD enum status ledger_dir_acquire(const struct ledger_dir *self, struct err *err);
-void ledger_dir_release(const struct ledger_dir *self);
-// Returns whether another process is waiting for its turn.
-bool ledger_dir_is_wanted(const struct ledger_dir *self);
-
 // --- Removes what a checkpoint does not cover, and the lines that it lists as erased.
 // Invariants: it is safe to interrupt and to repeat. Lines are erased in order, so a key's final
 //             delete goes last.
 // Thread:     one, which has the turn to write.
 
-// Removes the tiles under `path` that lie beyond `count` records, or that a full tile has replaced.
-NODISCARD enum status ledger_clean_tiles(const struct ledger_dir *dir, const char *path,
-                                         uint64_t count, struct err *err);
-// The tree must be that of the durable checkpoint. *out_last_file is the index of the last file's
-// first record.
-NODISCARD enum status ledger_clean(const struct ledger_dir *dir, struct ledger_tree *tree,
-                                   uint64_t *out_last_file, struct err *err);
+// Where the next records go.
+struct ledger_tail {
+    uint64_t file;           // the index of the last file's first record
+    size_t size;             // of that file
+    uint64_t *placeholders;  // the indexes at which later files must start, descending
+    size_t placeholder_count;
+};
+
+// The tree must be that of the durable checkpoint. The caller frees the placeholders.
+NODISCARD enum status ledger_clean(struct ledger_tree *tree, struct ledger_tail *tail,
+                                   struct err *err);
 
 // --- Appends records to a ledger, and signs them.
 // Invariants: a checkpoint is signed only once its records and tiles are durable. It is published
 //             only once it is durable itself. So no crash can fork the ledger.
-// Ownership:  borrows the directory and the key. After any error, only close is allowed.
+// Ownership:  borrows the store and the key. After any error, only close is allowed.
 // Thread:     one. It holds the turn to write from open to close.
 
 // All fields are read-only.
 struct ledger_writer {
-    const struct ledger_dir *dir;
+    struct ledger_store *store;
     const struct ledger_key *key;
     struct ledger_tree *tree;
     struct ledger_checkpoint head;  // the last that was published; all zero in a new ledger
@@ -304,12 +339,11 @@ struct ledger_writer {
     bool is_ready;      // it has cleaned, and no checkpoint is in doubt
     struct buf bundle;  // the entries of the right edge
     struct buf lines;   // not yet written to the last file
-    uint64_t file;      // the index of that file's first record
-    size_t file_size;
+    struct ledger_tail tail;
 };
 
 // Finishes an interrupted commit, and reads the last seal. It removes nothing.
-NODISCARD enum status ledger_writer_open(struct ledger_writer *self, const struct ledger_dir *dir,
+NODISCARD enum status ledger_writer_open(struct ledger_writer *self, struct ledger_store *store,
                                          const struct ledger_key *key, struct err *err);
 // Discards the records that were not committed.
 void ledger_writer_close(struct ledger_writer *self);

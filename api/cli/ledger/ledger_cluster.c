@@ -62,6 +62,7 @@ enum status ledger_cluster_scan(const struct session *session, uint64_t at, ledg
                                 void *ctx, struct err *err) {
     uint64_t advanced_ns = progress_now_ns();
     enum status st = STATUS_OK;
+    enum status visited = STATUS_OK;
     struct buf last;
     buf_init(&last, TEXT_BUF_MAX);
     do {
@@ -76,13 +77,13 @@ enum status ledger_cluster_scan(const struct session *session, uint64_t at, ledg
         while (st == STATUS_OK && (st = lc_scan_next(scan, &row, err)) == STATUS_OK &&
                row != NULL) {
             if (slice_equal(row->key, buf_slice(&last))) { continue; }
-            st = visit(ctx, row, err);
+            st = visited = visit(ctx, row, err);
             buf_reset(&last);
             text_add(&last, row->key);
             advanced_ns = progress_now_ns();
         }
         lc_scan_close(scan);
-    } while (backup_retries(st, advanced_ns));
+    } while (visited == STATUS_OK && backup_retries(st, advanced_ns));
     buf_deinit(&last);
     return st;
 }

@@ -36,7 +36,7 @@ static enum status finish(struct erasure *self, bool force, struct err *err) {
                        "seal the delete; if the ledger is stopped permanently, use --force");
     }
     if (self->count == 0) {
-        const enum status st = ledger_dir_sync(self->writer->dir, err);
+        const enum status st = self->writer->store->sync(self->writer->store, err);
         return st != STATUS_OK ? st
                                : err_set(err, STATUS_NOT_FOUND,
                                          "the ledger has no record of this key: "
@@ -50,7 +50,7 @@ static enum status finish(struct erasure *self, bool force, struct err *err) {
 enum status ledger_erase(struct ledger_writer *writer, struct ledger_erasure request,
                          uint64_t *out_count, struct err *err) {
     struct erasure self = {writer, json_string(request.reason), .indexes = json_array()};
-    struct ledger_tree *sealed = ledger_tree_create(writer->dir->fd);
+    struct ledger_tree *sealed = ledger_tree_create(writer->store);
     enum status st = ledger_tree_open(sealed, LEDGER_CHECKPOINT, writer->key, err);
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
     if (st == STATUS_OK) { st = ledger_search(sealed, request.key, visit, &self, err); }

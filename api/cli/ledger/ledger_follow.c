@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// The directory is the only state. Every attempt starts from its checkpoint, so a retry, a restart
+// The store has the only state. Every attempt starts from its checkpoint, so a retry, a restart
 // after a crash and the return from an erasure all take the same path.
 #include "api/cli/base/interrupt.h"
+#include "api/cli/base/retry.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/ledger/ledger_internal.h"
@@ -10,21 +11,27 @@
 
 #include <inttypes.h>
 
+#define STALLED "the watch is stalled: see `cluster status` and `txn list`"
+
 enum {
     WAIT_MS = 100,
     RESOLVED_MS = 1000,
     RESOLVED_ONCE_MS = 200,
-    PATIENCE_MS = 60000,  // with a stalled watch, while someone waits for the last seal
-    PAUSE_S_MAX = 10,
-    LAST_ATTEMPTS = 3,  // with --once, or after a signal
+    PATIENCE_MS = 60000,   // with a stalled watch, while someone waits for the last seal
+    FIRST_SEAL_MS = 1000,  // after resuming, so that frequent restarts cannot prevent all seals
+    LAST_ATTEMPTS = 3,     // with --once, or after a signal
 };
 
 struct follower {
     const struct ledger_follow *options;
     struct session *session;
     struct ledger_writer writer;
-    struct err gap;     // unless it is OK, the next attempt takes a snapshot for this reason
-    uint64_t failures;  // since the last seal
+    struct err gap;            // unless it is OK, the next attempt takes a snapshot for this reason
+    struct retry retry;        // a seal is a success
+    struct retry stall;        // of the watch
+    uint32_t pinned_keyspace;  // as reported to the runner
+    bool is_current;           // the ledger is known not to be an old copy
+    bool has_sealed;
     // Of one attempt.
     uint64_t resolved;
     uint64_t newest;  // the timestamp of the last change; above `resolved` within a huge one
@@ -36,6 +43,7 @@ struct follower {
 static void report(const struct follower *self) {
     struct cli *cli = self->options->cli;
     char time[TEXT_SIZE];
+    retry_report_position(self->writer.sealed_until);
     cli_note(cli, "%" PRIu64 " records, sealed up to %s", self->writer.head.count,
              text_format_timestamp(self->writer.sealed_until, time));
     if (cli->format != CLI_JSON) { return; }
@@ -52,6 +60,14 @@ static bool needs_snapshot(const struct follower *self) {
     return self->writer.head.count == 0 || self->gap.status != STATUS_OK;
 }
 
+// A writer that has lost its turn must leave its successor's pin alone.
+static enum status check_pin(const struct follower *self, struct err *err) {
+    const enum status st = self->writer.store->confirm(self->writer.store, err);
+    return st != STATUS_OK ? st
+                           : ledger_pin_check(self->options->cli, &self->writer,
+                                              needs_snapshot(self), NULL, err);
+}
+
 static enum status seal(struct follower *self, struct ledger_source source, struct err *err) {
     struct ledger_writer *writer = &self->writer;
     struct ledger_target now;
@@ -59,7 +75,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     if (st != STATUS_OK) { return st; }
     if (now.gap != NULL) { return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap); }
     self->is_renamed = now.source.keyspace_id != source.keyspace_id;
-    st = ledger_pin_check(self->options->cli, writer, needs_snapshot(self), NULL, err);
+    st = check_pin(self, err);
     if (st != STATUS_OK) { return st; }
     const bool moves = needs_snapshot(self);
     st = ledger_pin_set(self->session, writer, moves ? self->resolved : writer->sealed_until, NULL,
@@ -70,7 +86,8 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
     }
     if (st != STATUS_OK) { return st; }
     self->gap.status = STATUS_OK;
-    self->failures = 0;
+    self->has_sealed = true;
+    retry_succeed(&self->retry);
     st = ledger_pin_set(self->session, writer, writer->sealed_until, NULL, err);
     report(self);
     return st;
@@ -113,12 +130,11 @@ static enum status history_gone(enum status st, struct err *err) {
 }
 
 static enum status choose_last(struct follower *self, struct err *err) {
+    struct ledger_store *store = self->writer.store;
     if (self->last != 0) { return STATUS_OK; }
     self->stops = self->options->once || interrupt_came();
-    if (!self->stops && !self->is_renamed && !ledger_dir_is_wanted(self->options->dir)) {
-        return STATUS_OK;
-    }
-    const enum status st = ledger_pin_check(self->options->cli, &self->writer, false, NULL, err);
+    if (!self->stops && !self->is_renamed && !store->is_wanted(store)) { return STATUS_OK; }
+    const enum status st = check_pin(self, err);
     if (st != STATUS_OK) { return st; }
     const uint64_t at = self->writer.sealed_until;
     return history_gone(ledger_pin_set(self->session, &self->writer, at, &self->last, err), err);
@@ -152,26 +168,29 @@ static enum status add_changes(struct follower *self, struct lc_watch *watch, st
     return st;
 }
 
-static enum status fill_interval(struct follower *self, struct lc_watch *watch, struct err *err) {
-    const struct wait interval = wait_start(self->options->interval_ms, 0);
+static enum status fill_interval(struct follower *self, struct lc_watch *watch,
+                                 uint64_t interval_ms, struct err *err) {
+    const struct wait interval = wait_start(interval_ms, 0);
     const uint64_t patience_ms = max_u64(PATIENCE_MS, self->options->cli->timeout_ms);
     struct wait patience = wait_start(patience_ms, 0);
     do {
         const uint64_t progress = self->resolved + self->writer.tree->count;
         const enum status st = add_changes(self, watch, err);
         if (st != STATUS_OK) { return st; }
+        retry_expect_progress(&self->stall, self->resolved + self->writer.tree->count, STALLED);
         if (self->last == 0 || self->resolved + self->writer.tree->count != progress) {
             patience = wait_start(patience_ms, 0);
         } else if (wait_is_over(&patience)) {
-            return err_set(err, STATUS_DEADLINE_EXCEEDED,
-                           "the watch is stalled: see `cluster status` and `txn list`");
+            return err_set(err, STATUS_DEADLINE_EXCEEDED, STALLED);
         }
     } while (!can_seal(self) ||
              !(wait_is_over(&interval) || (self->last != 0 && self->resolved >= self->last)));
     return seal(self, self->writer.source, err);
 }
 
-static enum status follow_changes(struct follower *self, struct err *err) {
+static enum status follow_changes(struct follower *self, bool resumes, struct err *err) {
+    uint64_t interval_ms =
+        resumes && !self->options->once ? FIRST_SEAL_MS : self->options->interval_ms;
     const struct lc_watch_options options = {
         .keyspace = self->session->keyspace,
         .after = self->writer.sealed_until,
@@ -184,9 +203,11 @@ static enum status follow_changes(struct follower *self, struct err *err) {
     self->resolved = self->newest = options.after;
     self->last = 0;
     while (st == STATUS_OK && (self->last == 0 || self->writer.sealed_until < self->last)) {
-        st = fill_interval(self, watch, err);
+        st = fill_interval(self, watch, interval_ms, err);
+        interval_ms = self->options->interval_ms;
     }
     lc_watch_close(watch);
+    retry_succeed(&self->stall);
     return st;
 }
 
@@ -207,6 +228,32 @@ static enum status compare_rows(struct follower *self, struct err *err) {
                    live.differs ? "differs from" : "cannot be compared with");
 }
 
+// Without the pin, the cluster cannot reveal an old copy. A bucket at the last follower's URL is
+// taken to be the original, but a directory that was restored from a backup often has its old path.
+static enum status check_current(struct follower *self, bool is_unpinned, struct err *err) {
+    const struct ledger_follow *options = self->options;
+    const bool is_original = options->store->is_bucket && options->store->is_claimed;
+    enum status st = STATUS_OK;
+    if (options->since.count > 0) {
+        st = ledger_tree_extends(self->writer.tree, &options->since, err);
+        if (st != STATUS_OK) { err_wrap(err, "--since: continuing would fork the ledger"); }
+    } else if (is_unpinned && !self->is_current && !is_original && self->writer.head.count > 0) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the ledger's pin is gone, so this may be an old copy, which would fork: "
+                     "pass the last checkpoint that was published with --since FILE");
+    }
+    self->is_current |= st == STATUS_OK;
+    return st;
+}
+
+static void report_attempt(struct follower *self) {
+    if (self->pinned_keyspace != self->session->keyspace) {
+        self->pinned_keyspace = self->session->keyspace;
+        retry_report_pin(self->pinned_keyspace, ledger_pin_id(self->options->key));
+    }
+    if (self->writer.head.count > 0) { retry_report_position(self->writer.sealed_until); }
+}
+
 // Nothing is removed before the pin is checked, because `checkpoint` alone may be an old copy.
 static enum status attempt(struct follower *self, struct err *err) {
     struct ledger_writer *writer = &self->writer;
@@ -217,7 +264,7 @@ static enum status attempt(struct follower *self, struct err *err) {
     self->is_renamed = false;
     enum status st = ledger_cluster_ask(self->session, name, &writer->source, &now, err);
     if (st != STATUS_OK) { return st; }
-    if (now.source.keyspace_id == 0 && self->failures > 0 && !starts && now.gap == NULL) {
+    if (now.source.keyspace_id == 0 && self->retry.failures > 0 && !starts && now.gap == NULL) {
         self->is_renamed = true;  // The failed attempt may have left changes unsealed.
         now.source = writer->source;
     }
@@ -233,36 +280,53 @@ static enum status attempt(struct follower *self, struct err *err) {
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
+    if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
-    if (st == STATUS_OK) { st = ledger_dir_claim(writer->dir, err); }
-    if (st == STATUS_OK && is_unpinned) { st = compare_rows(self, err); }
+    if (st == STATUS_OK) { st = writer->store->claim(writer->store, err); }
+    if (st == STATUS_OK) { report_attempt(self); }
+    if (st == STATUS_OK && is_unpinned && !starts) { st = compare_rows(self, err); }
     if (st == STATUS_OK && starts) { st = start(self, now.source, err); }
-    return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, err);
+    return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, !starts, err);
 }
 
-static bool retries(struct follower *self, const struct err *err) {
+static bool tries_again(struct follower *self, const struct err *err) {
     const struct ledger_follow *options = self->options;
     const bool is_gap = err->status == STATUS_SNAPSHOT_TOO_OLD && options->accepts_gap;
-    if (((options->once || interrupt_came()) && self->failures + 1 >= LAST_ATTEMPTS) ||
-        !(is_gap || status_is_retryable(err->status) || err->status == STATUS_DEADLINE_EXCEEDED)) {
+    if (is_gap && self->gap.status == STATUS_OK) {
+        self->gap = *err;
+        cli_warn_always(options->cli, "recording a gap: %s", err->message);
+        return true;
+    }
+    // A bucket that has worked before is probably waiting for new credentials.
+    const bool is_refused =
+        err->status == STATUS_IO && options->store->is_bucket && self->has_sealed;
+    if (((options->once || interrupt_came()) && self->retry.failures + 1 >= LAST_ATTEMPTS) ||
+        !(is_gap || is_refused || retry_is_transient(err->status))) {
         return false;
     }
-    if (is_gap && self->gap.status == STATUS_OK) { self->gap = *err; }
-    cli_warn_always(options->cli, "%s: %s", is_gap ? "recording a gap" : "retrying", err->message);
-    struct wait pause = wait_start(min_u64(self->failures++, PAUSE_S_MAX) * 1000, WAIT_MS);
-    while (!interrupt_came() && wait_again(&pause)) {}
+    retry_pause(&self->retry, err);
     return true;
 }
 
 enum status ledger_follow(const struct ledger_follow *options, struct err *err) {
-    struct follower self = {.options = options, .session = options->cli->session};
+    struct follower self = {.options = options,
+                            .session = options->cli->session,
+                            .retry = {.cli = options->cli},
+                            .stall = {.cli = options->cli}};
     enum status st = STATUS_OK;
     interrupt_catch();
     do {
-        st = ledger_writer_open(&self.writer, options->dir, options->key, err);
+        st = ledger_writer_open(&self.writer, options->store, options->key, err);
         if (st == STATUS_OK) { st = attempt(&self, err); }
+        // To a writer that has lost its turn, the successor's work looks like damage or a fork.
+        if (st != STATUS_OK && self.writer.tree != NULL &&
+            options->store->confirm(options->store, err) != STATUS_OK) {
+            st = err->status;
+        }
         ledger_writer_close(&self.writer);
-    } while (st == STATUS_OK ? !self.stops : retries(&self, err));
+    } while (st == STATUS_OK ? !self.stops : tries_again(&self, err));
+    retry_deinit(&self.retry);
+    retry_deinit(&self.stall);
     interrupt_release();
     if (st == STATUS_NOT_FOUND && self.is_renamed) {
         err_wrap(err, "keyspace %s was erased", options->keyspace);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ledger_internal.h - the parts of the ledger commands that need a cluster.
+// ledger_internal.h - the parts of the ledger commands that need a cluster or S3.
 // See:        api/cli/ledger/README.md; tests/cluster/ledger/ledger_test.py; docs/how-to/ledger.md
 #pragma once
 
@@ -7,6 +7,12 @@
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/session.h"
 #include "dataplane/shard/shard.h"
+
+#define LEDGER_S3 "s3://"
+
+// `config` is a file or NULL. The newest follower replaces the one before it.
+NODISCARD enum status ledger_bucket_open(const char *url, const char *config, enum ledger_role role,
+                                         struct ledger_store **out, struct err *err);
 
 // --- What a ledger reads from its cluster: the keyspace's identity, and its rows.
 // Invariants: a record's members do not depend on the command's options.
@@ -36,9 +42,10 @@ NODISCARD enum status ledger_cluster_scan(const struct session *session, uint64_
 // Invariants: the pin names only a durable checkpoint, so the ledger always extends it.
 
 uint64_t ledger_pin_id(const struct ledger_key *key);
-// FAILED_PRECONDITION: the directory is an old copy, a fork, or a second ledger with the same key.
+// FAILED_PRECONDITION: the ledger is an old copy, a fork, or a second ledger with the same key.
 // SNAPSHOT_TOO_OLD, unless it `starts` from a snapshot: the cluster may have lost sealed changes.
-// Without a pin it cannot tell, and sets *out_is_gone, or returns UNAVAILABLE if that is NULL.
+// Without a pin it cannot tell, and sets *out_is_gone. If that is NULL, it returns UNAVAILABLE
+// unless it `starts`.
 NODISCARD enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer,
                                        bool starts, bool *out_is_gone, struct err *err);
 // Pins all shards at `at`, or where their history begins for 0. Unless out_present is NULL, it is
@@ -60,7 +67,8 @@ NODISCARD enum status ledger_pin_snapshot(const struct session *session,
 struct ledger_follow {
     struct cli *cli;  // with a connected session
     const char *keyspace;
-    const struct ledger_dir *dir;
+    struct ledger_store *store;
+    struct ledger_checkpoint since;  // that the ledger must extend; all zero if none was given
     const struct ledger_key *key;
     uint64_t interval_ms;
     bool once;

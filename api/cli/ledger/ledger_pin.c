@@ -97,15 +97,14 @@ enum status ledger_pin_check(struct cli *cli, const struct ledger_writer *writer
             err, STATUS_SNAPSHOT_TOO_OLD,
             "the nodes were reset to older files, or the snapshot after a gap was interrupted");
     }
-    if (st == STATUS_OK && !starts && !newest.is_pinned) {
-        if (out_is_gone == NULL) {
-            return err_set(err, STATUS_UNAVAILABLE, "the ledger's pin is gone");
-        }
-        *out_is_gone = true;
+    if (out_is_gone != NULL) {
+        *out_is_gone = !newest.is_pinned;
+    } else if (st == STATUS_OK && !starts && !newest.is_pinned) {
+        return err_set(err, STATUS_UNAVAILABLE, "the ledger's pin is gone");
     }
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
     return err_set(err, st,
-                   "continuing would fork the ledger: %.100s; use the current directory of this "
+                   "continuing would fork the ledger: %.100s; use the current ledger of this "
                    "key, or start a new ledger with a new key",
                    err->message);
 }

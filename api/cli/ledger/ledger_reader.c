@@ -3,7 +3,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
-#include <dirent.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,32 +13,33 @@ char *ledger_records_path(uint64_t first, char out[LEDGER_PATH_SIZE]) {
     return out;
 }
 
-static int is_jsonl(const struct dirent *entry) {
-    return fnmatch("*.jsonl", entry->d_name, FNM_PERIOD) == 0;
+static int compare_indexes(const void *a, const void *b) {
+    const uint64_t left = *(const uint64_t *)a;
+    const uint64_t right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
 }
 
 // A stray file is an error, because other tools read records/*.jsonl.
 enum status ledger_reader_open(struct ledger_reader *self, struct ledger_tree *tree,
                                struct err *err) {
-    struct dirent **names = NULL;
+    json_t *names = json_object();
     *self = (struct ledger_reader){.tree = tree};
     buf_init(&self->text, LEDGER_FILE_SIZE_MAX);
-    const int count = scandirat(tree->dir, LEDGER_RECORDS, &names, is_jsonl, alphasort);
-    if (count < 0) { return ledger_file_failed(LEDGER_RECORDS, err); }
-    enum status st = STATUS_OK;
-    self->files = mem_alloc_array((size_t)count + 1, sizeof(*self->files));
+    enum status st = tree->store->list_records(tree->store, names, err);
+    self->files = mem_alloc_array(json_object_size(names) + 1, sizeof(*self->files));
     self->file_count = 1;  // the first file, even if it is missing
-    for (int i = 0; i < count; i++) {
-        const char *name = names[i]->d_name;
+    for (void *it = json_object_iter(names); it != NULL; it = json_object_iter_next(names, it)) {
+        const char *name = json_object_iter_key(it);
         const uint64_t first = strtoull(name, NULL, 10);
+        if (fnmatch("*.jsonl", name, FNM_PERIOD) != 0) { continue; }
         if (first > 0) { self->files[self->file_count++] = first; }
         if (strcmp(ledger_records_path(first, self->path) + sizeof(LEDGER_RECORDS), name) != 0) {
             st = err_set(err, STATUS_CORRUPT, LEDGER_RECORDS "/%.100s: not part of the ledger",
                          name);
         }
-        free(names[i]);  // lint: allow allocation: scandirat uses malloc
     }
-    free(names);  // lint: allow allocation: scandirat uses malloc
+    json_decref(names);
+    qsort(self->files, self->file_count, sizeof(*self->files), compare_indexes);
     return st;
 }
 
@@ -62,8 +62,9 @@ static enum status find_line(struct ledger_reader *self, uint64_t index, struct 
             self->file_end =
                 self->next_file < self->file_count ? self->files[self->next_file] : UINT64_MAX;
         }
-        const enum status st = ledger_file_read(
-            self->tree->dir, ledger_records_path(self->next_index, self->path), &self->text, err);
+        struct ledger_store *store = self->tree->store;
+        const enum status st =
+            store->read(store, ledger_records_path(self->next_index, self->path), &self->text, err);
         if (st != STATUS_OK) { return st; }
         self->rest = buf_slice(&self->text);
     }

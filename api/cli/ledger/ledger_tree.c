@@ -35,9 +35,9 @@ struct ledger_tile ledger_tile_edge(int level, uint64_t count) {
     return (struct ledger_tile){level, count / WIDTH, (uint32_t)(count % WIDTH)};
 }
 
-struct ledger_tree *ledger_tree_create(int dir) {
+struct ledger_tree *ledger_tree_create(struct ledger_store *store) {
     struct ledger_tree *self = mem_alloc(sizeof(*self));
-    self->dir = dir;
+    self->store = store;
     buf_init(&self->note, LEDGER_NOTE_SIZE_MAX);
     buf_init(&self->bundle, TILE_SIZE_MAX);
     return self;
@@ -63,9 +63,9 @@ static enum status read_tile(const struct ledger_tree *self, struct ledger_tile 
                              struct buf *out, struct err *err) {
     char path[LEDGER_PATH_SIZE];
     const struct ledger_tile full = {tile->level, tile->index, WIDTH};
-    const enum status st = ledger_file_read(self->dir, ledger_tile_path(*tile, path), out, err);
+    const enum status st = self->store->read(self->store, ledger_tile_path(*tile, path), out, err);
     if (st != STATUS_NOT_FOUND ||
-        ledger_file_read(self->dir, ledger_tile_path(full, path), out, NULL) != STATUS_OK) {
+        self->store->read(self->store, ledger_tile_path(full, path), out, NULL) != STATUS_OK) {
         return st;
     }
     *tile = full;
@@ -214,7 +214,7 @@ enum status ledger_tree_open(struct ledger_tree *self, const char *path,
                              const struct ledger_key *key, struct err *err) {
     struct ledger_checkpoint checkpoint = {0};
     ASSERT(self->count == 0);
-    enum status st = ledger_file_read(self->dir, path, &self->note, err);
+    enum status st = self->store->read(self->store, path, &self->note, err);
     if (st != STATUS_OK) { return st; }
     st = ledger_checkpoint_parse(buf_slice(&self->note), key, &checkpoint, err);
     if (st != STATUS_OK) { return ledger_file_blame(path, st, err); }

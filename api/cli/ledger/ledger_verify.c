@@ -123,7 +123,7 @@ static enum status check_next(struct check *self, struct ledger_reader *at, stru
 static enum status read_later_erasures(struct check *self, struct ledger_tree *checked,
                                        const struct ledger_key *key, struct err *err) {
     const struct ledger_checkpoint head = ledger_tree_head(checked);
-    struct ledger_tree *tree = ledger_tree_create(checked->dir);
+    struct ledger_tree *tree = ledger_tree_create(checked->store);
     struct ledger_reader at = {0};
     self->report->was_overtaken = true;
     enum status st = ledger_tree_open(tree, LEDGER_CHECKPOINT, key, err);

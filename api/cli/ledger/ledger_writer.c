@@ -1,22 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// A rename is visible before it is durable. If an auditor copied the new checkpoint and a power cut
-// then undid the rename, discarding its records would fork the ledger. So `checkpoint.next` is made
-// durable first, and the next writer publishes it if it has a valid signature.
+// A checkpoint is committed before it is published, and the next writer publishes a committed one
+// that has a valid signature.
 #include "api/cli/base/text.h"
 #include "api/cli/ledger/ledger.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/mem.h"
 
 #include <string.h>
-#include <sys/stat.h>
 
 enum { WIDTH = LEDGER_TILE_WIDTH };
-
-static enum status publish(const struct ledger_writer *self, struct err *err) {
-    const int dir = self->dir->fd;
-    return renameat(dir, LEDGER_NEXT_CHECKPOINT, dir, LEDGER_CHECKPOINT) == 0
-               ? ledger_file_sync(dir, ".", err)
-               : ledger_file_failed(LEDGER_CHECKPOINT, err);
-}
 
 static void add_to_bundle(struct ledger_writer *self, struct slice entry) {
     const uint8_t size[] = {(uint8_t)(entry.size >> 8), (uint8_t)entry.size};
@@ -28,16 +20,16 @@ static void add_to_bundle(struct ledger_writer *self, struct slice entry) {
 
 static enum status load(struct ledger_writer *self, const char *path, struct err *err) {
     ledger_tree_destroy(self->tree);
-    self->tree = ledger_tree_create(self->dir->fd);
-    return ledger_dir_has(self->dir, path) ? ledger_tree_open(self->tree, path, self->key, err)
-                                           : STATUS_OK;
+    self->tree = ledger_tree_create(self->store);
+    const enum status st = ledger_tree_open(self->tree, path, self->key, err);
+    return st == STATUS_NOT_FOUND && self->tree->note.size == 0 ? STATUS_OK : st;
 }
 
 static enum status finish_commit(struct ledger_writer *self, struct err *err) {
     struct ledger_checkpoint next = {0};
     struct buf text;
     buf_init(&text, LEDGER_NOTE_SIZE_MAX);
-    enum status st = ledger_file_read(self->dir->fd, LEDGER_NEXT_CHECKPOINT, &text, err);
+    enum status st = self->store->read(self->store, LEDGER_NEXT_CHECKPOINT, &text, err);
     // A first checkpoint that another key signed must fail to load, rather than count as torn.
     const struct ledger_key *key = self->tree->count > 0 ? self->key : NULL;
     const bool is_whole =
@@ -45,16 +37,16 @@ static enum status finish_commit(struct ledger_writer *self, struct err *err) {
     buf_deinit(&text);
     if (!is_whole || next.count <= self->tree->count) { return st == STATUS_IO ? st : STATUS_OK; }
     st = load(self, LEDGER_NEXT_CHECKPOINT, err);
-    return st == STATUS_OK ? publish(self, err) : st;
+    return st == STATUS_OK ? self->store->publish(self->store, buf_slice(&self->tree->note), err)
+                           : st;
 }
 
-enum status ledger_writer_open(struct ledger_writer *self, const struct ledger_dir *dir,
+enum status ledger_writer_open(struct ledger_writer *self, struct ledger_store *store,
                                const struct ledger_key *key, struct err *err) {
-    *self = (struct ledger_writer){.dir = dir, .key = key};
+    *self = (struct ledger_writer){.store = store, .key = key};
     buf_init(&self->bundle, TEXT_BUF_MAX);
     buf_init(&self->lines, LEDGER_FILE_SIZE_MAX);
-    enum status st = ledger_dir_acquire(dir, err);
-    if (st == STATUS_OK) { st = ledger_dir_sync(dir, err); }
+    enum status st = store->acquire(store, err);
     if (st == STATUS_OK) { st = load(self, LEDGER_CHECKPOINT, err); }
     if (st == STATUS_OK) { st = finish_commit(self, err); }
     if (st != STATUS_OK || self->tree->count == 0) { return st; }
@@ -77,14 +69,7 @@ enum status ledger_writer_open(struct ledger_writer *self, const struct ledger_d
 
 enum status ledger_writer_clean(struct ledger_writer *self, struct err *err) {
     ASSERT(self->tree->count == self->head.count);
-    char path[LEDGER_PATH_SIZE];
-    struct stat file = {0};
-    enum status st = ledger_clean(self->dir, self->tree, &self->file, err);
-    if (st == STATUS_OK && self->head.count > 0 &&
-        fstatat(self->dir->fd, ledger_records_path(self->file, path), &file, 0) != 0) {
-        st = ledger_file_failed(path, err);
-    }
-    self->file_size = (size_t)file.st_size;
+    const enum status st = ledger_clean(self->tree, &self->tail, err);
     self->is_ready = st == STATUS_OK;
     return st;
 }
@@ -92,13 +77,15 @@ enum status ledger_writer_clean(struct ledger_writer *self, struct err *err) {
 void ledger_writer_close(struct ledger_writer *self) {
     // The next writer would do this too, but the disk may be full.
     if (self->is_ready && self->tree->count > self->head.count &&
+        self->store->confirm(self->store, NULL) == STATUS_OK &&
         load(self, LEDGER_CHECKPOINT, NULL) == STATUS_OK && self->tree->count == self->head.count) {
         (void)!ledger_writer_clean(self, NULL);
     }
     ledger_tree_destroy(self->tree);
     buf_deinit(&self->bundle);
     buf_deinit(&self->lines);
-    ledger_dir_release(self->dir);
+    mem_free(self->tail.placeholders);
+    self->store->release(self->store);
 }
 
 // --- Appending
@@ -110,13 +97,7 @@ static enum status write_tile(const struct ledger_writer *self, struct ledger_ti
         tile.level == LEDGER_ENTRIES
             ? buf_slice(&self->bundle)
             : slice_make(self->tree->edge[tile.level], (size_t)tile.width * LEDGER_HASH_SIZE);
-    for (char *end = ledger_tile_path(tile, path); (end = strchr(end, '/')) != NULL; *end++ = '/') {
-        *end = '\0';
-        if (!ledger_dir_has(self->dir, path) && mkdirat(self->dir->fd, path, 0755) != 0) {
-            return ledger_file_failed(path, err);
-        }
-    }
-    return ledger_file_write(self->dir->fd, path, bytes, 0, err);
+    return self->store->write_tile(self->store, ledger_tile_path(tile, path), bytes, err);
 }
 
 static enum status add_entry(struct ledger_writer *self, struct slice entry, struct err *err) {
@@ -138,20 +119,26 @@ static enum status add_entry(struct ledger_writer *self, struct slice entry, str
     }
 }
 
-// Lines that follow a replaced or truncated file would be sealed in the wrong place.
 static enum status write_lines(struct ledger_writer *self, struct err *err) {
-    char path[LEDGER_PATH_SIZE];
-    struct stat file;
+    struct ledger_tail *tail = &self->tail;
+    if (self->lines.size == 0) { return STATUS_OK; }
     const enum status st =
-        ledger_file_write(self->dir->fd, ledger_records_path(self->file, path),
-                          buf_slice(&self->lines), LEDGER_FILE_APPEND | LEDGER_FILE_PRIVATE, err);
-    self->file_size += self->lines.size;
+        self->store->append(self->store, tail->file, tail->size, buf_slice(&self->lines), err);
+    tail->size += self->lines.size;
     buf_reset(&self->lines);
-    if (st != STATUS_OK ||
-        (fstatat(self->dir->fd, path, &file, 0) == 0 && (size_t)file.st_size == self->file_size)) {
-        return st;
+    return st;
+}
+
+// Returns whether the next record starts a file.
+static bool ends_file(struct ledger_writer *self) {
+    struct ledger_tail *tail = &self->tail;
+    if (tail->placeholder_count > 0 &&
+        tail->placeholders[tail->placeholder_count - 1] == self->tree->count) {
+        tail->placeholder_count--;
+        return true;
     }
-    return err_set(err, STATUS_CORRUPT, "%s: another program has changed the file", path);
+    return tail->size >= self->store->append_size_max ||
+           tail->size + self->lines.size >= LEDGER_FILE_SIZE;
 }
 
 enum status ledger_writer_add(struct ledger_writer *self, struct ledger_entry entry,
@@ -159,16 +146,16 @@ enum status ledger_writer_add(struct ledger_writer *self, struct ledger_entry en
     ASSERT(self->is_ready);
     char text[LEDGER_ENTRY_SIZE];
     enum status st = STATUS_OK;
-    if (self->file_size + self->lines.size >= LEDGER_FILE_SIZE) {
+    if (ends_file(self)) {
         st = write_lines(self, err);
-        self->file = self->tree->count;
-        self->file_size = 0;
+        self->tail.file = self->tree->count;
+        self->tail.size = 0;
     }
     const size_t start = self->lines.size;
     ledger_record_format(entry, members, &self->lines);
     json_decref(members);
     text_add_string(&self->lines, "\n");
-    ASSERT(self->file_size + self->lines.size <= LEDGER_FILE_SIZE_MAX);
+    ASSERT(self->tail.size + self->lines.size <= LEDGER_FILE_SIZE_MAX);
     const struct slice line = slice_make(self->lines.data + start, self->lines.size - start - 1);
     return st == STATUS_OK ? add_entry(self, ledger_entry_format(entry, line, text), err) : st;
 }
@@ -188,21 +175,14 @@ static enum status write_edge(const struct ledger_writer *self, struct err *err)
 }
 
 static enum status sign(struct ledger_writer *self, struct err *err) {
-    const int dir = self->dir->fd;
+    struct ledger_store *store = self->store;
     const struct ledger_checkpoint head = ledger_tree_head(self->tree);
     struct buf *note = &self->tree->note;
     buf_reset(note);
     ledger_checkpoint_sign(&head, self->key, note);
     self->is_ready = false;
-    enum status st =
-        ledger_file_write(dir, LEDGER_NEXT_CHECKPOINT, buf_slice(note), LEDGER_FILE_SYNC, err);
-    if (st != STATUS_OK) {
-        // After a failed sync, the cache may hold text that the disk never gets.
-        (void)!ledger_file_write(dir, LEDGER_NEXT_CHECKPOINT, SLICE_EMPTY, 0, NULL);
-        return st;
-    }
-    st = ledger_file_sync(dir, ".", err);
-    if (st == STATUS_OK) { st = publish(self, err); }
+    enum status st = store->commit(store, buf_slice(note), err);
+    if (st == STATUS_OK) { st = store->publish(store, buf_slice(note), err); }
     if (st == STATUS_OK) { self->head = head; }
     self->is_ready = st == STATUS_OK;
     return st;
@@ -213,14 +193,14 @@ enum status ledger_writer_commit(struct ledger_writer *self, struct err *err) {
     ASSERT(self->tree->count > before);
     enum status st = write_lines(self, err);
     if (st == STATUS_OK) { st = write_edge(self, err); }
-    if (st == STATUS_OK) { st = ledger_dir_sync(self->dir, err); }
+    if (st == STATUS_OK) { st = self->store->sync(self->store, err); }
     if (st == STATUS_OK) { st = sign(self, err); }
     for (int level = LEDGER_ENTRIES; level < LEDGER_LEVELS && st == STATUS_OK; level++) {
         char path[LEDGER_PATH_SIZE];
         const struct ledger_tile old = ledger_tile_edge(level, before);
         if (old.index == ledger_tile_edge(level, self->head.count).index) { break; }
         *strrchr(ledger_tile_path(old, path), '/') = '\0';
-        st = ledger_clean_tiles(self->dir, path, self->head.count, err);
+        st = self->store->clean_tiles(self->store, path, self->head.count, err);
     }
     return st;
 }

@@ -2,7 +2,10 @@
 load("//tests/harness:suite.bzl", "cluster_suite")
 
 cluster_suite(
-    data = ["ledger_case.py"],
+    data = [
+        "bucket_case.py",
+        "ledger_case.py",
+    ],
     extra_data = {
         "crash_test": [
             "crash_states.py",
@@ -18,8 +21,10 @@ cluster_suite(
         "crash_test",
         "damage_test",
         "go_test",
+        "minio_test",
     ],
     slow = {
+        "bucket_test": ["WriterTest"],
         "ledger_test": [
             "EventTest",
             "HomeTest",

@@ -251,11 +251,17 @@ class EventTest(LedgerCase):
 
     def test_another_cluster(self) -> None:
         self.once()
+        old = shutil.copytree(self.book, self.folder / "old")
+        self.once()
+        since = "--since", str(shutil.copy(self.book / "checkpoint", self.folder))
         with Cluster(1) as other:
             other.found(1).create(self.name, replicas=1)
             words = list(map(str, self.following("--once")))
             self.assertIn("another cluster", cli(*words, address=other.addresses, check=False).stderr)
-            cli(*words, "--accept-gap", address=other.addresses)
+            words.append("--accept-gap")
+            self.assertRegex(cli(*words, address=other.addresses, check=False).stderr, "old copy.*--since")
+            self.assertRegex(cli(*words, *since, "--to", str(old), address=other.addresses, check=False).stderr, "would fork.*has only")
+            cli(*words, *since, address=other.addresses)
         self.assertRegex(self.cli("ledger", "verify", self.book, *self.public).stdout, "1 gap\ngap from .*another cluster")
 
     def test_live_finds_what_the_nodes_have_lost(self) -> None:

@@ -55,6 +55,10 @@ NODISCARD enum status backup_cipher_decrypt(struct backup_cipher *self, struct s
                 "s3:// locations"                                                                 \
     }
 
+#define BACKUP_LOCK_FILE "LOCK"  // in a locked folder of a bucket
+
+enum { BACKUP_VERSION_SIZE = 128 };
+
 struct backup_path {
     const char *folder;
     const char *file;
@@ -78,6 +82,12 @@ struct backup_store {
     // to the number of uploads after those that are known to be durable.
     enum status (*await_uploads)(struct backup_store *self, size_t *pending, struct err *err);
     void (*cancel_uploads)(struct backup_store *self);
+    // Writes a whole file if it has this version, or for "", if it does not exist. Otherwise
+    // CONDITION_FAILED, which is also possible after a lost response. These two are only for S3.
+    enum status (*put_if)(struct backup_store *self, struct backup_path path, struct slice bytes,
+                          const char *version, struct err *err);
+    // Does the same for "" as an upload, outside the memory budget.
+    void (*upload_new)(struct backup_store *self, struct backup_path path, struct slice bytes);
     // Appends the range to `out`; less of it only at the end of the file. NOT_FOUND.
     // NOT_SUPPORTED: the file is archived.
     enum status (*get)(struct backup_store *self, struct backup_path path,
@@ -99,8 +109,10 @@ struct backup_store {
     enum status (*lock)(struct backup_store *self, const char *folder, struct err *err);
     void (*close)(struct backup_store *self);
 
-    bool advisory_locks;  // a lock does not prove that nobody else writes the folder
-    bool refused;         // the last `get` or `list` failed for invalid credentials
+    bool advisory_locks;                // a lock does not prove that nobody else writes the folder
+    bool refused;                       // the last `get` or `list` failed for invalid credentials
+    bool keeps_versions;                // the bucket keeps the data that the last `put_if` replaced
+    char version[BACKUP_VERSION_SIZE];  // after `put_if`, or a `get` that was not prefetched
     uint64_t object_size_max;
     struct backup_key key;  // of all its backups; the store itself does not use it
 };

@@ -14,8 +14,6 @@
 
 #define UNRESERVED "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~"
 
-#define LOCK_FILE "LOCK"
-
 enum { OBJECT_SIZE_MAX = 128000000, PREFETCHES_MAX = 512, DELETE_BATCH_MAX = 1000 };
 
 // An upload, a deletion or a prefetched range.
@@ -57,7 +55,8 @@ static void add_escaped(struct buf *out, const char *text, const char *plain) {
 }
 
 static const char *object_target(struct bucket *self, struct backup_path path, struct buf *out) {
-    const char *parts[] = {"/", text_string(&self->prefix), path.folder, "/", path.file};
+    const char *parts[] = {"/", text_string(&self->prefix), path.folder,
+                           path.folder[0] != '\0' ? "/" : "", path.file};
     buf_reset(out);
     text_add(out, buf_slice(&self->config.path));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
@@ -209,6 +208,37 @@ static void upload(struct backup_store *store) {
     job_start(self, &self->uploads, job);
 }
 
+static void upload_new(struct backup_store *store, struct backup_path path, struct slice bytes) {
+    struct bucket *self = (struct bucket *)store;
+    struct job *job = job_create();
+    text_add(&job->body, bytes);
+    job->transfer.request = (struct s3_request){.method = "PUT",
+                                                .target = object_target(self, path, &job->target),
+                                                .body = buf_slice(&job->body),
+                                                .if_absent = true};
+    job_start(self, &self->uploads, job);
+}
+
+static void note_version(struct bucket *self) {
+    (void)snprintf(self->store.version, BACKUP_VERSION_SIZE, "%s",
+                   s3_client_header(self->client, "etag"));
+}
+
+static enum status put_if(struct backup_store *store, struct backup_path path, struct slice bytes,
+                          const char *version, struct err *err) {
+    struct bucket *self = (struct bucket *)store;
+    const struct s3_request request = {.method = "PUT",
+                                       .target = object_target(self, path, &self->target),
+                                       .body = bytes,
+                                       .if_absent = version[0] == '\0',
+                                       .if_match = version[0] != '\0' ? version : NULL};
+    const enum status st = s3_client_call(self->client, &request, &self->response, err);
+    if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_CONDITION_FAILED : st; }
+    note_version(self);
+    store->keeps_versions = s3_client_header(self->client, "x-amz-version-id")[0] != '\0';
+    return STATUS_OK;
+}
+
 static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     enum status st = STATUS_OK;
@@ -289,6 +319,11 @@ static enum status get(struct backup_store *store, struct backup_path path,
     enum status st = take_prefetched(self, &request, out, err);
     if (st != STATUS_OK || request.size == 0) { return st; }
     st = s3_client_call(self->client, &request, &self->response, err);
+    if (st == STATUS_OK && request.offset == 0 && self->response.size == 0) {
+        request.size = 0;  // the response to a range of an empty object has no ETag
+        st = s3_client_call(self->client, &request, &self->response, err);
+    }
+    note_version(self);
     store->refused = s3_client_was_refused(self->client);
     if (st == STATUS_OK) { text_add(out, buf_slice(&self->response)); }
     return st;
@@ -316,7 +351,7 @@ static enum status list(struct backup_store *store, const char *folder, json_t *
         }
         (void)json_object_set_new(seen, text_string(&token), json_true());
     } while (st == STATUS_OK && token.size > 0);
-    (void)json_object_del(names, folder[0] != '\0' ? LOCK_FILE : "");
+    (void)json_object_del(names, folder[0] != '\0' ? BACKUP_LOCK_FILE : "");
     buf_deinit(&token);
     json_decref(seen);
     return st;
@@ -335,7 +370,7 @@ static bool holds_lock(const struct bucket *self, const char *target) {
 static enum status lock(struct backup_store *store, const char *folder, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const char *target =
-        object_target(self, (struct backup_path){folder, LOCK_FILE}, &self->target);
+        object_target(self, (struct backup_path){folder, BACKUP_LOCK_FILE}, &self->target);
     if (self->config.lock_s == 0 || holds_lock(self, target)) { return STATUS_OK; }
     unlock(self);
     const enum status st = s3_lock_acquire(&self->config, target, &self->lock, err);
@@ -349,7 +384,7 @@ static enum status lock(struct backup_store *store, const char *folder, struct e
 static enum status remove_file(struct backup_store *store, struct backup_path path,
                                struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    if (path.file[0] == '\0') { path.file = LOCK_FILE; }
+    if (path.file[0] == '\0') { path.file = BACKUP_LOCK_FILE; }
     const struct s3_request request = {.method = "DELETE",
                                        .target = object_target(self, path, &self->target)};
     if (holds_lock(self, request.target)) { unlock(self); }
@@ -474,6 +509,8 @@ enum status backup_store_s3(const char *location, const char *config, struct bac
                                         .upload = upload,
                                         .await_uploads = await_uploads,
                                         .cancel_uploads = cancel_uploads,
+                                        .put_if = put_if,
+                                        .upload_new = upload_new,
                                         .get = get,
                                         .prefetch = prefetch,
                                         .cancel_prefetches = cancel_prefetches,

@@ -88,7 +88,7 @@ static bool s3_error_blames_credentials(const struct s3_error *self) {
     return find_cause(self).status == STATUS_UNAUTHENTICATED;
 }
 
-// NOT_FOUND: no such key. CONDITION_FAILED: the object exists. NOT_SUPPORTED: it is archived.
+// NOT_FOUND: no such key. CONDITION_FAILED: of a conditional PUT. NOT_SUPPORTED: it is archived.
 // UNAUTHENTICATED: credentials that cannot be renewed were refused.
 // UNAVAILABLE: worth retrying at once. IO: anything else.
 static enum status s3_error_explain(const struct s3_error *self, struct err *err) {
@@ -194,6 +194,7 @@ static void set_headers(struct s3_client *self) {
         {"content-md5", self->md5[0] != '\0' ? self->md5 : NULL},
         {"content-type", has_body(self) ? type : NULL},
         {"host", (const char *)config->host.data},
+        {"if-match", self->request->if_match},
         {"if-none-match", self->request->if_absent ? "*" : NULL},
         {"x-amz-content-sha256", self->sha256},
         {"x-amz-date", now},
@@ -309,7 +310,7 @@ static void prepare(struct s3_client *self) {
 
 // --- The response
 
-static const char *get_header(const struct s3_client *self, const char *name) {
+const char *s3_client_header(const struct s3_client *self, const char *name) {
     struct curl_header *header = NULL;
     const CURLHcode result = curl_easy_header(self->easy, name, 0, CURLH_HEADER, -1, &header);
     return result == CURLHE_OK ? header->value : "";
@@ -331,7 +332,7 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
     s3_xml_error(buf_slice(self->response), error.code);
     // Other errors may name a region too, although the server accepts the request's.
     if (http / 100 == 3 || strcmp(error.code, "AuthorizationHeaderMalformed") == 0) {
-        s3_xml_region(buf_slice(self->response), get_header(self, "x-amz-bucket-region"),
+        s3_xml_region(buf_slice(self->response), s3_client_header(self, "x-amz-bucket-region"),
                       error.region);
     }
     self->refused = s3_error_blames_credentials(&error);
@@ -384,7 +385,7 @@ static enum status attempt(struct s3_client *self, struct err *err) {
     }
     if (http / 100 != 2) { return http_error(self, http, err); }
     // Some servers answer a range with 200, so the header decides.
-    const bool ranged = get_header(self, "content-range")[0] != '\0';
+    const bool ranged = s3_client_header(self, "content-range")[0] != '\0';
     if (request->size > 0 &&
         (self->response->size > request->size || ((request->offset > 0 || too_large) && !ranged))) {
         return err_set(err, STATUS_IO, "the server does not support range requests");

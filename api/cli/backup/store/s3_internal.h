@@ -142,6 +142,7 @@ struct s3_request {
     uint64_t offset;
     size_t size;                   // of the range to get; 0 = no range
     bool if_absent;                // asks the server not to overwrite an object
+    const char *if_match;          // asks it to overwrite only this ETag; may be NULL
     bool optional;                 // gives up within seconds
     const atomic_bool *cancelled;  // another thread may set it; may be NULL
 };
@@ -153,6 +154,8 @@ void s3_client_destroy(struct s3_client *self);
 // s3_error_explain, and UNAVAILABLE means that all attempts failed.
 NODISCARD enum status s3_client_call(struct s3_client *self, const struct s3_request *request,
                                      struct buf *out, struct err *err);
+// Returns a header of the last response, or "". It is valid until the next call.
+const char *s3_client_header(const struct s3_client *self, const char *name);
 // Returns whether the last call failed for invalid credentials.
 bool s3_client_was_refused(const struct s3_client *self);
 

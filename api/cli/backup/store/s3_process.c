@@ -2,6 +2,7 @@
 // Runs a `credential_process` without a shell, which the container image lacks. Its standard error
 // is ours, so the provider explains its own failures.
 #include "api/cli/backup/store/s3_internal.h"
+#include "api/cli/base/json_text.h"
 #include "api/cli/base/moment.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -117,20 +118,15 @@ static enum status run(char *const *words, struct buf *out, struct err *err) {
     return st;
 }
 
-static const char *text_of(const json_t *credentials, const char *name) {
-    const char *text = json_string_value(json_object_get(credentials, name));
-    return text != NULL ? text : "";
-}
-
 // Finds when to renew them. The messages quote nothing, because the output holds secrets.
 static enum status check(const json_t *credentials, uint64_t *out_due_ns, struct err *err) {
     if (json_integer_value(json_object_get(credentials, "Version")) != 1 ||
-        text_of(credentials, "AccessKeyId")[0] == '\0' ||
-        text_of(credentials, "SecretAccessKey")[0] == '\0') {
+        json_text_member(credentials, "AccessKeyId")[0] == '\0' ||
+        json_text_member(credentials, "SecretAccessKey")[0] == '\0') {
         return err_set(err, STATUS_IO,
                        "it must print JSON with \"Version\": 1, AccessKeyId and SecretAccessKey");
     }
-    const char *expiration = text_of(credentials, "Expiration");
+    const char *expiration = json_text_member(credentials, "Expiration");
     struct hlc_ts expires = HLC_ZERO;
     if (expiration[0] != '\0' && moment_parse(expiration, 0, &expires.v, NULL) != STATUS_OK) {
         return err_set(err, STATUS_IO, "Expiration must be a time such as 2027-01-04T12:00:00Z");
@@ -166,7 +162,7 @@ static json_t *fetch(const char *command, uint64_t *out_due_ns, struct err *err)
 // --- The cache. These are called with its mutex.
 
 static bool is_refused(const char *key) {
-    return key != NULL && strcmp(key, text_of(cache.credentials, "AccessKeyId")) == 0;
+    return key != NULL && strcmp(key, json_text_member(cache.credentials, "AccessKeyId")) == 0;
 }
 
 static void refresh(const char *command) {

@@ -27,7 +27,8 @@
 
 static char path[PATH_MAX];
 static struct ledger_key key;
-static struct ledger_dir dir;
+static struct ledger_store *store;
+static int dir;
 static struct ledger_writer writer;
 static struct ledger_source source = {"c1", 1, 0};
 static struct ledger_report report;
@@ -73,7 +74,7 @@ static void start(void) {
 static enum status restart(void) {
     writer.is_ready = false;
     ledger_writer_close(&writer);
-    const enum status st = ledger_writer_open(&writer, &dir, &key, &err);
+    const enum status st = ledger_writer_open(&writer, store, &key, &err);
     return st == STATUS_OK ? ledger_writer_clean(&writer, &err) : st;
 }
 
@@ -83,7 +84,7 @@ static enum status erase(const char *name, const char *reason) {
 }
 
 static enum status verify_at(const char *checkpoint) {
-    struct ledger_tree *tree = ledger_tree_create(dir.fd);
+    struct ledger_tree *tree = ledger_tree_create(store);
     report = (struct ledger_report){0};
     enum status st = ledger_tree_open(tree, checkpoint, &key, &err);
     if (st == STATUS_OK) { st = ledger_verify(tree, &key, &report, &err); }
@@ -96,9 +97,13 @@ static enum status verify(void) {
     return verify_at(LEDGER_CHECKPOINT);
 }
 
+static bool has(const char *name) {
+    return faccessat(dir, name, F_OK, 0) == 0;
+}
+
 static void copy(const char *from, const char *to) {
-    OK(ledger_file_read(dir.fd, from, &text, &err));
-    OK(ledger_file_write(dir.fd, to, buf_slice(&text), 0, &err));
+    OK(ledger_file_read(dir, from, &text, &err));
+    OK(ledger_file_write(dir, to, buf_slice(&text), 0, &err));
 }
 
 static int set_up(void **state) {
@@ -109,8 +114,9 @@ static int set_up(void **state) {
     syncfs_fails = false;
     buf_init(&text, TEXT_BUF_MAX);
     OK(ledger_key_generate("example.com/test", &key, &err));
-    OK(ledger_dir_open(&dir, path, true, &err));
-    OK(ledger_writer_open(&writer, &dir, &key, &err));
+    OK(ledger_dir_open(path, LEDGER_FOLLOWER, &store, &err));
+    dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    OK(ledger_writer_open(&writer, store, &key, &err));
     OK(ledger_writer_clean(&writer, &err));
     start();
     return 0;
@@ -126,7 +132,8 @@ static int remove_one(const char *name, const struct stat *info, int type, struc
 static int tear_down(void **state) {
     (void)state;
     ledger_writer_close(&writer);
-    ledger_dir_close(&dir);
+    store->close(store);
+    (void)close(dir);
     buf_deinit(&text);
     return nftw(path, remove_one, 8, FTW_DEPTH | FTW_PHYS);
 }
@@ -155,7 +162,7 @@ static void test_a_ledger_grows_across_tiles_and_files(void **state) {
         struct ledger_checkpoint older = writer.head;
         add(LEDGER_PUT, "a", counts[i] - (int)older.count - 1);
         OK(seal());
-        assert_int_equal(ledger_dir_has(&dir, "tile/0/000.p"), counts[i] < 256);
+        assert_int_equal(has("tile/0/000.p"), counts[i] < 256);
         OK(restart());
         OK(ledger_tree_extends(writer.tree, &older, &err));
         older.root.bytes[0]++;
@@ -169,7 +176,7 @@ static void test_a_ledger_grows_across_tiles_and_files(void **state) {
         assert_int_equal(check_proof(), STATUS_CORRUPT);
         text.data[i] ^= 1;
     }
-    assert_true(writer.file > 0);
+    assert_true(writer.tail.file > 0);
     add(LEDGER_DELETE, "a", 1);
     OK(seal());
     OK(erase("a", "large"));
@@ -186,12 +193,12 @@ static void test_a_damaged_or_missing_file_is_named(void **state) {
     OK(seal());
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         copy(names[i], "saved");
-        OK(ledger_file_write(dir.fd, names[i], slice_make(text.data, text.size - 1), 0, &err));
+        OK(ledger_file_write(dir, names[i], slice_make(text.data, text.size - 1), 0, &err));
         FAILS(verify(), names[i]);
         text.data[text.size / 2] ^= 1;
-        OK(ledger_file_write(dir.fd, names[i], buf_slice(&text), 0, &err));
+        OK(ledger_file_write(dir, names[i], buf_slice(&text), 0, &err));
         FAILS(verify(), names[i]);
-        assert_int_equal(unlinkat(dir.fd, names[i], 0), 0);
+        assert_int_equal(unlinkat(dir, names[i], 0), 0);
         FAILS(verify(), names[i]);
         copy("saved", names[i]);
     }
@@ -212,7 +219,7 @@ static void test_unsynced_records_are_not_signed_and_are_removed(void **state) {
     assert_true(report.has_tail);
     OK(restart());
     assert_int_equal(writer.head.count, 2);
-    assert_false(ledger_dir_has(&dir, "tile/0/000") || ledger_dir_has(&dir, "tile/1"));
+    assert_false(has("tile/0/000") || has("tile/1"));
     add(LEDGER_PUT, "b", 1);
     OK(seal());
     OK(verify());
@@ -310,7 +317,7 @@ static void test_a_signed_change_below_a_seal_is_refused(void **state) {
 static void test_nothing_is_sealed_into_a_file_that_was_removed(void **state) {
     (void)state;
     add(LEDGER_PUT, "a", 1);
-    assert_int_equal(unlinkat(dir.fd, FIRST_FILE, 0), 0);
+    assert_int_equal(unlinkat(dir, FIRST_FILE, 0), 0);
     FAILS(seal(), FIRST_FILE);
 }
 
