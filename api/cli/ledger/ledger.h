@@ -246,6 +246,7 @@ struct ledger_source {
     char cluster_id[LEDGER_CLUSTER_ID_SIZE];
     uint32_t keyspace_id;
     uint64_t started_at;  // the timestamp of the latest snapshot
+    uint64_t epoch;       // of the cluster at a seal; 0 = unknown
 };
 
 struct ledger_record {

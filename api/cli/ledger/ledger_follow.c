@@ -6,6 +6,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/ledger/ledger_internal.h"
+#include "api/client/epoch.h"
 #include "api/client/watch_early.h"
 #include "dataplane/base/minmax.h"
 
@@ -82,6 +83,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
                         err);
     // Changes that have arrived are sealed even if the cluster no longer has them.
     if (st == STATUS_OK || st == STATUS_SNAPSHOT_TOO_OLD) {
+        source.epoch = lc_client_epoch(self->session->client);
         st = ledger_writer_seal(writer, source, self->resolved, err);
     }
     if (st != STATUS_OK) { return st; }
@@ -213,19 +215,20 @@ static enum status follow_changes(struct follower *self, bool resumes, struct er
 
 // --- Attempts
 
-// Without the pin, only the rows can show that the nodes were reset to older files. The error may
-// become the reason of a gap, which cannot be erased, so it must not name a key.
-static enum status compare_rows(struct follower *self, struct err *err) {
-    struct ledger_live live = {self->session, .keyspace = self->options->keyspace};
-    struct ledger_report result = {0};
-    cli_warn_always(self->options->cli, "the pin is gone; comparing the ledger with the keyspace");
-    const enum status st =
-        ledger_live_verify(&live, self->writer.tree, self->options->key, &result, err);
-    json_decref(result.gaps);
-    if (!live.differs && st != STATUS_FAILED_PRECONDITION) { return history_gone(st, err); }
+// Every reset starts an epoch. Without the pin, only an unchanged epoch rules out a reset to files
+// that were copied during it.
+static enum status check_epoch(const struct follower *self, bool is_unpinned, struct err *err) {
+    struct lc_client *client = self->session->client;
+    const uint64_t epoch = self->writer.source.epoch;
+    const enum status st = lc_client_check_epoch(client, epoch, err);
+    if (st == STATUS_WRONG_CLUSTER) {
+        return err_set(err, STATUS_SNAPSHOT_TOO_OLD, "the nodes were reset to older files");
+    }
+    if (st != STATUS_OK || !is_unpinned || (epoch != 0 && epoch == lc_client_epoch(client))) {
+        return st;
+    }
     return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                   "the pin is gone, and the keyspace %s the last seal",
-                   live.differs ? "differs from" : "cannot be compared with");
+                   "the pin is gone, so a reset of the nodes cannot be ruled out");
 }
 
 // Without the pin, the cluster cannot reveal an old copy. A bucket at the last follower's URL is
@@ -280,11 +283,11 @@ static enum status attempt(struct follower *self, struct err *err) {
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
+    if (st == STATUS_OK && !starts) { st = check_epoch(self, is_unpinned, err); }
     if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
     if (st == STATUS_OK) { st = writer->store->claim(writer->store, err); }
     if (st == STATUS_OK) { report_attempt(self); }
-    if (st == STATUS_OK && is_unpinned && !starts) { st = compare_rows(self, err); }
     if (st == STATUS_OK && starts) { st = start(self, now.source, err); }
     return st != STATUS_OK || (starts && self->stops) ? st : follow_changes(self, !starts, err);
 }

@@ -86,7 +86,6 @@ struct ledger_live {
     const struct session *session;
     const char *keyspace;
     uint64_t rows;  // result: how many were compared
-    bool differs;   // result: the error is about a key, not a file
 };
 
 // CORRUPT names the first key that differs.

@@ -44,7 +44,6 @@ static enum status add_record(void *ctx, const struct ledger_reader *at, struct 
 
 static enum status differs(struct comparison *self, struct slice key, const char *how,
                            struct err *err) {
-    self->live->differs = true;
     buf_reset(&self->text);
     text_escape(&self->text, key, TEXT_LINE);
     return err_set(err, STATUS_CORRUPT, "a key %s: %s", how, text_string(&self->text));

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pin's owner text is "SEEN COUNT ROOT". COUNT and ROOT are the checkpoint, and reveal an old
 // copy of the directory. SEEN also counts unsealed records. Every shard stores it before they are
-// sealed, so it reveals old copies of the nodes' files.
+// sealed, so it reveals old copies of the nodes' files. An epoch misses those that were made while
+// it lasted, such as volume snapshots.
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/ledger/ledger.h"
 #include "api/cli/ledger/ledger_internal.h"

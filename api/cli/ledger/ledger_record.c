@@ -75,6 +75,7 @@ static bool parse_members(struct ledger_record *self) {
     if (cluster.size == 0 || cluster.size >= LEDGER_CLUSTER_ID_SIZE) { return false; }
     memcpy(self->source.cluster_id, cluster.data, cluster.size);
     self->source.keyspace_id = (uint32_t)keyspace;
+    if (!parse_timestamp(self->json, "epoch", &self->source.epoch)) { self->source.epoch = 0; }
     return keyspace > 0 && keyspace <= UINT32_MAX &&
            parse_timestamp(self->json, "started_at", &self->source.started_at);
 }
@@ -115,7 +116,8 @@ void ledger_record_format(struct ledger_entry entry, const json_t *members, stru
 }
 
 json_t *ledger_source_json(const struct ledger_source *self) {
-    return json_pack("{s:s,s:I,s:o}", "cluster_id", self->cluster_id, "keyspace_id",
+    return json_pack("{s:s,s:I,s:o,s:o*}", "cluster_id", self->cluster_id, "keyspace_id",
                      (json_int_t)self->keyspace_id, "started_at",
-                     json_sprintf("%" PRIu64, self->started_at));
+                     json_sprintf("%" PRIu64, self->started_at), "epoch",
+                     self->epoch != 0 ? json_sprintf("%" PRIu64, self->epoch) : NULL);
 }

@@ -167,7 +167,7 @@ enum status ledger_tree_extends(struct ledger_tree *self, const struct ledger_ch
     struct ledger_hash root = {0};
     if (older->count > self->count) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "%" PRIu64 " records were sealed, but the directory has only %" PRIu64,
+                       "%" PRIu64 " records were sealed, but this copy has only %" PRIu64,
                        older->count, self->count);
     }
     const enum status st = ledger_tree_hash(self, 0, older->count, &root, err);

@@ -29,6 +29,7 @@ cluster_suite(
             "EventTest",
             "HomeTest",
             "RecoveryTest",
+            "StallTest",
         ],
     },
 )

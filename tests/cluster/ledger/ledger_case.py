@@ -45,9 +45,9 @@ class LedgerCase(CommandCase):
         self.book, self.key, self.public_key = (self.folder / name for name in ("disk/book", "pair.key", "pair.pub"))
         self.book.parent.mkdir()
         self.changes: list[tuple[int, str, str | None]] = []
-        self.follow = ("follow", self.keyspace, "--to", self.book, "--signing-key", self.key, "--once")
-        self.verify = ("verify", self.book, "--public-key", self.public_key)
-        self.erase = ("erase", self.book, SECRET_KEY, "--signing-key", self.key, "--reason", "request 12")
+        self.follow: tuple[object, ...] = ("follow", self.keyspace, "--to", self.book, "--signing-key", self.key, "--once")
+        self.verify: tuple[object, ...] = ("verify", self.book, "--public-key", self.public_key)
+        self.erase: tuple[object, ...] = ("erase", self.book, SECRET_KEY, "--signing-key", self.key, "--reason", "request 12")
         self.ledger("keygen", "example.com/book", "--out", self.folder / "pair")
 
     def command(self, *words: object) -> list[str]:

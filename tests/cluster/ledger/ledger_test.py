@@ -214,13 +214,15 @@ class EventTest(LedgerCase):
     def test_a_lost_pin_is_a_gap_once_history_is_gone(self) -> None:
         self.once()
         self.cli("pin", "release", self.name, self.pins()[0]["id"])
-        self.once()
+        since = "--since", self.book / "checkpoint"
+        self.refused("pin is gone.*--since", *self.following("--once"))
+        self.once(*since)
         self.cli("pin", "release", self.name, self.pins()[0]["id"])
         self.commit(put(b"a"))
         self.fence("FLOOR")
-        self.refused("no longer has the changes", *self.following("--once"))
+        self.refused("no longer has the changes", *self.following("--once", *since))
         self.refused("wait for the next", "ledger", "verify", self.book, *self.public, "--live", self.name)
-        self.once("--accept-gap")
+        self.once("--accept-gap", *since)
         self.assertEqual((len(self.verify()["gaps"]), self.keys("row")), (1, ["a"]))
 
     def test_the_changes_before_a_swap_or_deletion_are_sealed(self) -> None:
@@ -297,9 +299,30 @@ class EventTest(LedgerCase):
         self.cli(*early, "--accept-gap")
         self.assertEqual(self.cli(*early).stderr, "")
         for _ in range(2):
-            self.refused("(?s)pin is gone.*--accept-gap", *self.following("--once"))
-        self.once("--accept-gap")
+            self.refused("(?s)reset to older files\n.*--accept-gap", *self.following("--once"))
+        self.once("--accept-gap", "--since", self.book / "checkpoint")
         self.assertEqual(len(self.verify()["gaps"]), 1)
+
+    def test_a_reset_to_a_snapshot_of_running_nodes_is_a_gap(self) -> None:
+        """The snapshot has the epoch of both ledgers' last seals, but only the first one's pin."""
+        node, early = self.node(), self.following("--once")
+        self.cli(*early)
+        node.process.send_signal(signal.SIGSTOP)
+        subprocess.run(["cp", "-a", node.data, self.folder / "data"], check=True)
+        node.process.send_signal(signal.SIGCONT)
+        self.commit(put(b"a"))
+        self.cli(*early)
+        self.assertEqual(len({seal["epoch"] for seal in self.records("seal")}), 1)
+        self.book = self.folder / "late"
+        self.keygen("late")
+        self.once()
+        node.stop()
+        shutil.rmtree(node.data)
+        shutil.move(self.folder / "data", node.data)
+        node.start()
+        self.cluster.wait_until_whole()
+        self.refused("(?s)older files.*--accept-gap", *early)
+        self.refused("(?s)cannot be ruled out.*--accept-gap", *self.following("--once", "--since", self.book / "checkpoint"))
 
     def test_a_huge_timestamp_is_recorded_once_although_its_stream_breaks(self) -> None:
         keys = [b"%c%05d" % (first, number) + b"." * 2000 for first in b"aiq" for number in range(8000)]
@@ -359,6 +382,16 @@ class HomeTest(ActiveCase):
             follow(book, name)
             self.assertEqual(self.json("ledger", "verify", folder / book, "--public-key", folder / f"{book}.pub", "--live", name)["live_rows"], 3)
             self.assertIn('"others":[{"value":"old"', next((folder / book).glob("records/*")).read_text())
+
+
+class StallTest(LedgerCase):
+    nodes = 3
+
+    def test_a_stalled_watch_is_reported(self) -> None:
+        follower = self.follow("1h")
+        for node in self.cluster.nodes[1:]:
+            node.kill()
+        self.assertIn("retrying: the watch is stalled", follower.stderr.readline())
 
 
 class RecoveryTest(LedgerCase):
