@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Warns about client certificates and tokens that are used shortly before they expire. A node knows
-// no list of certificates, and parsing one costs more than a call, so it checks each credential once
-// per period. The hash changes with the period, so a collision skips only one check.
+// no list of certificates, and parsing one costs more than a call, so it checks each credential
+// once per period. The hash changes with the period, so a collision skips only one check.
 #include "api/access/access_internal.h"
 #include "api/rpc/admission.h"
 #include "dataplane/base/checksum.h"
