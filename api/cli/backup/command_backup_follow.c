@@ -24,6 +24,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
     if (backup_store_open(args, args_text(args, "to"), true, &store, &err) != STATUS_OK) {
+        err_wrap(&err, "cannot use the destination %.80s", args_text(args, "to"));
         return cli_fail_err(cli, &err, NULL);
     }
     raise_file_limit();
@@ -45,6 +46,14 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "follow every keyspace and home, including new ones, along with cluster settings, "
              "grants and token hashes"},
+    {.name = "keep",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_min = ARGS_SECOND_US,
+     .number_max = UINT64_MAX,
+     .help = "keep this much history restorable, such as 30d: take and verify a full backup every "
+             "quarter of it, and prune older backups"},
     {.name = "interval",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
@@ -63,7 +72,7 @@ static const struct args_option options[] = {
      .fallback = "1h"},
     {.name = "compress",
      .kind = ARGS_FLAG,
-     .help = "compress the initial backup; the change log is always compressed"},
+     .help = "compress the base backups; the change log is always compressed"},
     BACKUP_RATE_OPTION,
     BACKUP_KEY_OPTION,
     BACKUP_S3_OPTION,
@@ -78,9 +87,9 @@ const struct cli_command commands_backup_follow = {
         "Takes an initial backup if necessary, then continuously appends changes to a log that "
         "`backup restore --until` can replay. Retries during outages, and resumes from the end of "
         "the log after a restart. Replaces a base backup that has expired. With KEYSPACE, it "
-        "follows whichever keyspace has that name, and exits if none does. JSON output has one "
-        "line per keyspace and saved interval.",
-    .examples = "  lightcone backup follow --all --to /srv/backups\n"
+        "follows whichever keyspace has that name, and exits if none does. A second process with "
+        "--all waits to take over. JSON output has one line per keyspace and saved interval.",
+    .examples = "  lightcone backup follow --all --to /srv/backups --keep 30d\n"
                 "  lightcone backup follow shop --to s3://backups/prod --key-file backup.key\n",
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},

@@ -15,7 +15,7 @@ struct visit {
     bool stops;
     uint64_t id;    // of the only backup to stop; 0 = all
     json_t *rows;   // items of backup_alert_list, with their "keyspace"
-    size_t failed;  // keyspaces
+    size_t failed;  // keyspaces, and backups that are running
 };
 
 static json_t *add_row(struct visit *self, const char *keyspace, json_t *item) {
@@ -32,6 +32,15 @@ static enum status visit_keyspace(struct visit *self, const struct session *sess
         json_t *it = json_array_get(list, i);
         const uint64_t id = strtoull(backup_json_text(it, "id"), NULL, 16);
         if (self->id != 0 && self->id != id) { continue; }
+        // Without its pin, the shards drop the journal that the follower has yet to read.
+        if (self->stops && self->id == 0 && json_object_get(it, "running") != NULL) {
+            cli_warn_always(self->cli,
+                            "warning: skipping a backup of %s that appears to be running; stop its "
+                            "job or process, or use `backup stop %s %s`",
+                            name, name, backup_json_text(it, "id"));
+            self->failed++;
+            continue;
+        }
         if (self->stops) { st = retain_release(session, id, err); }
         if (st == STATUS_OK) { add_row(self, name, json_incref(it)); }
     }
@@ -154,8 +163,9 @@ const struct cli_command commands_backup_stop = {
     .summary = "end the alert and release the pin of a stopped backup",
     .details =
         "Stop the `backup follow` process or the scheduled job first, or it registers again. "
-        "Without ID, this applies to all backups that `backup status` lists for the keyspace. No "
-        "backup files are removed.",
+        "Without ID, this applies to all backups that `backup status` lists for the keyspace, but "
+        "skips a follower that appears to be running, and then exits with code 4. No backup "
+        "files are removed.",
     .examples = "  lightcone backup stop shop\n",
     .operand_max = 2,
     .options = {stop_options, sizeof(stop_options) / sizeof(stop_options[0])},

@@ -8,9 +8,6 @@
 
 #include <string.h>
 
-// With advisory locks, only its age suggests that nobody is writing a backup.
-#define ABANDONED_US (UINT64_C(24) * 3600 * 1000000)
-
 static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest *backup) {
     struct session session;
     struct digest live;
@@ -27,17 +24,6 @@ static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest 
     }
     session_close(&session);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
-}
-
-static enum status clean(struct cli *cli, const struct backup_manifest *backup, struct err *err) {
-    if (backup->store->advisory_locks && backup_manifest_age_us(backup) < ABANDONED_US) {
-        return STATUS_OK;
-    }
-    enum status st = backup_folder_lock(backup, err);
-    if (st != STATUS_OK) { return st == STATUS_FAILED_PRECONDITION ? STATUS_OK : st; }
-    st = backup_folder_remove(backup, err);
-    if (st == STATUS_OK) { cli_warn(cli, "removed the unfinished backup %s", backup->id); }
-    return st;
 }
 
 // Below cluster version 11 every backup is inexact. An earlier exact one rules that cause out.
@@ -63,19 +49,13 @@ struct verdicts {
 
 static void verify(struct cli *cli, const struct backup_inventory *inventory,
                    const struct backup_manifest *backup, struct verdicts *out) {
-    struct backup_source *source = NULL;
-    struct digest digest;
     struct err err = {0};
     enum status st = STATUS_OK;
     if (backup->finished) {
-        st = backup_source_open(inventory, backup, &source, &err);
-        if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, &err); }
-        if (st == STATUS_OK) {
-            st = backup_source_drain(cli, backup_records_open(inventory, backup), &digest, &err);
-        }
+        st = backup_replay_verify_base(cli, inventory, backup, &err);
         if (st == STATUS_OK) { st = backup_replay_verify(inventory, backup, &err); }
     } else if (args_flag(&cli->args, "clean")) {
-        st = clean(cli, backup, &err);
+        st = backup_folder_clean(cli, backup, &err);
     }
     if (st != STATUS_OK && out->bad++ == 0) { out->first = err; }
     if (st == STATUS_OK && backup->finished) {

@@ -4,6 +4,10 @@ load("//tests/harness:suite.bzl", "cluster_suite")
 cluster_suite(
     extra_data = {
         "backup_catalog_test": ["//tests/upgrade:clock_shim.so"],
+        "backup_keep_test": [
+            "backup_catalog_test.py",
+            "//tests/upgrade:clock_shim.so",
+        ],
         "backup_s3_test": ["backup_store_test.py"],
         "recovery_guide_test": ["//:docs/how-to/disaster-recovery.md"],
     },
@@ -28,6 +32,10 @@ cluster_suite(
             "ClockTest",
             "RecoveryTest",
             "ResetTest",
+        ],
+        "backup_keep_test": [
+            "KeepTest.test_a_running_follower_starts_chains_and_prunes_only_its_keyspace",
+            "QuarterTest",
         ],
         "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],
         "replace_test": [

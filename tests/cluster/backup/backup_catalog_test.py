@@ -25,11 +25,12 @@ SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
 class Follower:
     """A `backup follow` process, with its output in files."""
 
-    def __init__(self, case, *words, interval="1s"):
+    def __init__(self, case, *words, interval="1s", environment=None, pass_fds=()):
         self.out, self.err = (pathlib.Path(case.enterContext(tempfile.NamedTemporaryFile()).name) for _ in range(2))
         words = [LIGHTCONE, "--address", case.node.rpc, "--format", "json", "backup", "follow", "--to", case.saved, "--interval", interval, *words]
         with self.out.open("w") as out, self.err.open("w") as err:
-            self.process = case.enterContext(subprocess.Popen(list(map(str, words)), stdout=out, stderr=err))
+            self.process = case.enterContext(subprocess.Popen(list(map(str, words)), stdout=out, stderr=err, pass_fds=pass_fds,
+                                                              env={**os.environ, **(environment or {})}))
         case.addCleanup(self.process.kill)
 
     def saves(self, name, timestamp=0):
@@ -244,7 +245,7 @@ class FollowerTest(CatalogCase):
 
         def has_failed():
             self.assertTrue(self.node.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=keyspace), timeout=30).backups)
-            return "keyspace a: retrying" in follower.err.read_text()
+            return "retrying: keyspace a" in follower.err.read_text()
         wait(has_failed, 90, "a failed attempt")
         self.assertEqual(list(self.saved.glob("a-*")), [])
 
@@ -327,7 +328,7 @@ class FollowerTest(CatalogCase):
         follower = Follower(self, "--all")
         self.create("a", "b")
         follower.saves("a").saves("b")
-        self.assertIn("another `backup follow`", self.cli("backup", "follow", "--all", "--to", self.saved, code=1).stderr)
+        self.assertIn("another `backup follow`", self.cli("backup", "follow", "a", "--to", self.saved, code=1).stderr)
         first = self.write("a", "first")
         follower.saves("a", first).saves("b", first)
         self.cli("cluster", "settings", "splits=off")

@@ -221,7 +221,7 @@ class CredentialsTest(MockCase):
     # Regression: credentials that expired after the listing made the base backup seem lost, so a new one left a gap in the log.
     def test_refused_credentials_do_not_replace_the_base_backup(self):
         self.write_config("user")
-        self.follow("--s3-config config")
+        self.follow("--s3-config config --check-interval 1s")
         for suffix in "MANIFEST", ".rows":
             def before(request):
                 if request.key.endswith(".log") and not refused or request.method == "GET" and request.key.endswith(suffix):
@@ -469,7 +469,7 @@ class LockTest(MockCase):
         second = self.follow()
         self.await_segments(2)
         first.send_signal(signal.SIGCONT)
-        wait(lambda: "retrying: another `backup follow`" in self.errors(), 60, "the refusal")
+        wait(lambda: f"retrying: keyspace {self.keyspace}: another `backup follow`" in self.errors(), 60, "the refusal")
         second.kill()
         second.wait()
         put(self.node, self.keyspace, b"later", b"1")

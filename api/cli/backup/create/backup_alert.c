@@ -103,7 +103,8 @@ enum status backup_alert_expect(struct cli *cli, const struct session *session, 
     for (size_t i = 0; i < list->n_keyspaces; i++) {
         const Lightcone__V1__Keyspace *it = list->keyspaces[i];
         const struct session target = {session->client, .keyspace = it->id};
-        if (session->keyspace != 0 ? is_named(cli, session, it->id) : !shard_is_staging(it->name)) {
+        if (session->keyspace != 0 ? is_named(cli, session, it->id)
+                                   : !backup_is_skipped(it->name)) {
             record_schedule(cli, &target, it->name, 0);
         }
     }
@@ -140,17 +141,21 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
 
 // --- Listing
 
-static void add_item(json_t *list, const Lightcone__V1__BackupStatus *status) {
+// Returns the item with that id, which may have been there already.
+static json_t *add_item(json_t *list, const Lightcone__V1__BackupStatus *status) {
     char id[TEXT_SIZE];
     (void)snprintf(id, sizeof(id), "%016" PRIx64, status->id);
     for (size_t i = 0; i < json_array_size(list); i++) {
-        if (strcmp(backup_json_text(json_array_get(list, i), "id"), id) == 0) { return; }
+        if (strcmp(backup_json_text(json_array_get(list, i), "id"), id) == 0) {
+            return json_array_get(list, i);
+        }
     }
     json_t *item =
         json_pack("{s:s,s:s}", "id", id, "kind", status->due != 0 ? "scheduled" : "continuous");
     cli_json_timestamp(item, "saved_until", status->saved);
     if (status->due != 0) { cli_json_timestamp(item, "due", status->due); }
     (void)json_array_append_new(list, item);
+    return item;
 }
 
 // A ledger's pin has the same prefix, but no effects.
@@ -168,12 +173,14 @@ json_t *backup_alert_list(const struct session *session, struct err *err) {
     if (shard == NULL) { return NULL; }
     json_t *list = json_array();
     for (size_t i = 0; i < shard->n_backups; i++) {
-        add_item(list, shard->backups[i]);
+        (void)add_item(list, shard->backups[i]);
     }
     for (size_t i = 0; i < shard->n_pins; i++) {
         const Lightcone__V1__BackupStatus status =
             status_of(shard->pins[i]->id, shard->pins[i]->at);
-        if (is_follower_pin(shard->pins[i])) { add_item(list, &status); }
+        if (!is_follower_pin(shard->pins[i])) { continue; }
+        json_t *item = add_item(list, &status);
+        if (backup_pin_is_running(shard->pins[i])) { cli_json_bool(item, "running", true); }
     }
     return list;
 }

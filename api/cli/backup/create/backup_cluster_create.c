@@ -142,8 +142,10 @@ static enum status list_keyspaces(struct saving *self) {
         char name[BACKUP_NAME_SIZE];
         (void)backup_home_base(it->name, name);
         if (self->only != NULL && strcmp(name, self->only) != 0) { continue; }
-        if (self->only == NULL && shard_is_staging(name)) {
-            cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
+        if (self->only == NULL && backup_is_skipped(name)) {
+            if (shard_is_staging(name)) {
+                cli_warn(self->cli, "skipping keyspace %s of an unfinished restore", it->name);
+            }
             continue;
         }
         if (it->home != NULL && it->home->initializing) {

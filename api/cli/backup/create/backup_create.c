@@ -167,7 +167,7 @@ static enum status resume(struct creating *self) {
     return discard(self, found, self->err->message, false);
 }
 
-// Call it once `progress` names the parent; command_backup_prune.c explains why. A backup that
+// Call it once `progress` names the parent; backup_prune.c explains why. A backup that
 // has objects passed this check before it wrote them.
 static enum status confirm_parent(struct creating *self) {
     struct backup_manifest *backup = self->backup;

@@ -68,7 +68,7 @@ NODISCARD enum status backup_mode_check_log(const struct backup_log *log,
 // --- Tells the cluster how recent its backups are, so that it can raise the alert.
 // Invariants: only a finished backup or a durable segment moves the time that is reported.
 // Thread:     any.
-// See:        docs/how-to/backup.md "Monitor backups"; tests/cluster/backup/backup_catalog_test.py
+// See:        docs/OPERATIONS.md "JobStalled"; tests/cluster/backup/backup_catalog_test.py
 
 // Reports the progress of a continuous backup. A failure is ignored: the next segment reports
 // again, and below cluster version 12 the pin alone shows the lag.
@@ -87,5 +87,5 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
                           struct backup_inventory *inventory);
 
 // Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
-// Each has "id", "kind", "saved_until", and "due" if it is scheduled.
+// Each has "id", "kind", "saved_until", "due" if it is scheduled, and "running" if its follower is.
 json_t *backup_alert_list(const struct session *session, struct err *err);

@@ -10,6 +10,8 @@ lightcone_cc_library(
         "//api/cli/backup/create",
         "//api/cli/backup/format",
         "//api/cli/backup/live",
+        "//api/cli/backup/prune",
+        "//api/cli/backup/staging",
         "//api/cli/backup/store",
         "//api/cli/base",
         "//api/cli/session",

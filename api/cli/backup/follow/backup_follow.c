@@ -18,14 +18,15 @@
 #include <string.h>
 
 enum {
-    PIN_TTL_MS = 7 * 24 * 3600 * 1000,
     WAIT_MS = 100,
     RESOLVED_INTERVAL_MS = 1000,
 };
 
 static struct backup_pin_spec pin_at(const struct backup_follow *self, uint64_t at) {
-    return (struct backup_pin_spec){self->log->pin, at, PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
-                                    .effects = true};
+    const uint32_t interval_s = self->stopping ? 0 : (uint32_t)(self->interval_ns / 1000000000);
+    return (struct backup_pin_spec){self->log->pin,           at,
+                                    BACKUP_FOLLOW_PIN_TTL_MS, SHARD_FOLLOW_PIN_OWNER,
+                                    .effects = true,          .interval_s = interval_s};
 }
 
 enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uint64_t *out_present,
@@ -39,7 +40,7 @@ static enum status renew_pin(const struct backup_follow *self, uint64_t at, reta
                              void *ctx, struct err *err) {
     const struct hlc_ts renewed = {max_u64(self->saved, self->renewed)};
     struct backup_pin_spec pin = pin_at(self, at);
-    pin.until_min = hlc_add_us(renewed, PIN_TTL_MS * UINT64_C(1000)).v;
+    pin.until_min = hlc_add_us(renewed, pin.ttl_ms * 1000).v;
     const struct backup_pin_state held = {pin.id, .at_max = self->saved,
                                           .until_min = pin.until_min};
     const enum status st = backup_check_pin(self->session, held, err);
@@ -178,7 +179,8 @@ void backup_follow_deinit(struct backup_follow *self) {
     self->settings = NULL;
 }
 
-void backup_follow_report(const struct backup_follow *self) {
+void backup_follow_report(struct backup_follow *self) {
+    self->restorable = self->saved;
     if (self->cli->format != CLI_JSON) { return; }
     json_t *line = json_pack("{s:s}", "keyspace", self->keyspace);
     cli_json_timestamp(line, "saved_until", self->saved);

@@ -3,7 +3,9 @@
 // See:        tests/cluster/backup/backup_follow_test.py
 #pragma once
 
+#include "api/cli/backup/create/backup_create.h"
 #include "api/cli/backup/format/backup_format.h"
+#include "api/cli/base/retry.h"
 #include "api/cli/session/session.h"
 
 #include <pthread.h>
@@ -23,13 +25,14 @@ struct backup_recorder {
     const char *cluster_id;
     uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
     atomic_bool is_foreign;      // read-only: another cluster has responded
-    pthread_mutex_t lock;        // guards the rest, which is private
-    json_t *names;               // the last snapshot of each kind
+    _Atomic uint64_t
+        reached;           // read-only: earlier changes of names are durable, or marked in doubt
+    pthread_mutex_t lock;  // guards the rest, which is private
+    json_t *names;         // the last snapshot of each kind
     json_t *access;
     uint64_t check_ns;        // when that check is due
     uint64_t version;         // of the catalog, when `names` was last compared with it
     uint64_t access_version;  // likewise
-    uint64_t reached;         // all earlier changes of names are durable, or marked as in doubt
     uint64_t observed;        // the last time at which the node's catalog was current
     uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
     uint64_t watched_ns;      // when the last poll ended, if it succeeded; else 0
@@ -42,7 +45,7 @@ void backup_recorder_deinit(struct backup_recorder *self);
 NODISCARD enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
                                             struct err *err);
 // Does that for the present. *out is a new array of the keyspaces, as in backup_names.c. A deleted
-// one is "readable" if its log can be completed. The staging keyspaces of restores are omitted.
+// one is "readable" if its log can be completed. Those of backup_is_skipped are omitted.
 NODISCARD enum status backup_recorder_list(struct backup_recorder *self, json_t **out,
                                            struct err *err);
 // Tries to record how long the names have stayed the same. Those calls do so once a minute.
@@ -68,7 +71,8 @@ struct backup_follow {
     char keyspace[BACKUP_NAME_SIZE];  // its name at the end of the last segment
     uint64_t interval_ns;
     uint64_t base;                 // the timestamp of the backup that the log continues
-    _Atomic uint64_t saved;        // all changes up to here are durable
+    _Atomic uint64_t saved;        // the log continues from here
+    _Atomic uint64_t restorable;   // `saved`, once the base backup is finished
     _Atomic uint64_t advanced_ns;  // when the watch or the log last made progress
     atomic_bool stopping;          // save what has been acknowledged, and stop
     bool stopped;                  // that is done
@@ -84,8 +88,8 @@ NODISCARD enum status backup_follow_pin(const struct backup_follow *self, uint64
                                         uint64_t *out_present, struct err *err);
 // Renews the pin at `saved`. SNAPSHOT_TOO_OLD: it is not as this log left it.
 NODISCARD enum status backup_follow_renew(const struct backup_follow *self, struct err *err);
-// Prints `saved` in JSON mode.
-void backup_follow_report(const struct backup_follow *self);
+// Declares `saved` restorable, and prints it in JSON mode.
+void backup_follow_report(struct backup_follow *self);
 // Writes segments until it has `stopped`, or `goes_on` returns false after one. SNAPSHOT_TOO_OLD:
 // the log cannot continue from `saved`.
 NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *ctx),
@@ -103,7 +107,7 @@ struct backup_shared {
     struct session session;  // without a keyspace
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     struct backup_recorder recorder;
-    pthread_mutex_t backup_lock;  // one base backup at a time, which bounds memory and the rate
+    pthread_mutex_t backup_lock;  // one first backup at a time, which bounds memory and the rate
     pthread_mutex_t owners_lock;
     json_t *owners;  // guarded by owners_lock: the keyspace id of each backup folder seen so far
 };
@@ -114,8 +118,12 @@ void backup_shared_learn(struct backup_shared *self, const struct backup_invento
 
 // Returns whether no retry can help.
 bool backup_follow_is_fatal(enum status st);
-// Prints an error that will be retried. Unlike a warning, it also appears with --quiet.
-void backup_follow_complain(struct cli *cli, const struct err *err);
+// Locks a folder against other followers. FAILED_PRECONDITION: one has it.
+NODISCARD enum status backup_follow_lock(struct backup_store *store, const char *folder,
+                                         struct err *err);
+// Takes a base backup, with the command's options added to the spec.
+NODISCARD enum status backup_follow_create(struct cli *cli, struct backup_create spec,
+                                           struct err *err);
 
 struct backup_follower {
     struct backup_follow follow;
@@ -125,16 +133,18 @@ struct backup_follower {
     uint64_t deleted_at;  // if set, it only completes the log of a keyspace that was deleted then
     // Results.
     bool deleted;  // the keyspace is gone
-    uint64_t pin;
+    _Atomic uint64_t pin;
     struct err err;
     // Private.
     struct backup_shared *shared;
     struct session session;
     struct backup_store *store;  // apart from an inventory's, because each holds only one lock
     struct backup_log log;
-    uint64_t dead_end;    // the log cannot continue from this timestamp, or from below it
-    uint64_t first_base;  // the timestamp of the first backup that it has begun
-    bool announced;       // it has said that it is saving, and has not failed since
+    struct retry retry;
+    uint64_t dead_end;     // the log cannot continue from this timestamp, or from below it
+    uint64_t first_base;   // the timestamp of the first backup that it has begun
+    bool announced;        // it has said that it is saving, and has not failed since
+    bool was_interrupted;  // only an outage has ended the last attempt to write the log
     // The periodic check of the base backup, on a thread of its own.
     uint64_t check_ns;  // when the next is due
     pthread_t checker;
@@ -146,3 +156,31 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
                           const char *name);
 // Runs until follow.stopping is set, the keyspace is deleted, or an error is fatal.
 NODISCARD enum status backup_follower_run(struct backup_follower *self);
+
+// --- Implements --keep: starts new chains, verifies their base backups, and prunes.
+// Invariants: its failures never stop a log. It keeps no schedule apart from the store.
+// Ownership:  a keeper borrows what the followers share.
+// Thread:     it starts its own. The functions are for the main thread.
+// See:        docs/internals/protocols/backup.md; tests/cluster/backup/backup_keep_test.py
+
+struct backup_keeper {
+    // Set by the caller, as is the initial value of `lock`.
+    struct backup_shared *shared;
+    const char *name;  // of the followed keyspace; NULL = all
+    uint64_t keep_us;  // 0 = it does nothing
+    atomic_bool stopping;
+    atomic_bool running;  // read-only
+    // Private.
+    pthread_mutex_t lock;
+    json_t *logs;  // guarded by lock
+    atomic_bool has_new_log;
+    pthread_t thread;
+    bool started;
+};
+// Takes over an array of the logs that have a base backup, each with "id", "pin" and "saved".
+NODISCARD enum status backup_keeper_update(struct backup_keeper *self, json_t *logs,
+                                           struct err *err);
+// It must not be running.
+void backup_keeper_deinit(struct backup_keeper *self);
+// Returns the pin that a keeper holds while it takes a backup for the log with this pin.
+uint64_t backup_keeper_pin(uint64_t log_pin);

@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The store is the only state. Every attempt finds its starting point there, so a retry, a restart
-// after a crash and the replacement of an expired base backup all take the same path.
+// The store is the only state. A retry, a restart after a crash and the replacement of an expired
+// base backup all find their starting point there. Only a retry after an outage skips that listing.
 #include "api/cli/backup/create/backup_create.h"
 #include "api/cli/backup/follow/backup_follow_internal.h"
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
-#include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
@@ -16,7 +15,6 @@
 #include <string.h>
 
 enum { SEAL_US = 1000000 };
-enum { PAUSE_S_MAX = 10, PAUSE_STEPS_PER_S = 10, PAUSE_STEP_MS = 100 };
 
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
                           const char *name) {
@@ -28,6 +26,7 @@ void backup_follower_init(struct backup_follower *self, struct backup_shared *sh
     self->follow.log = &self->log;
     self->follow.interval_ns = args_number(&shared->cli->args, "interval") * 1000;
     self->follow.advanced_ns = progress_now_ns();
+    self->retry = (struct retry){shared->cli, &self->follow.stopping, .prints_errors = true};
     (void)snprintf(self->follow.keyspace, sizeof(self->follow.keyspace), "%s", name);
 }
 
@@ -137,29 +136,32 @@ static enum status check_base(struct backup_follower *self,
     return STATUS_OK;
 }
 
-static enum status take_backup(struct backup_follower *self,
-                               const struct backup_inventory *inventory, bool resume) {
-    struct cli *cli = self->follow.cli;
-    const struct backup_create spec = {.session = &self->session,
-                                       .inventory = inventory,
-                                       .resume = resume,
-                                       .compress = args_flag(&cli->args, "compress"),
-                                       .rate = args_number(&cli->args, "rate"),
-                                       .object_size = BACKUP_OBJECT_SIZE,
-                                       .pin = self->log.pin,
-                                       .timestamp = self->follow.base};
-    struct backup_manifest backup = {0};
-    self->backing_up = true;
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
-    const enum status st = backup_create(cli, &spec, &backup, &self->err);
-    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+enum status backup_follow_create(struct cli *cli, struct backup_create spec, struct err *err) {
+    struct backup_manifest backup;
+    spec.compress = args_flag(&cli->args, "compress");
+    spec.rate = args_number(&cli->args, "rate");
+    spec.object_size = BACKUP_OBJECT_SIZE;
+    const enum status st = backup_create(cli, &spec, &backup, err);
     if (st == STATUS_OK) {
         cli_warn(cli, "backup %s: %" PRIu64 " rows", backup.id, backup.state.rows);
+    }
+    backup_manifest_deinit(&backup);
+    return st;
+}
+
+static enum status take_backup(struct backup_follower *self,
+                               const struct backup_inventory *inventory, bool resume) {
+    const struct backup_create spec = {&self->session, inventory, .resume = resume,
+                                       .pin = self->log.pin, .timestamp = self->follow.base};
+    self->backing_up = true;
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    const enum status st = backup_follow_create(self->follow.cli, spec, &self->err);
+    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    if (st == STATUS_OK) {
         self->follow.advanced_ns = progress_now_ns();
         self->announced = false;
     }
     self->backing_up = false;
-    backup_manifest_deinit(&backup);
     return st;
 }
 
@@ -216,6 +218,7 @@ static void end_check(struct backup_follower *self) {
 static bool is_base_sound(void *ctx) {
     struct backup_follower *self = ctx;
     const uint64_t now_ns = progress_now_ns();
+    retry_succeed(&self->retry);
     if (self->checked) {
         end_check(self);
         if (!self->is_sound) { return false; }
@@ -228,22 +231,45 @@ static bool is_base_sound(void *ctx) {
 
 // --- One attempt
 
+static enum status refuse_writer(const char *folder, struct err *err) {
+    return err_set(err, STATUS_FAILED_PRECONDITION, "another `backup follow` is writing %s",
+                   folder);
+}
+
+// A frozen process keeps its locks on a directory, so a job relies on its runner's lock instead.
+// Overlapping segments are harmless.
+enum status backup_follow_lock(struct backup_store *store, const char *folder, struct err *err) {
+    const enum status st = store->lock(store, folder, err);
+    if (st != STATUS_FAILED_PRECONDITION) { return st; }
+    return retry_has_runner() && !store->advisory_locks ? STATUS_OK : refuse_writer(folder, err);
+}
+
 static enum status claim_log(struct backup_follower *self) {
+    const struct args *args = &self->follow.cli->args;
     const struct backup_manifest subject = subject_in(self, self->store);
     backup_log_deinit(&self->log);
     enum status st = backup_log_open(&self->log, &subject, &self->err);
-    if (st == STATUS_OK) { st = backup_log_claim(&self->log, self->pin, &self->err); }
-    // The holder of the lock has moved the pin. Once it ends, this follower continues its log.
-    if (st == STATUS_FAILED_PRECONDITION) { self->dead_end = 0; }
-    if (st != STATUS_OK) { return st; }
+    if (st == STATUS_OK) { st = backup_follow_lock(self->store, self->log.folder, &self->err); }
     // Without locks, a second writer shows by moving the pin and extending the log.
-    if (self->dead_end != 0 && self->dead_end == self->follow.saved &&
+    if (st == STATUS_OK && self->dead_end != 0 && self->dead_end == self->follow.saved &&
         self->log.end > self->follow.saved) {
         self->started = false;
-        return err_set(&self->err, STATUS_FAILED_PRECONDITION,
-                       "another `backup follow` is writing %s", self->log.folder);
+        st = refuse_writer(self->log.folder, &self->err);
     }
-    self->pin = self->log.pin;
+    // The other writer has moved the pin. Once it ends, this follower continues its log.
+    if (st == STATUS_FAILED_PRECONDITION) {
+        self->dead_end = 0;
+        self->started |= args_flag(args, "all");
+    }
+    if (st == STATUS_OK) { st = backup_log_claim(&self->log, self->pin, &self->err); }
+    if (st != STATUS_OK) { return st; }
+    if (self->pin != self->log.pin) {
+        self->pin = self->log.pin;
+        retry_report_pin(self->session.keyspace, self->pin);
+        if (args_has(args, "keep")) {
+            retry_report_pin(self->session.keyspace, backup_keeper_pin(self->pin));
+        }
+    }
     self->started = true;
     return STATUS_OK;
 }
@@ -268,17 +294,25 @@ static enum status prepare(struct backup_follower *self, const struct backup_inv
     return take_backup(self, inventory, base != NULL);
 }
 
-static enum status attempt(struct backup_follower *self) {
-    struct backup_follow *follow = &self->follow;
-    struct backup_inventory inventory = {0};
-    char time[TEXT_SIZE];
+static enum status find_start(struct backup_follower *self) {
+    struct backup_inventory inventory;
     self->check_ns = progress_now_ns() + self->shared->recorder.check_interval_ns;
-    // This also makes sure that it is still the same cluster.
-    enum status st = backup_recorder_reach(follow->recorder, UINT64_MAX, &self->err);
-    if (st == STATUS_OK) { st = open_inventory(self, &inventory, &self->err); }
+    enum status st = open_inventory(self, &inventory, &self->err);
     if (st == STATUS_OK) { st = backup_home_update_version(&self->session, &self->err); }
     if (st == STATUS_OK) { st = prepare(self, &inventory); }
     backup_inventory_deinit(&inventory);
+    return st;
+}
+
+static enum status attempt(struct backup_follower *self) {
+    struct backup_follow *follow = &self->follow;
+    char time[TEXT_SIZE];
+    // This also makes sure that it is still the same cluster.
+    enum status st = backup_recorder_reach(follow->recorder, UINT64_MAX, &self->err);
+    if (st == STATUS_OK) {
+        st = self->was_interrupted ? backup_follow_renew(follow, &self->err) : find_start(self);
+    }
+    self->was_interrupted &= backup_is_unavailable(st);
     if (st != STATUS_OK) { return st; }
     if (!self->announced) {
         cli_warn(follow->cli, "saving the changes of %s after %s", follow->keyspace,
@@ -288,6 +322,7 @@ static enum status attempt(struct backup_follower *self) {
     self->announced = true;
     st = backup_follow_run(follow, is_base_sound, self, &self->err);
     end_check(self);
+    self->was_interrupted = backup_is_unavailable(st);
     return st;
 }
 
@@ -323,12 +358,6 @@ bool backup_follow_is_fatal(enum status st) {
     return st == STATUS_UNAUTHENTICATED || st == STATUS_PERMISSION_DENIED;
 }
 
-void backup_follow_complain(struct cli *cli, const struct err *err) {
-    flockfile(cli->err);
-    (void)cli_fail_err(cli, err, NULL);
-    funlockfile(cli->err);
-}
-
 static bool is_deleted(struct backup_follower *self) {
     json_t *keyspaces = NULL;
     const bool deleted =
@@ -338,31 +367,22 @@ static bool is_deleted(struct backup_follower *self) {
     return deleted;
 }
 
-static void pause_for(const struct backup_follower *self, unsigned seconds) {
-    for (unsigned i = 0; i < seconds * PAUSE_STEPS_PER_S && !self->follow.stopping; i++) {
-        wait_pause(PAUSE_STEP_MS);
-    }
-}
-
-static enum status retry(struct backup_follower *self) {
+static enum status keep_following(struct backup_follower *self) {
     struct backup_follow *follow = &self->follow;
-    for (unsigned pause_s = 1; !follow->stopped; pause_s += pause_s < PAUSE_S_MAX) {
-        const uint64_t saved = follow->saved;
+    while (!follow->stopped) {
         const enum status st = attempt(self);
-        if (follow->saved != saved) { pause_s = 1; }
         if (st == STATUS_OK) { continue; }
         self->deleted = is_deleted(self);
         if (self->deleted) { return STATUS_OK; }
         if (follow->stopping || backup_follow_is_fatal(st) ||
-            (!self->started && !backup_is_unavailable(st))) {
+            (!self->started && !retry_is_transient(st))) {
             return st;
         }
         if (st == STATUS_SNAPSHOT_TOO_OLD) { self->dead_end = follow->saved; }
-        err_wrap(&self->err, "keyspace %s: %s", follow->keyspace,
-                 st == STATUS_SNAPSHOT_TOO_OLD ? "starting a new chain" : "retrying");
-        backup_follow_complain(follow->cli, &self->err);
+        err_wrap(&self->err, "keyspace %s%s", follow->keyspace,
+                 st == STATUS_SNAPSHOT_TOO_OLD ? ": starting a new chain" : "");
         self->announced = false;
-        pause_for(self, pause_s);
+        retry_pause(&self->retry, &self->err);
     }
     self->deleted = is_deleted(self);
     return STATUS_OK;
@@ -371,7 +391,8 @@ static enum status retry(struct backup_follower *self) {
 enum status backup_follower_run(struct backup_follower *self) {
     enum status st = open_store(self, &self->store, &self->err);
     if (st != STATUS_OK) { return st; }
-    st = self->deleted_at != 0 ? complete_log(self) : retry(self);
+    st = self->deleted_at != 0 ? complete_log(self) : keep_following(self);
+    retry_deinit(&self->retry);
     backup_follow_deinit(&self->follow);
     backup_log_deinit(&self->log);
     self->store->close(self->store);

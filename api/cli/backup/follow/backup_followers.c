@@ -11,20 +11,21 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
-#define SECOND_NS   UINT64_C(1000000000)
-#define TICK_MS     50
-#define POLL_NS     SECOND_NS
-#define COMPLAIN_NS (10 * SECOND_NS)
-#define REMIND_NS   (300 * SECOND_NS)
-#define SURVEY_NS   (SECOND_NS * 24 * 3600)
-#define GRACE_NS    (5 * SECOND_NS)  // for a base backup to finish, at the end
-enum { PATIENCE_TIMEOUTS = 3 };
+#define SECOND_NS       UINT64_C(1000000000)
+#define TICK_MS         50
+#define POLL_NS         SECOND_NS
+#define COMPLETE_NS     (300 * SECOND_NS)  // between attempts to complete a log
+#define SURVEY_NS       (SECOND_NS * 24 * 3600)
+#define GRACE_NS        (5 * SECOND_NS)  // for a base backup to finish, at the end
+#define KEEPER_GRACE_NS (SECOND_NS / 2)  // an interrupted round is resumed later
+enum { PATIENCE_TIMEOUTS = 3, LAG_SIZE = 2 * ERR_MESSAGE_SIZE };
 
 struct worker {
     struct worker *next;
@@ -34,20 +35,24 @@ struct worker {
     pthread_t thread;
     enum status status;  // valid once `done` is set
     atomic_bool done;
-    bool retired;          // it has lost the name that is followed
-    uint64_t reported_ns;  // when it was last reported as stalled; 0 = it is not
+    bool retired;        // it has lost the name that is followed
+    struct retry stall;  // a watch waits for an unavailable shard without an error
 };
 
 struct followers {
     struct backup_shared shared;
     const char *name;  // NULL = all
     struct worker *workers;
+    struct backup_keeper keeper;
+    struct backup_store *lock;  // with --all, holds the lock of the destination
+    bool is_standby;            // another process has that
+    struct retry retry;
     json_t *deletions;  // by deletion_key: when to try to complete the log; INT64_MAX = never
     uint64_t patience_ns;
-    bool started;          // the first followers have been started
-    uint64_t vacant_ns;    // since when no keyspace has the name; 0 = one has
-    uint64_t complain_ns;  // when a failed poll may next be printed
-    uint64_t survey_ns;    // when all manifests are next read
+    bool started;        // the first followers have been started
+    uint64_t vacant_ns;  // since when no keyspace has the name; 0 = one has
+    uint64_t survey_ns;  // when all manifests are next read
+    uint64_t position;   // the last that was reported
     bool stopping;
     bool incomplete;     // a keyspace was not saved up to the end
     struct err failure;  // the first fatal one
@@ -73,6 +78,7 @@ static void start(struct followers *self, uint32_t id, const char *name, uint64_
     worker->follower.deleted_at = deleted_at;
     worker->retired = deleted_at != 0;
     worker->id = id;
+    worker->stall.cli = self->shared.cli;
     (void)snprintf(worker->name, sizeof(worker->name), "%s", name);
     const int error = pthread_create(&worker->thread, NULL, work, worker);
     if (error != 0) {
@@ -85,14 +91,19 @@ static void start(struct followers *self, uint32_t id, const char *name, uint64_
     self->workers = worker;
 }
 
-static void warn_of_lag(const struct followers *self, const struct worker *worker,
-                        const char *cause) {
+static const char *lag_text(const struct worker *worker, const char *cause, char out[LAG_SIZE]) {
     char time[TEXT_SIZE];
     const uint64_t saved = worker->follower.follow.saved;
     const bool has_log = saved != 0 && !worker->follower.backing_up;
-    cli_warn(self->shared.cli, "warning: keyspace %s is not being saved: %s%s%s", worker->name,
-             cause, has_log ? "; its log ends at " : "",
-             has_log ? text_format_timestamp(saved, time) : "");
+    (void)snprintf(out, LAG_SIZE, "keyspace %s is not being saved: %s%s%s", worker->name, cause,
+                   has_log ? "; its log ends at " : "",
+                   has_log ? text_format_timestamp(saved, time) : "");
+    return out;
+}
+
+static void warn_of_lag(const struct followers *self, const struct worker *worker,
+                        const char *cause) {
+    cli_warn(self->shared.cli, "warning: %s", lag_text(worker, cause, (char[LAG_SIZE]){0}));
 }
 
 static const char *deletion_key(uint32_t id, uint64_t deleted_at, char out[TEXT_SIZE]) {
@@ -113,7 +124,7 @@ static void end_completion(struct followers *self, const struct worker *worker) 
     }
     const bool is_final = st == STATUS_OK || st == STATUS_SNAPSHOT_TOO_OLD;
     cli_json_u64(self->deletions, deletion_key(worker->id, follower->deleted_at, key),
-                 is_final ? INT64_MAX : progress_now_ns() + REMIND_NS);
+                 is_final ? INT64_MAX : progress_now_ns() + COMPLETE_NS);
 }
 
 static void report_end(struct followers *self, const struct worker *worker) {
@@ -146,6 +157,7 @@ static void reap(struct followers *self) {
         }
         (void)pthread_join(worker->thread, NULL);
         report_end(self, worker);
+        retry_deinit(&worker->stall);
         *link = worker->next;
         mem_free(worker);
     }
@@ -157,17 +169,27 @@ static bool is_stalled(const struct followers *self, const struct worker *worker
            follower->follow.advanced_ns + self->patience_ns < progress_now_ns();
 }
 
-// A watch waits for an unavailable shard without an error.
-static void report_stalls(struct followers *self) {
-    const uint64_t now_ns = progress_now_ns();
+// There is no position while the name is vacant, or a keyspace has no base backup yet.
+static void report_progress(struct followers *self) {
+    uint64_t position = self->vacant_ns == 0 ? self->shared.recorder.reached : 0;
+    json_t *logs = json_array();
     for (struct worker *it = self->workers; it != NULL; it = it->next) {
-        if (!is_stalled(self, it)) {
-            it->reported_ns = 0;
-        } else if (it->reported_ns == 0 || now_ns > it->reported_ns + REMIND_NS) {
-            warn_of_lag(self, it, "it or the destination is unavailable");
-            it->reported_ns = now_ns;
-        }
+        const struct backup_follower *follower = &it->follower;
+        const uint64_t saved = follower->follow.restorable;
+        char text[LAG_SIZE];
+        retry_expect_progress(
+            &it->stall, follower->backing_up ? progress_now_ns() : follower->follow.advanced_ns,
+            lag_text(it, "it or the destination is unavailable", text));
+        if (it->retired) { continue; }
+        position = min_u64(position, saved);
+        if (saved == 0 || follower->backing_up) { continue; }
+        (void)json_array_append_new(logs, json_pack("{s:I,s:o,s:o}", "id", (json_int_t)it->id,
+                                                    "pin", backup_json_from_number(follower->pin),
+                                                    "saved", backup_json_from_number(saved)));
     }
+    if (position > self->position) { retry_report_position(position); }
+    self->position = max_u64(self->position, position);
+    (void)!backup_keeper_update(&self->keeper, logs, &self->failure);
 }
 
 // --- The catalog
@@ -253,6 +275,11 @@ static enum status poll_catalog(struct followers *self, struct err *err) {
     return self->name == NULL ? backup_recorder_save_access(&self->shared.recorder, err) : st;
 }
 
+static enum status blame_destination(const struct cli *cli, struct err *err) {
+    err_wrap(err, "cannot use the destination %.80s", args_text(&cli->args, "to"));
+    return err->status;
+}
+
 // Reads every manifest, which also checks the key. Repeating that forgets the pruned ones.
 static enum status survey(struct followers *self, struct err *err) {
     struct backup_shared *shared = &self->shared;
@@ -260,6 +287,7 @@ static enum status survey(struct followers *self, struct err *err) {
     enum status st = backup_create_open(shared->cli, &inventory, err);
     if (st == STATUS_OK) { backup_shared_learn(shared, &inventory, true); }
     backup_inventory_deinit(&inventory);
+    if (st != STATUS_OK) { st = blame_destination(shared->cli, err); }
     if (st == STATUS_OK && !self->started) {
         st = backup_origin_fetch(&shared->session, shared->cluster_id, err);
     }
@@ -267,18 +295,41 @@ static enum status survey(struct followers *self, struct err *err) {
     return st;
 }
 
+// The locks of the logs alone would let two processes split the keyspaces between them.
+static enum status lock_destination(struct followers *self, struct err *err) {
+    const struct args *args = &self->shared.cli->args;
+    char folder[BACKUP_NAME_SIZE];
+    (void)snprintf(folder, sizeof(folder), "follow.%s", self->shared.cluster_id);
+    enum status st = self->lock == NULL
+                         ? backup_store_open(args, args_text(args, "to"), true, &self->lock, err)
+                         : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_follow_lock(self->lock, folder, err); }
+    self->is_standby = st == STATUS_FAILED_PRECONDITION;
+    if (self->is_standby) {
+        return err_set(
+            err, STATUS_UNAVAILABLE,
+            "another `backup follow --all` is writing to this destination; waiting to take over");
+    }
+    return st;
+}
+
 static enum status poll_once(struct followers *self) {
     struct err err = {0};
     enum status st = progress_now_ns() >= self->survey_ns ? survey(self, &err) : STATUS_OK;
+    const bool is_surveyed = st == STATUS_OK;
+    if (st == STATUS_OK && self->name == NULL && !self->started) {
+        st = lock_destination(self, &err);
+    }
     if (st == STATUS_OK) { st = poll_catalog(self, &err); }
-    if (st == STATUS_OK) { return st; }
-    if (backup_follow_is_fatal(st) || self->shared.recorder.is_foreign ||
-        (!self->started && !backup_is_unavailable(st))) {
+    if (st == STATUS_IO && is_surveyed) { st = blame_destination(self->shared.cli, &err); }
+    if (st == STATUS_OK) {
+        retry_succeed(&self->retry);
+    } else if (backup_follow_is_fatal(st) || self->shared.recorder.is_foreign ||
+               (!self->started && !retry_is_transient(st))) {
         fail(self, &err);
-    } else if (progress_now_ns() >= self->complain_ns) {
-        err_wrap(&err, "retrying");
-        backup_follow_complain(self->shared.cli, &err);
-        self->complain_ns = progress_now_ns() + COMPLAIN_NS;
+    } else {
+        self->retry.prints_errors = !self->is_standby;
+        retry_fail(&self->retry, &err);
     }
     return st;
 }
@@ -287,6 +338,7 @@ static enum status poll_once(struct followers *self) {
 
 static bool is_worth_waiting(const struct followers *self, uint64_t since_ns) {
     const bool in_grace = progress_now_ns() < since_ns + GRACE_NS;
+    if (self->keeper.running && progress_now_ns() < since_ns + KEEPER_GRACE_NS) { return true; }
     for (const struct worker *it = self->workers; it != NULL; it = it->next) {
         if (it->follower.backing_up ? in_grace : !is_stalled(self, it)) { return true; }
     }
@@ -295,6 +347,8 @@ static bool is_worth_waiting(const struct followers *self, uint64_t since_ns) {
 
 // The last poll finds the keyspaces that were created just before the interrupt.
 static enum cli_exit stop(struct followers *self) {
+    self->keeper.stopping = true;
+    if (self->is_standby && self->failure.status == STATUS_OK) { return CLI_OK; }
     if (self->failure.status == STATUS_OK && (!self->started || poll_once(self) != STATUS_OK)) {
         cli_warn(self->shared.cli, "warning: the latest changes of the catalog are not saved");
         self->incomplete = self->name == NULL || !self->started;
@@ -331,7 +385,7 @@ static enum cli_exit supervise(struct followers *self) {
     while (!interrupt_came() && self->failure.status == STATUS_OK) {
         if (progress_now_ns() >= poll_ns) {
             (void)poll_once(self);
-            report_stalls(self);
+            if (self->started) { report_progress(self); }
             poll_ns = progress_now_ns() + POLL_NS;
         }
         wait_pause(TICK_MS);
@@ -359,11 +413,17 @@ enum cli_exit backup_followers_run(struct cli *cli, const struct session *sessio
                    .backup_lock = PTHREAD_MUTEX_INITIALIZER,
                    .owners_lock = PTHREAD_MUTEX_INITIALIZER, .owners = json_object()},
         .name = name,
+        .keeper = {&self.shared, name, args_number(args, "keep"),
+                   .lock = PTHREAD_MUTEX_INITIALIZER},
+        .retry = {cli},
         .patience_ns = (uint64_t)cli->timeout_ms * PATIENCE_TIMEOUTS * 1000000};
     interrupt_catch();
     const enum cli_exit exit = supervise(&self);
     interrupt_release();
-    if (self.workers != NULL) { abandon(&self, exit); }
+    if (self.lock != NULL) { self.lock->close(self.lock); }
+    if (self.workers != NULL || self.keeper.running) { abandon(&self, exit); }
+    backup_keeper_deinit(&self.keeper);
+    retry_deinit(&self.retry);
     backup_recorder_deinit(&self.shared.recorder);
     json_decref(self.shared.owners);
     json_decref(self.deletions);

@@ -8,7 +8,6 @@
 #include "api/cli/session/admin_json.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
-#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 
@@ -170,7 +169,7 @@ static enum status read_keyspaces(const struct backup_recorder *self,
     add_keyspaces(out, deleted->keyspaces, deleted->n_keyspaces);
     const enum status st = check_complete(self, map, out, err);
     for (size_t i = json_array_size(out); i > 0; i--) {
-        if (shard_is_staging(backup_json_text(json_array_get(out, i - 1), "name"))) {
+        if (backup_is_skipped(backup_json_text(json_array_get(out, i - 1), "name"))) {
             (void)json_array_remove(out, i - 1);
         }
     }

@@ -6,7 +6,11 @@
 #include <fnmatch.h>
 
 #define MARK_FILE     "REMOVING"
+#define VERIFIED_FILE "VERIFIED"
 #define PARTIAL_FILES "*.part-??????"
+
+// With advisory locks, only its age suggests that nobody is writing a backup.
+#define ABANDONED_US (UINT64_C(24) * 3600 * 1000000)
 
 static bool is_like(const void *ctx, const char *name) {
     return fnmatch(ctx, name, 0) == 0;
@@ -73,6 +77,17 @@ enum status backup_folder_probe(const struct backup_manifest *backup, struct err
     return st;
 }
 
+enum status backup_folder_set_verified(const struct backup_manifest *backup, struct err *err) {
+    const struct backup_path path = {backup->folder, VERIFIED_FILE};
+    return backup_store_put(backup->store, path, SLICE_EMPTY, err);
+}
+
+enum status backup_folder_is_verified(const struct backup_manifest *backup, bool *out,
+                                      struct err *err) {
+    const struct backup_path path = {backup->folder, VERIFIED_FILE};
+    return backup_store_has(backup->store, path, out, err);
+}
+
 enum status backup_folder_mark(struct backup_store *store, const char *folder, struct err *err) {
     return backup_store_put(store, (struct backup_path){folder, MARK_FILE}, SLICE_EMPTY, err);
 }
@@ -88,8 +103,9 @@ enum status backup_folder_stays(const struct backup_manifest *backup, bool *out,
 }
 
 enum status backup_folder_sweep(struct backup_store *store, const char *folder, struct err *err) {
-    static const char *const order[] = {BACKUP_PROGRESS_FILE, BACKUP_MANIFEST_FILE, "[0-9]*.rows",
-                                        "[0-9]*.records",     PARTIAL_FILES,        MARK_FILE};
+    static const char *const order[] = {VERIFIED_FILE, BACKUP_PROGRESS_FILE, BACKUP_MANIFEST_FILE,
+                                        "[0-9]*.rows", "[0-9]*.records",     PARTIAL_FILES,
+                                        MARK_FILE};
     json_t *names = json_object();
     enum status st = store->list(store, folder, names, err);
     if (json_object_get(names, MARK_FILE) != NULL) {
@@ -105,4 +121,16 @@ enum status backup_folder_sweep(struct backup_store *store, const char *folder, 
 enum status backup_folder_remove(const struct backup_manifest *backup, struct err *err) {
     const enum status st = backup_folder_mark(backup->store, backup->folder, err);
     return st == STATUS_OK ? backup_folder_sweep(backup->store, backup->folder, err) : st;
+}
+
+enum status backup_folder_clean(struct cli *cli, const struct backup_manifest *backup,
+                                struct err *err) {
+    if (backup->store->advisory_locks && backup_manifest_age_us(backup) < ABANDONED_US) {
+        return STATUS_OK;
+    }
+    enum status st = backup_folder_lock(backup, err);
+    if (st != STATUS_OK) { return st == STATUS_FAILED_PRECONDITION ? STATUS_OK : st; }
+    st = backup_folder_remove(backup, err);
+    if (st == STATUS_OK) { cli_warn(cli, "removed the unfinished backup %s", backup->id); }
+    return st;
 }

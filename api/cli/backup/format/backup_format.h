@@ -143,6 +143,12 @@ NODISCARD enum status backup_folder_check(const struct backup_manifest *backup, 
 // still lists them and serves the manifest.
 NODISCARD enum status backup_folder_probe(const struct backup_manifest *backup, struct err *err);
 
+// Record and tell whether `backup follow --keep` has read the backup back.
+NODISCARD enum status backup_folder_set_verified(const struct backup_manifest *backup,
+                                                 struct err *err);
+NODISCARD enum status backup_folder_is_verified(const struct backup_manifest *backup, bool *out,
+                                                struct err *err);
+
 NODISCARD enum status backup_folder_mark(struct backup_store *store, const char *folder,
                                          struct err *err);
 // Tells whether a finished backup still exists, and is not marked.
@@ -153,6 +159,9 @@ NODISCARD enum status backup_folder_sweep(struct backup_store *store, const char
                                           struct err *err);
 // Marks and sweeps.
 NODISCARD enum status backup_folder_remove(const struct backup_manifest *backup, struct err *err);
+// Removes an unfinished backup, unless a process may be writing it.
+NODISCARD enum status backup_folder_clean(struct cli *cli, const struct backup_manifest *backup,
+                                          struct err *err);
 
 // --- All backups of a store, finished or not, the oldest first.
 // Invariants: a backup that exists throughout a read is listed, or counted as unreadable.
@@ -346,8 +355,7 @@ bool backup_shares_log(const struct backup_manifest *a, const struct backup_mani
 // Returns the time of the next finished backup that shares this one's log, or UINT64_MAX.
 uint64_t backup_next_timestamp(const struct backup_inventory *inventory,
                                const struct backup_manifest *backup);
-// Locks the folder if the store has locks, and gives the log a pin id if it has none:
-// `former_pin`, or a new one for 0.
+// Gives the log a pin id if it has none: `former_pin`, or a new one for 0. Lock its folder first.
 NODISCARD enum status backup_log_claim(struct backup_log *self, uint64_t former_pin,
                                        struct err *err);
 

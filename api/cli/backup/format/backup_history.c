@@ -160,8 +160,7 @@ enum status backup_history_write(const struct backup_history *self, const json_t
     cli_json_string(object, "cluster_id", self->cluster_id);
     backup_json_encode(&store->key, path.file, object, &text);
     enum status st = backup_store_put(store, path, buf_slice(&text), err);
-    if (st == STATUS_IO) {
-        (void)store->lock(store, path.folder, err);
+    if (st == STATUS_IO && store->lock(store, path.folder, err) != STATUS_IO) {
         st = backup_store_put(store, path, buf_slice(&text), err);
     }
     buf_deinit(&text);

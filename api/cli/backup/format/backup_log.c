@@ -89,11 +89,7 @@ uint64_t backup_next_timestamp(const struct backup_inventory *inventory,
 // The id is stored before the pin is set, so a command that keeps crashing leaves only one pin.
 enum status backup_log_claim(struct backup_log *self, uint64_t former_pin, struct err *err) {
     struct backup_store *store = self->store;
-    const enum status st = store->lock != NULL ? store->lock(store, self->folder, err) : STATUS_OK;
-    if (st == STATUS_FAILED_PRECONDITION) {
-        return err_set(err, st, "another `backup follow` is writing %s", self->folder);
-    }
-    if (st != STATUS_OK || self->pin != 0) { return st; }
+    if (self->pin != 0) { return STATUS_OK; }
     char name[BACKUP_LOG_NAME_SIZE];
     backup_salt_make(name);
     self->pin = former_pin != 0 ? former_pin : hash64(slice_from_string(name), 0) | 1;

@@ -12,6 +12,7 @@ lightcone_cc_library(
         "//api/cli/session",
         "//api/client",
         "//dataplane/base",
+        "//dataplane/hlc",
         "//dataplane/shard",
         "//txn/command",
         "//txn/crdt",

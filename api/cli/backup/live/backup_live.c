@@ -15,8 +15,14 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/system_time.h"
+#include "dataplane/hlc/hlc.h"
 
-#define SECOND UINT64_C(1000000000)
+#include <stdlib.h>
+#include <string.h>
+
+#define SECOND        UINT64_C(1000000000)
+#define INTERVAL_MARK " (every "
 
 enum {
     PIN_TTL_MS = 24 * 3600 * 1000,
@@ -90,7 +96,10 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     Lightcone__V1__Pin pin = LIGHTCONE__V1__PIN__INIT;
     Lightcone__V1__ShardRetainRequest request = LIGHTCONE__V1__SHARD_RETAIN_REQUEST__INIT;
     operation_name_operator(by);
-    (void)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
+    const size_t size = (size_t)snprintf(owner, sizeof(owner), "%s%s", spec.owner_prefix, by);
+    if (spec.interval_s != 0) {
+        (void)snprintf(owner + size, sizeof(owner) - size, INTERVAL_MARK "%us)", spec.interval_s);
+    }
     pin.id = spec.id;
     pin.at = spec.at;
     pin.owner = owner;
@@ -100,6 +109,15 @@ enum status backup_set_pin(const struct session *session, struct backup_pin_spec
     request.ttl_ms = spec.ttl_ms;
     request.until_min = spec.until_min;
     return retain_walk(session, request, visit, ctx, err);
+}
+
+bool backup_pin_is_running(const Lightcone__V1__Pin *pin) {
+    const char *mark = strstr(pin->owner, INTERVAL_MARK);
+    if (mark == NULL) { return false; }
+    const uint64_t interval_s = strtoull(mark + strlen(INTERVAL_MARK), NULL, 10);
+    const uint64_t renewed_s =
+        (hlc_wall_us((struct hlc_ts){pin->until}) / 1000 - BACKUP_FOLLOW_PIN_TTL_MS) / 1000;
+    return system_time_ns(CLOCK_REALTIME) / SECOND < renewed_s + 2 * interval_s + PATIENCE_S;
 }
 
 // The present is not known before all shards are pinned, so they are first held where they are.
@@ -114,7 +132,7 @@ static enum status pin_backup(const struct session *session, struct backup_manif
         PIN_TTL_MS,
         "backup by ",
         backup->pin_effects && backup_has_version(session, CLUSTER_VERSION_BACKUP_RECORDS),
-        until_min};
+        .until_min = until_min};
     const enum status st =
         backup_set_pin(session, pin, retain_note_present, &backup->pinned_at, err);
     if (backup->timestamp == 0) { backup->timestamp = backup->pinned_at; }

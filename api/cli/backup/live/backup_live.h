@@ -10,7 +10,9 @@
 #include "api/cli/session/fan_out.h"
 #include "api/cli/session/retain.h"
 #include "api/cli/session/session.h"
+#include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_topic.h"
 #include "txn/crdt/crdt.h"
 
@@ -27,6 +29,11 @@ enum { BACKUP_RETRY_MS = 60000 };
 
 static inline bool backup_is_unavailable(enum status st) {
     return st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED;
+}
+
+// Returns whether a backup of all keyspaces leaves this one out.
+static inline bool backup_is_skipped(const char *keyspace) {
+    return shard_is_staging(keyspace) || strcmp(keyspace, SHARD_JOBS_KEYSPACE) == 0;
 }
 
 // A session that does not know its cluster's version leaves the check to the nodes.
@@ -69,8 +76,12 @@ struct backup_pin_spec {
     uint64_t ttl_ms;
     const char *owner_prefix;  // the operator's name follows
     bool effects;
-    uint64_t until_min;  // as in ShardRetainRequest
+    uint64_t until_min;   // as in ShardRetainRequest
+    uint32_t interval_s;  // a running follower renews it this often; 0 = none does
 };
+enum { BACKUP_FOLLOW_PIN_TTL_MS = 7 * 24 * 3600 * 1000 };
+// Returns whether the pin has an interval, and its renewal is not overdue.
+bool backup_pin_is_running(const Lightcone__V1__Pin *pin);
 // Sets or renews a pin on every shard.
 NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
                                      retain_visit_fn visit, void *ctx, struct err *err);

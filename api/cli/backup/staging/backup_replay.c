@@ -292,6 +292,16 @@ void backup_replay_close(struct backup_replay *self) {
     json_decref(self->state.definition);
 }
 
+enum status backup_replay_verify_base(struct cli *cli, const struct backup_inventory *inventory,
+                                      const struct backup_manifest *backup, struct err *err) {
+    struct backup_source *source = NULL;
+    struct digest digest;
+    enum status st = backup_source_open(inventory, backup, &source, err);
+    if (st == STATUS_OK) { st = backup_source_drain(cli, source, &digest, err); }
+    if (st != STATUS_OK) { return st; }
+    return backup_source_drain(cli, backup_records_open(inventory, backup), &digest, err);
+}
+
 // `backup follow` ends a gap with a new backup. Any other gap is a lost file.
 enum status backup_replay_verify(const struct backup_inventory *inventory,
                                  const struct backup_manifest *backup, struct err *err) {

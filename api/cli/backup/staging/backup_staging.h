@@ -76,6 +76,11 @@ void backup_replay_close(struct backup_replay *self);
 // Reads the log from this backup to the next one. CORRUPT: a segment is damaged or missing.
 NODISCARD enum status backup_replay_verify(const struct backup_inventory *inventory,
                                            const struct backup_manifest *backup, struct err *err);
+// Reads the rows and records of a backup, through its parents.
+NODISCARD enum status backup_replay_verify_base(struct cli *cli,
+                                                const struct backup_inventory *inventory,
+                                                const struct backup_manifest *backup,
+                                                struct err *err);
 
 // --- What an in-place restore needs besides its staged rows. It is stored in the fences, so that a
 // later run needs neither the source nor the options.

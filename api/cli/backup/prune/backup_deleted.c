@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Unlike backup_names.c, this infers nothing from names: a wrong guess would remove the only backup
 // of a keyspace that was just renamed.
-#include "api/cli/backup/backup_deleted.h"
+#include "api/cli/backup/prune/backup_deleted.h"
 
 #include "api/cli/backup/format/backup_format.h"
+#include "api/cli/backup/live/backup_live.h"
 #include "controlplane/catalog/catalog_recover.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
@@ -45,9 +46,8 @@ struct evidence {
 };
 
 static bool is_missing(const struct evidence *self, const struct backup_verdict *keyspace) {
-    // Snapshots leave out staging keyspaces.
     return deleted_by(self->latest.before, keyspace) != UINT64_MAX &&
-           !shard_is_staging(keyspace->keyspace) &&
+           !backup_is_skipped(keyspace->keyspace) &&
            entry_of(self->latest.before, keyspace->keyspace_id) == NULL;
 }
 

@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`backup follow` as a job: --keep, standbys, and what it reports to a runner."""
+import pathlib
+import shutil
+import signal
+import tempfile
+
+from backup_catalog_test import SHIM, CatalogCase, Follower
+from cluster import Cluster, put, wait
+
+DAY = 86400 * 1000000 << 12
+
+
+class KeepCase(CatalogCase):
+    def bases(self, name):
+        return sorted(it.parent for it in self.saved.glob(f"{name}-*/MANIFEST"))
+
+    def verified(self, name):
+        return sorted(it.parent for it in self.saved.glob(f"{name}-*/VERIFIED"))
+
+    def damage(self, base):
+        rows, = base.glob("*.rows")
+        rows.write_bytes(rows.read_bytes()[:-1] + b"?")
+
+
+class KeepTest(KeepCase):
+    def test_a_running_follower_starts_chains_and_prunes_only_its_keyspace(self):
+        self.create("a", "other")
+        for _ in range(3):
+            self.cli("backup", "create", "other", "--to", self.saved)
+        follower = Follower(self, "a", "--keep", "6s").saves("a")
+        first = self.bases("a")[0]
+        times = []
+        wait(lambda: times.append(self.write("a", str(len(times)))) or not first.exists(), 60, "the removal of the first base")
+        follower.saves("a", times[-1]).stop()
+        self.assertEqual(len(self.bases("other")), 3)
+        self.assertNotIn("retrying", follower.err.read_text())
+        start = min(int(it["timestamp"]) for it in self.ask("backup", "list", self.saved)["backups"] if it["keyspace"] == "a")
+        kept = [number for number, time in enumerate(times) if time >= start]
+        for number in kept[0], kept[len(kept) // 2], kept[-1]:
+            self.assertEqual(self.restore("a", times[number])[0], str(number))
+
+    def test_a_damaged_base_is_replaced_without_a_gap(self):
+        self.create("a")
+        Follower(self, "a").saves("a").stop()
+        self.cli("backup", "create", "a", "--to", self.saved)
+        first, damaged = (self.saved / it for it in self.backups())
+        self.damage(damaged)
+        at = self.write("a", "after")
+        Follower(self, "a").saves("a", at).stop()
+        follower = Follower(self, "a", "--keep", "1h")
+        follower.says("replacing a damaged backup")
+        wait(lambda: len(self.verified("a")) == 1, 60, "a verified replacement")
+        follower.saves("a", self.write("a", "later")).stop()
+        self.assertEqual((first.exists(), damaged.exists(), self.restore("a", at)[0]), (True, False, "after"))
+        self.cli("backup", "verify", self.saved)
+
+    def test_a_failure_to_prune_is_reported_and_the_log_continues(self):
+        self.create("a")
+        self.cli("backup", "create", "a", "--to", self.saved)
+        unreadable, = self.bases("a")
+        (unreadable / "MANIFEST").write_text("{")
+        follower = Follower(self, "--all", "--keep", "1h", "--quiet")
+        follower.says(f"cannot prune: backup {unreadable.name}")
+        follower.saves("a", self.write("a", "later")).stop()
+
+    def test_an_interrupted_base_is_resumed(self):
+        self.create("a")
+        put(self.node, "a", b"large", bytes(100000))
+        Follower(self, "a").saves("a").stop()
+        follower = Follower(self, "a", "--keep", "8s", "--rate", "100")
+        wait(lambda: list(self.saved.glob("a-*/progress")), 60, "the next base")
+        unfinished, = (it.parent for it in self.saved.glob("a-*/progress"))
+        follower.saves("a", self.write("a", "during the backup")).stop()
+        follower = Follower(self, "a", "--keep", "8s")
+        wait((unfinished / "VERIFIED").exists, 60, "the resumed base")
+        follower.stop()
+
+
+class QuarterTest(KeepCase):
+    """The node's clock starts 100 days in the past, and jumps forward."""
+
+    def setUp(self):
+        self.cluster = Cluster(1)
+        self.node, = self.cluster.nodes
+        self.set_clock(0)
+        self.enterContext(self.cluster).found()
+        self.saved = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def set_clock(self, day):
+        self.node.environment = {"LD_PRELOAD": SHIM, "CLOCK_SHIM_OFFSET_S": str((day - 100) * 86400)}
+
+    def advance_to(self, day):
+        self.node.stop()
+        self.set_clock(day)
+        self.node.start()
+        self.cluster.wait_until_whole()
+
+    def test_a_damaged_base_lets_no_older_one_be_pruned(self):
+        self.create("a")
+        self.cli("backup", "create", "a", "--to", self.saved)
+        Follower(self, "a").saves("a").stop()
+        sound, damaged = (self.saved / it for it in self.backups())
+        self.damage(damaged)
+        self.advance_to(1)
+        follower = Follower(self, "a", "--keep", "1h")
+        wait(lambda: self.verified("a"), 60, "a verified replacement")
+        follower.stop()
+        self.assertTrue(sound.exists())
+        self.advance_to(2)
+        Follower(self, "a", "--keep", "1h")
+        wait(lambda: not sound.exists() and not damaged.exists(), 60, "the removal of both")
+
+    def test_storage_levels_off_over_90_days(self):
+        """The job runs once every four days, so every second run must start a chain."""
+        self.create("shop", "drill", "lightcone-jobs")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        times, files, started = {}, {}, set()
+        for day in range(0, 93, 4):
+            self.advance_to(day)
+            times[day] = self.write("shop", f"day {day}")
+            self.cli("grant", "add", f"user{day}", "operator")
+            follower = Follower(self, "--all", "--keep", "30d").saves("shop", times[day])
+            if day == 4:
+                self.delete("drill")
+                follower.says("keyspace drill was deleted")
+                self.erase("drill")
+            expected = sum(day - base < 38 for base in range(0, day + 1, 8)) + (day < 30)  # with the cluster backup
+            wait(lambda: len(started.union(self.verified("shop"))) == day // 8 + 1 and len(self.bases("shop")) == expected, 60, f"day {day}")
+            started.update(self.verified("shop"))
+            follower.stop()
+            self.assertNotIn("new chain", follower.err.read_text())
+            files[day] = sum(it.is_file() for it in self.saved.rglob("*"))
+        self.assertLess(max(files[day] for day in range(72, 93, 4)), 1.3 * max(files[day] for day in range(44, 65, 4)), files)
+        self.assertEqual([it.name.split("-")[0].split(".")[0] for it in sorted(self.saved.iterdir())], ["catalog", "follow", "log"] + ["shop"] * 5)
+        self.assertLessEqual(len(list(self.saved.glob("catalog.*/access-*"))), 11)
+        self.assertIn("at or before that time", self.refusal("shop", times[52]))
+        for day in range(60, 93, 4):
+            self.assertEqual(self.restore("shop", times[day])[0], f"day {day}")
+            self.assertEqual(self.restore("shop", times[day] - DAY)[0], f"day {day - 4}")
+        self.node.kill()
+        shutil.rmtree(self.node.data)
+        self.node.start()
+        self.cluster.found()
+        self.cli("backup", "restore", self.saved, "--all", "--until", times[68])
+        self.assertEqual(self.cli("kv", "get", "shop", "k").stdout.strip(), "day 68")
+        self.assertRegex(grants := self.cli("grant", "list").stdout, "user64")
+        self.assertNotIn("user72", grants)
+
+
+class JobTest(KeepCase):
+    def run_as_job(self, fence):
+        """Returns the follower, and a function for the values that it has reported."""
+        pipe = self.enterContext(tempfile.NamedTemporaryFile())
+        follower = Follower(self, "--all", environment={"LIGHTCONE_JOB_FD": str(pipe.fileno()), "LIGHTCONE_FENCE": str(fence)},
+                            pass_fds=[pipe.fileno()])
+
+        def reports(kind):
+            with open(pipe.name) as lines:
+                return [line.split()[-1] for line in lines if line.startswith(kind) and line.endswith("\n")]
+        return follower, reports
+
+    def test_the_next_owner_does_not_wait_for_a_frozen_one(self):
+        first, reports = self.run_as_job(1)
+        wait(lambda: reports("position"), 60, "a position without keyspaces")
+        self.create("lightcone-jobs", "a")
+        at = self.write("a", "first")
+        wait(lambda: int(reports("position")[-1]) >= at and reports("pin"), 60, "the position")
+        self.assertEqual([int(it) for it in reports("pin")], [int(it["id"], 16) for it in self.ask("pin", "list", "a")["pins"]])
+        first.saves("a", at).process.send_signal(signal.SIGSTOP)
+        at = self.write("a", "second")
+        second = self.run_as_job(2)[0].saves("a", at)
+        first.process.send_signal(signal.SIGCONT)
+        first.process.terminate()
+        first.process.wait(90)
+        second.saves("a", self.write("a", "last")).stop()
+        self.assertEqual((len(self.backups()), self.restore("a", at)[0], self.restore("a", "latest")[0]), (1, "second", "last"))
+
+    # Regression: they split the locks of the logs, and both exited.
+    def test_a_standby_waits_and_takes_over(self):
+        self.create(*"abcd")
+        followers = [Follower(self, "--all") for _ in range(2)]
+        wait(lambda: any("waiting to take over" in it.err.read_text() for it in followers), 60, "a standby")
+        active, standby = sorted(followers, key=lambda it: "waiting to take over" in it.err.read_text())
+        third = Follower(self, "--all")
+        third.says("waiting to take over")
+        third.stop()
+        for name in "abcd":
+            active.saves(name)
+        self.assertEqual(standby.out.read_text(), "")
+        active.process.kill()
+        for name in "abcd":
+            standby.saves(name, self.write(name, "later"))
+        standby.stop()
+        self.assertEqual(len(self.backups()), 4)
+
+    def test_an_unusable_destination_is_the_last_line(self):
+        self.create("a")
+        (self.saved / "file").touch()
+        for scope in "--all", "a":
+            for path in self.saved / "file", self.saved / "file" / "below":
+                error = self.cli("backup", "follow", scope, "--to", path, code=1).stderr
+                self.assertRegex(error.splitlines()[-1], "cannot use the destination .*: Not a directory")
+
+    # Regression: it also released the pin of the running follower, which left a gap in its log.
+    def test_stop_skips_a_running_follower(self):
+        self.create("a")
+        Follower(self, "a").saves("a").stop()
+        self.saved /= "new"
+        follower = Follower(self, "a").saves("a")
+        at = self.write("a", "before")
+        self.assertEqual(len(self.ask("backup", "stop", "a", code=4)["stopped"]), 1)
+        follower.saves("a", self.write("a", "after")).process.kill()
+        self.assertEqual((len(self.backups()), self.restore("a", at)[0]), (1, "before"))
+        killed, = self.ask("backup", "status", "a")["backups"]
+        self.cli("backup", "stop", "a", killed["id"])
+        self.assertEqual(self.ask("pin", "list", "a")["pins"], [])
