@@ -4,7 +4,7 @@
 //             opened again. An unsafe recovery is no reset: all earlier epochs stay valid.
 // Ownership:  arguments are borrowed.
 // Thread:     any; the check waits, so not in a callback.
-// See:        docs/internals/protocols/recovery.md
+// See:        controlplane/catalog/catalog_epoch_list.h
 #pragma once
 
 #include "api/client/lightcone.h"
