@@ -51,7 +51,6 @@ grpc_byte_buffer *lc__byte_buffer(struct slice message) {
 
 struct lc_attempt {
     grpc_call *call;
-    grpc_op open;
     grpc_byte_buffer *out;
     grpc_byte_buffer *in;
     struct lc_ending ending;
@@ -61,7 +60,7 @@ struct lc_attempt {
 
 static void lc_attempt_run(struct lc_attempt *self, const struct lc_blocking *call,
                            grpc_completion_queue *cq) {
-    const grpc_op ops[] = {self->open,
+    const grpc_op ops[] = {self->ending.open,
                            LC_OP_SEND(self->out),
                            LC_OP_CLOSE,
                            LC_OP_HEADERS(&self->ending),
@@ -110,17 +109,18 @@ enum status lc__blocking_call(const struct lc_blocking *call, grpc_byte_buffer *
                               struct err *err) {
     grpc_completion_queue *cq = grpc_completion_queue_create_for_pluck(NULL);
     struct lc_attempt attempt = {.out = lc__byte_buffer(call->request)};
-    attempt.open = lc__link_open(call->link, &attempt.ending);
+    attempt.call =
+        call->path != NULL
+            ? lc__link_call(call->link, call->path, cq, call->deadline_ns, &attempt.ending)
+            : lc__link_route(call->link, LC_ROUTE_MAP, cq, call->deadline_ns, &attempt.ending);
     // The node then does not check the client's own epoch, so its answer must not advance that.
     if (call->admin.epoch != 0) {
         attempt.ending.sent[0] = lc__epoch_header(call->admin.epoch);
         attempt.ending.epoch = NULL;
     }
-    attempt.call = call->path != NULL
-                       ? lc__link_call(call->link, call->path, cq, call->deadline_ns)
-                       : lc__link_route(call->link, LC_ROUTE_MAP, cq, call->deadline_ns);
     lc_attempt_run(&attempt, call, cq);
     enum status st = lc_attempt_result(&attempt, out_response, err);
+    if (call->out_certificate != NULL) { *call->out_certificate = attempt.ending.certificate; }
     if (call->admin.out_home != NULL) { *call->admin.out_home = attempt.home; }
     if (call->admin.out_reason != NULL) {
         memcpy(call->admin.out_reason, attempt.reason, LC_REASON_SIZE);
@@ -311,14 +311,15 @@ static bool lc_is_given_address_foreign(struct lc_client *self) {
     return found;
 }
 
-static enum status lc_call_nodes(struct lc_client *self, const struct lc_admin_call *call,
-                                 struct slice request, ProtobufCMessage **out_response,
-                                 struct err *err) {
+// Fills in the link, node and deadline of `base` for each node that it tries.
+static enum status lc_call_nodes(struct lc_client *self, const struct lc_blocking *base,
+                                 ProtobufCMessage **out_response, struct err *err) {
+    const struct lc_admin_call *call = &base->admin;
     ASSERT(!lc__is_own_thread(self));
     struct lc_node *nodes[LC_NODES_MAX + 1];
     const uint32_t listed = lc_admin_nodes(self, call, nodes);
     uint32_t count = listed;
-    uint32_t timeout_ms = call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms;
+    const uint32_t timeout_ms = call->timeout_ms;
     uint64_t until_ns = lc__now_ns() + timeout_ms * LC_MS;
     enum status st = err_set(err, STATUS_UNAVAILABLE, "no node can be reached");
     if (call->node != 0) { st = err_set(err, st, "node %u is not responding", call->node); }
@@ -345,10 +346,10 @@ static enum status lc_call_nodes(struct lc_client *self, const struct lc_admin_c
         }
         // The connection may be older than a freeze.
         if (!may_move || repeatable || lc_check(nodes[i], until_ns)) {
-            struct lc_blocking blocking = {.link = nodes[i]->link,
-                                           .node = repeatable && may_move ? nodes[i] : NULL,
-                                           .request = request,
-                                           .deadline_ns = until_ns};
+            struct lc_blocking blocking = *base;
+            blocking.link = nodes[i]->link;
+            blocking.node = repeatable && may_move ? nodes[i] : NULL;
+            blocking.deadline_ns = until_ns;
             const uint64_t sent_ns = lc__now_ns();
             st = lc_admin_at(&blocking, call, out_response, err);
             if ((st == STATUS_DEADLINE_EXCEEDED || st == STATUS_UNAVAILABLE) &&
@@ -370,18 +371,26 @@ static enum status lc_call_nodes(struct lc_client *self, const struct lc_admin_c
 enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
                             struct slice request, ProtobufCMessage **out_response,
                             struct err *err) {
-    struct lc_admin_call attempt = *call;
-    const uint64_t until_ns =
-        lc__now_ns() + (call->timeout_ms == 0 ? self->timeout_ms : call->timeout_ms) * LC_MS;
-    for (uint64_t pause_ns = LC_MS;; pause_ns *= 2) {
-        const uint64_t called_ns = lc__now_ns();
-        const enum status st = lc_call_nodes(self, &attempt, request, out_response, err);
-        const struct lc_error error =
-            lc__stale_review(self, (struct lc_error){.status = st}, called_ns);
+    char reason[LC_REASON_SIZE] = "";
+    struct lc_error error = {0};
+    struct lc_blocking base = {
+        .request = request, .admin = *call, .out_certificate = &error.certificate};
+    struct lc_admin_call *attempt = &base.admin;
+    if (attempt->out_reason == NULL) { attempt->out_reason = reason; }
+    if (attempt->timeout_ms == 0) { attempt->timeout_ms = self->timeout_ms; }
+    const uint64_t until_ns = lc__now_ns() + attempt->timeout_ms * LC_MS;
+    for (;;) {
+        error.certificate = 0;
+        const enum status st = error.status = lc_call_nodes(self, &base, out_response, err);
+        const bool is_limited =
+            st == STATUS_OVERLOADED && strcmp(attempt->out_reason, PROTO_REASON_RATE_LIMITED) == 0;
+        if (!is_limited && lc__stale_review(self, error).status == st) { return st; }
+        const uint64_t pause_ns = is_limited ? LC_RATE_PAUSE_MS * LC_MS : 0;
         const uint64_t retry_ns = lc__now_ns() + pause_ns;
-        if (error.status == st || retry_ns + LC_MS > until_ns) { return st; }
+        // A retry just before the deadline could time out, which would hide the cause.
+        if (retry_ns + (is_limited ? LC_RATE_ATTEMPT_MS_MIN : 1) * LC_MS > until_ns) { return st; }
         system_sleep_ns(pause_ns);
-        attempt.timeout_ms = (uint32_t)((until_ns - retry_ns) / LC_MS);
+        attempt->timeout_ms = (uint32_t)((until_ns - retry_ns) / LC_MS);
     }
 }
 
@@ -389,21 +398,9 @@ enum status lc_admin(struct lc_client *self, const struct lc_admin_call *call,
                      ProtobufCMessage **out_response, struct err *err) {
     uint8_t *memory = NULL;
     const struct slice request = lc_pack(call->request, &memory);
-    char reason[LC_REASON_SIZE] = "";
-    struct lc_admin_call attempt = *call;
-    attempt.keyspace = lc_keyspace_of(call);
-    if (attempt.out_reason == NULL) { attempt.out_reason = reason; }
-    if (attempt.timeout_ms == 0) { attempt.timeout_ms = self->timeout_ms; }
-    const uint64_t until_ns = lc__now_ns() + attempt.timeout_ms * LC_MS;
-    enum status st = lc__call_packed(self, &attempt, request, out_response, err);
-    while (st == STATUS_OVERLOADED && strcmp(attempt.out_reason, PROTO_REASON_RATE_LIMITED) == 0) {
-        // A retry just before the deadline could time out, which would hide the cause.
-        const uint64_t retry_ns = lc__now_ns() + LC_RATE_PAUSE_MS * LC_MS;
-        if (retry_ns + LC_RATE_ATTEMPT_MS_MIN * LC_MS > until_ns) { break; }
-        system_sleep_ns(LC_RATE_PAUSE_MS * LC_MS);
-        attempt.timeout_ms = (uint32_t)((until_ns - retry_ns) / LC_MS);
-        st = lc__call_packed(self, &attempt, request, out_response, err);
-    }
+    struct lc_admin_call routed = *call;
+    routed.keyspace = lc_keyspace_of(call);
+    const enum status st = lc__call_packed(self, &routed, request, out_response, err);
     mem_free(memory);
     return st;
 }

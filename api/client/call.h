@@ -21,7 +21,9 @@
 
 // Starts zeroed.
 struct lc_ending {
+    grpc_op open;  // the first operation, which sends the next field
     grpc_metadata sent[2];
+    uint32_t certificate;     // of the connection; see lc_credentials
     _Atomic uint64_t *epoch;  // the client's, which the response may advance; or NULL
     grpc_metadata_array initial;
     grpc_metadata_array trailing;
@@ -68,6 +70,7 @@ struct lc_blocking {
     uint64_t deadline_ns;
     bool is_change;  // if the answer is lost, the error says that the call may have been applied
     struct lc_admin_call admin;  // for its outputs and `keeps_waiting`
+    uint32_t *out_certificate;   // optional
 };
 // Does what lc_admin does, with a request that is packed already.
 NODISCARD enum status lc__call_packed(struct lc_client *self, const struct lc_admin_call *call,
@@ -112,8 +115,9 @@ struct lc_error {
     bool too_large;            // for a node or a proxy, which has dropped the request
     uint64_t limit;
     uint32_t retry_after_ms;
-    uint32_t home;  // the first that the error lists; 0 = none
-    bool settled;   // CANCELLED: the id is permanently aborted
+    uint32_t home;         // the first that the error lists; 0 = none
+    uint32_t certificate;  // as in lc_ending; 0 = unknown
+    bool settled;          // CANCELLED: the id is permanently aborted
 };
 bool lc__error_may_retry(const struct lc_error *error);
 // The result of an error that ends a request.

@@ -309,8 +309,8 @@ enum status lc_connect_tls(const struct lc_config *config, const char *certs, co
     }
     if (st == STATUS_OK) { st = lc_first_map(self, err); }
     if (st == STATUS_OK) {
-        self->wake_call =
-            lc__link_route(self->nodes[0]->link, LC_ROUTE_HEALTH, self->cq, UINT64_MAX);
+        self->wake_call = lc__link_route(self->nodes[0]->link, LC_ROUTE_HEALTH, self->cq,
+                                         UINT64_MAX, &(struct lc_ending){0});
         if (pthread_create(&self->thread, NULL, lc_run, self) != 0) {
             st = err_set(err, STATUS_RESOURCE_EXHAUSTED, "cannot start a thread");
         } else {

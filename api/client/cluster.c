@@ -85,11 +85,12 @@ bool lc__cluster_admits(struct lc_cluster *self, struct slice id) {
     return memcmp(self->id, id.data, id.size) == 0;
 }
 
-grpc_op lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending) {
+void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending) {
     size_t count = 0;
     ending->epoch = &credentials->epoch;
     ending->sent[count++] = lc__epoch_header(credentials->epoch);
     if (credentials->cluster->known) { ending->sent[count++] = credentials->cluster->header; }
-    return (grpc_op){GRPC_OP_SEND_INITIAL_METADATA,
-                     .data.send_initial_metadata = {.count = count, .metadata = ending->sent}};
+    ending->open =
+        (grpc_op){GRPC_OP_SEND_INITIAL_METADATA,
+                  .data.send_initial_metadata = {.count = count, .metadata = ending->sent}};
 }

@@ -76,7 +76,7 @@ static enum status lc_take_token(struct lc_credentials *self, const char *token,
 
 enum status lc__credentials_init(struct lc_credentials *self, const char *certs, const char *token,
                                  struct err *err) {
-    *self = (struct lc_credentials){.mu = PTHREAD_MUTEX_INITIALIZER};
+    *self = (struct lc_credentials){.mu = PTHREAD_MUTEX_INITIALIZER, .certificate = 1};
     self->cluster = lc__cluster_acquire();
     const char *dir = lc_given_or(certs, "LIGHTCONE_CERTS");
     if (dir[0] == '\0' && token != NULL && token[0] != '\0') {
@@ -108,12 +108,13 @@ static void lc_reload(struct lc_credentials *self) {
         return;
     }
     const char *former = self->set->certificate_pem;
-    if (former != NULL && strcmp(former, set->certificate_pem) != 0) { self->is_renewed = true; }
+    if (former != NULL && strcmp(former, set->certificate_pem) != 0) { self->certificate++; }
     tls_set_unref(self->set);
     self->set = set;
 }
 
-struct tls_set *lc__credentials_set(struct lc_credentials *self) {
+struct tls_set *lc__credentials_set(struct lc_credentials *self, uint32_t *out_certificate) {
+    *out_certificate = 1;
     if (self->dir[0] == '\0') { return NULL; }
     struct lc_stamp stamps[LC_FILE_COUNT];
     (void)pthread_mutex_lock(&self->mu);
@@ -125,6 +126,7 @@ struct tls_set *lc__credentials_set(struct lc_credentials *self) {
         lc_reload(self);
     }
     struct tls_set *set = tls_set_ref(self->set);
+    *out_certificate = self->certificate;
     (void)pthread_mutex_unlock(&self->mu);
     return set;
 }

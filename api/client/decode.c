@@ -354,8 +354,12 @@ static bool lc_exceeds_remote_limit(struct slice message) {
 }
 
 void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
-    if (lc_find_detail(ending, out)) { return; }
+    if (lc_find_detail(ending, out)) {
+        out->certificate = ending->certificate;
+        return;
+    }
     *out = (struct lc_error){.status = lc__status_of_code(ending->code),
+                             .certificate = ending->certificate,
                              .message = lc__slice(&ending->details)};
     if (slice_equal(out->message, SLICE_LITERAL("Received http2 header with status: 413"))) {
         *out = (struct lc_error){

@@ -201,11 +201,11 @@ static bool dial(struct lc_follow *self, uint64_t until_ns) {
     (void)pthread_mutex_lock(&self->mu);
     self->node = node;
     self->dialled_ns = lc__now_ns();
-    self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX);
+    self->call = lc__link_call(node->link, self->path, self->cq, UINT64_MAX, &self->ending);
     self->answered = 0;
     self->received = 0;
-    const grpc_op sends[] = {lc__link_open(node->link, &self->ending),
-                             message_op(self, buf_slice(&self->request)), LC_OP_CLOSE};
+    const grpc_op sends[] = {self->ending.open, message_op(self, buf_slice(&self->request)),
+                             LC_OP_CLOSE};
     start(self, LC_FOLLOW_SENT, sends, self->talks ? 2 : 3);
     start(self, LC_FOLLOW_INITIAL, &LC_OP_HEADERS(&self->ending), 1);
     start(self, LC_FOLLOW_ENDED, &LC_OP_STATUS(&self->ending), 1);
@@ -232,7 +232,7 @@ static enum status hang_up(struct lc_follow *self, struct err *err) {
     struct lc_error error;
     struct err cause = {0};
     lc__error_explained(self->client, &self->ending, &error, &cause);
-    error = lc__stale_review(self->client, error, self->dialled_ns);
+    error = lc__stale_review(self->client, error);
     enum status st = error.status;
     if ((lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD) || error.too_large) {
         st = STATUS_UNAVAILABLE;

@@ -26,7 +26,8 @@ static void start(struct lc_greeting *self, enum step step, grpc_channel *channe
     self->call = grpc_channel_create_call(channel, NULL, 0, self->cq,
                                           grpc_slice_from_static_string(paths[step]), NULL,
                                           lc__timespec(lc__now_ns() + TIMEOUT_NS), NULL);
-    const grpc_op ops[] = {lc__cluster_open(credentials, &self->ending),
+    lc__cluster_open(credentials, &self->ending);
+    const grpc_op ops[] = {self->ending.open,
                            LC_OP_SEND(self->out),
                            LC_OP_CLOSE,
                            LC_OP_HEADERS(&self->ending),

@@ -110,8 +110,8 @@ struct lc_link {
     grpc_channel *channel;
     struct lc_meter meter;
     void *handles[LC_ROUTE_COUNT];
-    struct tls_set *set;  // the latest; NULL without a folder
-    uint32_t refusals;    // of the credentials, when `set` was taken
+    struct tls_set *set;   // the latest; NULL without a folder
+    uint32_t certificate;  // its number
     bool plain;
     uint64_t dialled_ns;  // since when the channel connects; 0 = it does not
     struct lc_greeting greeting;
@@ -305,9 +305,8 @@ static grpc_connectivity_state lc_greet(struct lc_link *self) {
 }
 
 static void lc_take_files(struct lc_link *self) {
-    self->refusals = self->credentials->refusals;
     struct tls_set *before = self->set;
-    self->set = lc__credentials_set(self->credentials);
+    self->set = lc__credentials_set(self->credentials, &self->certificate);
     if (self->set != before && !self->plain) { lc_renew(self); }
     tls_set_unref(before);
 }
@@ -317,7 +316,7 @@ static void lc_take_files(struct lc_link *self) {
 // Returns the state of the channel, which is a new one if the files have changed. Mutex held.
 static grpc_connectivity_state lc_poll_channel(struct lc_link *self, bool connect) {
     // A node leaves the connection of a revoked certificate open.
-    if (connect && self->refusals != self->credentials->refusals) { lc_take_files(self); }
+    if (connect && self->certificate != self->credentials->certificate) { lc_take_files(self); }
     grpc_connectivity_state state = grpc_channel_check_connectivity_state(self->channel, 0);
     if (state == GRPC_CHANNEL_READY) {
         self->refusal.status = STATUS_OK;
@@ -338,10 +337,9 @@ static grpc_connectivity_state lc_poll_channel(struct lc_link *self, bool connec
 
 struct lc_link *lc__link_create(const char *address, struct lc_credentials *credentials) {
     struct lc_link *self = mem_alloc(sizeof(*self));
-    *self = (struct lc_link){.credentials = credentials,
-                             .mu = PTHREAD_MUTEX_INITIALIZER,
-                             .set = lc__credentials_set(credentials),
-                             .stop_fd = -1};
+    *self = (struct lc_link){
+        .credentials = credentials, .mu = PTHREAD_MUTEX_INITIALIZER, .stop_fd = -1};
+    self->set = lc__credentials_set(credentials, &self->certificate);
     (void)snprintf(self->address, sizeof(self->address), "%s", address);
     self->plain = self->set == NULL;
     lc_renew(self);
@@ -445,8 +443,10 @@ enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns) {
     return reach;
 }
 
-grpc_op lc__link_open(const struct lc_link *self, struct lc_ending *ending) {
-    return lc__cluster_open(self->credentials, ending);
+// Mutex held.
+static void lc_prepare(const struct lc_link *self, struct lc_ending *ending) {
+    ending->certificate = self->certificate;
+    lc__cluster_open(self->credentials, ending);
 }
 
 static const char *lc_why_foreign(const struct lc_link *self) {
@@ -472,11 +472,12 @@ static void lc_guard(struct lc_link *self, grpc_call *call, uint64_t deadline_ns
 }
 
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
-                         uint64_t deadline_ns) {
+                         uint64_t deadline_ns, struct lc_ending *ending) {
     const grpc_slice method = grpc_slice_from_copied_string(path);
     (void)pthread_mutex_lock(&self->mu);
     grpc_call *call = grpc_channel_create_call(self->channel, NULL, 0, cq, method, NULL,
                                                lc__timespec(deadline_ns), NULL);
+    lc_prepare(self, ending);
     lc_guard(self, call, deadline_ns);
     (void)pthread_mutex_unlock(&self->mu);
     grpc_slice_unref(method);
@@ -484,12 +485,13 @@ grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion
 }
 
 grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
-                          uint64_t deadline_ns) {
+                          uint64_t deadline_ns, struct lc_ending *ending) {
     (void)pthread_mutex_lock(&self->mu);
     const bool guarded = route != LC_ROUTE_HEALTH && route != LC_ROUTE_MAP;
     if (!guarded) { (void)lc_poll_channel(self, true); }
     grpc_call *call = grpc_channel_create_registered_call(
         self->channel, NULL, 0, cq, self->handles[route], lc__timespec(deadline_ns), NULL);
+    lc_prepare(self, ending);
     if (guarded) { lc_guard(self, call, deadline_ns); }
     (void)pthread_mutex_unlock(&self->mu);
     return call;

@@ -32,8 +32,8 @@ void lc__cluster_release(struct lc_cluster *self);
 // Returns false if a node with this ID belongs to another cluster. Adopts the first ID. An empty
 // one, from a node that has not joined, is admitted.
 bool lc__cluster_admits(struct lc_cluster *self, struct slice id);
-// Returns the operation that opens a call, with the epoch, and with the ID if that is known.
-grpc_op lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending);
+// Sets the operation that opens a call, with the epoch, and with the ID if that is known.
+void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending);
 
 // --- Certificates and token ---
 // Invariants: with a folder there is always a checked set; files that fail the check are ignored.
@@ -58,10 +58,8 @@ struct lc_credentials {
     pthread_mutex_t mu;
     struct tls_set *set;
     struct lc_stamp stamps[LC_FILE_COUNT];
-    int64_t rejected_s;      // when the files with these stamps last failed the check, or 0
-    atomic_uint refusals;    // counts UNAUTHENTICATED errors
-    atomic_bool is_renewed;  // the certificate has changed since the last of them
-    _Atomic uint64_t retry_until_ns;  // earlier calls may have used the former one
+    int64_t rejected_s;       // when the files with these stamps last failed the check, or 0
+    atomic_uint certificate;  // counts the client certificates so far, from 1
 };
 
 // Takes certs and token as lc_connect_tls does. Call lc__credentials_deinit after a failure, too.
@@ -69,8 +67,8 @@ NODISCARD enum status lc__credentials_init(struct lc_credentials *self, const ch
                                            const char *token, struct err *err);
 void lc__credentials_deinit(struct lc_credentials *self);
 // Returns a reference to the latest good set, after reading files that have changed. NULL without
-// a folder.
-struct tls_set *lc__credentials_set(struct lc_credentials *self);
+// a folder. Also sets the number of its certificate.
+struct tls_set *lc__credentials_set(struct lc_credentials *self, uint32_t *out_certificate);
 
 // --- Resolving a DNS name to all its addresses, on a detached thread ---
 // Invariants: a lookup that is abandoned frees itself when the resolver returns.
@@ -206,15 +204,14 @@ void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_
 // Connects, and waits for as long as the link is TRYING.
 enum lc_reach lc__link_wait(struct lc_link *self, uint64_t until_ns);
 
-// Returns the first operation of a call.
-grpc_op lc__link_open(const struct lc_link *self, struct lc_ending *ending);
 // Wait for the link first. Unless it is READY, the call fails with UNAVAILABLE without being sent.
+// Prepares `ending`.
 grpc_call *lc__link_call(struct lc_link *self, const char *path, grpc_completion_queue *cq,
-                         uint64_t deadline_ns);
+                         uint64_t deadline_ns, struct lc_ending *ending);
 // Does the same for a frequent method, at less cost. Health checks and requests for the map, which
 // names its cluster, are sent in any case.
 grpc_call *lc__link_route(struct lc_link *self, enum lc_route route, grpc_completion_queue *cq,
-                          uint64_t deadline_ns);
+                          uint64_t deadline_ns, struct lc_ending *ending);
 
 // Returns whether TLS or another cluster keeps the client from one of the links, and then sets err
 // to the address and the cause: UNAUTHENTICATED when TLS fails at all of them, else UNAVAILABLE.

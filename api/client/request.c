@@ -244,7 +244,7 @@ static bool lc_is_final(const struct lc_request *request, const struct lc_error 
 
 bool lc__attempt_ended(struct lc_request *request, const struct lc_error *reported) {
     struct lc_client *self = request->client;
-    const struct lc_error reviewed = lc__stale_review(self, *reported, lc__now_ns());
+    const struct lc_error reviewed = lc__stale_review(self, *reported);
     const struct lc_error *error = &reviewed;
     const enum status st = error->status;
     uint64_t now_ns = lc__now_ns();

@@ -39,7 +39,6 @@ struct lc_scan {
     struct buf end;
     uint64_t deadline_ns;
     uint64_t page_timeout_ns;
-    uint64_t called_ns;         // when the latest attempt began
     uint64_t read_ns;           // when the latest read began
     uint64_t page_deadline_ns;  // 0 = no page is awaited
     uint64_t left;
@@ -131,10 +130,10 @@ static void lc_scan_start(struct lc_scan *self, struct slice request) {
     self->may_share = false;
     self->out = lc__byte_buffer(request);
     self->cq = grpc_completion_queue_create_for_pluck(NULL);
-    self->call =
-        lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq, self->deadline_ns);
-    const grpc_op ops[] = {lc__link_open(self->node->link, &self->ending), LC_OP_SEND(self->out),
-                           LC_OP_CLOSE, LC_OP_HEADERS(&self->ending)};
+    self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Scan", self->cq,
+                               self->deadline_ns, &self->ending);
+    const grpc_op ops[] = {self->ending.open, LC_OP_SEND(self->out), LC_OP_CLOSE,
+                           LC_OP_HEADERS(&self->ending)};
     lc_scan_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_SCAN_ENDED);
     lc_scan_batch(self, ops, 4, LC_SCAN_SENT);
 }
@@ -173,7 +172,6 @@ static void lc_scan_connect(struct lc_scan *self) {
                             : lc__now_ns() + client->timeout_ms * UINT64_C(1000000);
     if (self->deadline_ns < until_ns) { until_ns = self->deadline_ns; }
     self->node = lc__failover_choose(lc_scan_route, self, until_ns);
-    self->called_ns = lc__now_ns();
     (void)pthread_mutex_lock(&client->mu);
     const uint64_t hlc = client->hlc;
     const bool ignores_fence = client->run != 0;
@@ -318,7 +316,7 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
 // The stream ended. OK: the scan is over, or was taken up again.
 static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
                                  struct err *err) {
-    error = lc__stale_review(self->client, error, self->called_ns);
+    error = lc__stale_review(self->client, error);
     enum status st = error.status;
     if (st == STATUS_OK) {
         self->finished = true;

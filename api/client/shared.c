@@ -402,8 +402,8 @@ struct lc_guest_reply lc__guest_wait(struct lc_guest *self, uint64_t until_ns,
     shared->resuming -= self->is_awaited && self->state == WOKEN;
     self->is_awaited = false;
     make_idle(self, has_woken);
-    const struct lc_guest_reply reply =
-        self->reply_field != 0 ? reply_of(self) : loss_of(self, why);
+    struct lc_guest_reply reply = self->reply_field != 0 ? reply_of(self) : loss_of(self, why);
+    reply.error.certificate = shared->stream->ending.certificate;
     send_unless_more_follow(shared);
     (void)pthread_mutex_unlock(&node->client->mu);
     return reply;

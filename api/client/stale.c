@@ -7,28 +7,22 @@
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
 
-enum { REFRESH_MS = 2000, RENEWAL_MS = 5000 };
+enum { REFRESH_MS = 2000 };
 static const uint64_t NAMES_AGE_NS_MAX = UINT64_C(10000000000);
 static const uint64_t WAIT_NS = UINT64_C(100000000);
 static const uint64_t MS = UINT64_C(1000000);
 
 void lc__stale_note_failure(struct lc_client *client, enum status st) {
     if (st == STATUS_NOT_FOUND) { lc__stale_forget_names(client); }
-    if (st != STATUS_UNAUTHENTICATED) { return; }
-    struct lc_credentials *credentials = &client->credentials;
-    tls_set_unref(lc__credentials_set(credentials));
-    if (credentials->is_renewed) {
-        credentials->retry_until_ns = lc__now_ns() + RENEWAL_MS * MS;
-        credentials->is_renewed = false;
+    if (st == STATUS_UNAUTHENTICATED) {
+        tls_set_unref(lc__credentials_set(&client->credentials, &(uint32_t){0}));
     }
-    credentials->refusals++;
 }
 
-// A call does not know which certificate its connection has, but all links change within moments.
-struct lc_error lc__stale_review(struct lc_client *client, struct lc_error error,
-                                 uint64_t called_ns) {
+struct lc_error lc__stale_review(struct lc_client *client, struct lc_error error) {
     lc__stale_note_failure(client, error.status);
-    if (error.status == STATUS_UNAUTHENTICATED && called_ns < client->credentials.retry_until_ns) {
+    if (error.status == STATUS_UNAUTHENTICATED && error.certificate != 0 &&
+        error.certificate != client->credentials.certificate) {
         error.status = STATUS_UNAVAILABLE;
         error.action = PROTO_ACTION_SAME_NODE;
     }

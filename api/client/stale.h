@@ -11,9 +11,8 @@
 
 void lc__stale_note_failure(struct lc_client *client, enum status st);
 // Notes an error. Returns it as UNAVAILABLE if it refuses a certificate that has been replaced,
-// because the next connection uses the new one. A stream that is read late passes its start time.
-struct lc_error lc__stale_review(struct lc_client *client, struct lc_error error,
-                                 uint64_t called_ns);
+// because the next connection uses the new one.
+struct lc_error lc__stale_review(struct lc_client *client, struct lc_error error);
 // Makes the next lc_keyspace ask the cluster.
 void lc__stale_forget_names(struct lc_client *client);
 // Refetches forgotten or old names. They stay if no node responds.

@@ -117,9 +117,8 @@ static void lc_start_read(struct lc_stream *stream) {
 }
 
 static void lc_start_write(struct lc_stream *stream, bool first) {
-    grpc_op ops[2] = {LC_OP_SEND(stream->out)};
-    if (first) { ops[1] = lc__link_open(stream->node->link, &stream->ending); }
-    lc__start_batch(stream->call, ops, first ? 2 : 1, &stream->written);
+    const grpc_op ops[] = {stream->ending.open, LC_OP_SEND(stream->out)};
+    lc__start_batch(stream->call, first ? ops : &ops[1], first ? 2 : 1, &stream->written);
 }
 
 static void lc_start_receiving(struct lc_stream *stream) {
@@ -136,7 +135,8 @@ struct lc_stream *lc__stream_create(struct lc_node *node) {
     stream->read = (struct lc_tag){.event = LC_EVENT_STREAM_READ, .owner = stream};
     stream->initial = (struct lc_tag){.event = LC_EVENT_STREAM_INITIAL, .owner = stream};
     stream->status_tag = (struct lc_tag){.event = LC_EVENT_STREAM_ENDED, .owner = stream};
-    stream->call = lc__link_route(node->link, LC_ROUTE_BATCH, node->client->cq, UINT64_MAX);
+    stream->call =
+        lc__link_route(node->link, LC_ROUTE_BATCH, node->client->cq, UINT64_MAX, &stream->ending);
     return stream;
 }
 
@@ -255,13 +255,15 @@ void lc__streams_flush(struct lc_client *self) {
 
 // --- Replies ---
 
-static void lc_reply_error(struct lc_client *self, struct lc_request *request,
+static void lc_reply_error(const struct lc_stream *stream, struct lc_request *request,
                            struct slice detail) {
+    struct lc_client *self = stream->client;
     struct lc_error error;
     if (lc__decode_error(detail, &error) != STATUS_OK) {
         error = (struct lc_error){.status = STATUS_CORRUPT};
         request->maybe_applied = true;
     }
+    error.certificate = stream->ending.certificate;
     (void)pthread_mutex_lock(&self->mu);
     bool over = lc__attempt_ended(request, &error);
     (void)pthread_mutex_unlock(&self->mu);
@@ -303,7 +305,7 @@ static void lc_reply(struct lc_stream *stream, const struct lc_batch_reply *repl
     if (request == NULL) { return; }
     // This thread alone ends requests that were sent, so it is still there.
     if (reply->field == LC_FIELD_ERROR) {
-        lc_reply_error(self, request, reply->body);
+        lc_reply_error(stream, request, reply->body);
     } else if (reply->field == (uint32_t)request->kind) {
         lc_reply_response(self, request, reply->body);
     }

@@ -101,7 +101,7 @@ enum lc_guest_outcome {
 struct lc_guest_reply {
     enum lc_guest_outcome outcome;
     struct slice body;      // a ScanResponse or a BatchTransactReply
-    struct lc_error error;  // unless answered
+    struct lc_error error;  // if answered, only its `certificate`
     bool told;              // the error comes from the node
     bool unread;
 };

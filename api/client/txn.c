@@ -24,8 +24,7 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     self->begin = options->begin;
     self->snapshot = options->snapshot;
     lc__check_timestamp("snapshot", options->snapshot);
-    self->opened_ns = lc__now_ns();
-    self->deadline_ns = self->opened_ns + timeout_ms * UINT64_C(1000000);
+    self->deadline_ns = lc__now_ns() + timeout_ms * UINT64_C(1000000);
     if (options->txn == NULL) {
         lc_txn_id_make(self->id);
     } else {

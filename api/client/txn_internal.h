@@ -49,7 +49,7 @@ struct lc_txn {
     struct bytes *note;       // may be NULL
     struct lc_node *turn_at;  // whose commit queue expects this retry, or NULL
     uint8_t written[LC_WRITTEN_BITS / 8];  // a Bloom filter of keys
-    uint64_t opened_ns;
+    uint32_t certificate;                  // of the connection that carries it
     uint64_t deadline_ns;
     struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
     struct buf used;    // ScanUse messages, as they lie in a TransactCommit

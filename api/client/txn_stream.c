@@ -47,7 +47,7 @@ static void lc_txn_keep_retry(struct lc_txn *self, struct slice token) {
 }
 
 static void lc_txn_fail_error(struct lc_txn *self, const struct lc_error *reported) {
-    const struct lc_error error = lc__stale_review(self->client, *reported, self->opened_ns);
+    const struct lc_error error = lc__stale_review(self->client, *reported);
     const struct lc_result result = lc__result_of(&error);
     self->retry_after_ms = error.retry_after_ms;
     self->action = error.action;
@@ -74,9 +74,8 @@ static bool lc_txn_wait(struct lc_txn *self, enum lc_txn_tag tag) {
 // Sends the encoded message; waits until the transport has taken it.
 static bool lc_txn_transmit(struct lc_txn *self, struct slice message, bool first) {
     grpc_byte_buffer *out = lc__byte_buffer(message);
-    grpc_op ops[2] = {LC_OP_SEND(out)};
-    if (first) { ops[1] = lc__link_open(self->node->link, &self->ending); }
-    lc_txn_batch(self, ops, first ? 2 : 1, LC_TXN_TAG_SENT);
+    const grpc_op ops[] = {self->ending.open, LC_OP_SEND(out)};
+    lc_txn_batch(self, first ? ops : &ops[1], first ? 2 : 1, LC_TXN_TAG_SENT);
     bool sent = lc_txn_wait(self, LC_TXN_TAG_SENT);
     grpc_byte_buffer_destroy(out);
     return sent;
@@ -84,8 +83,9 @@ static bool lc_txn_transmit(struct lc_txn *self, struct slice message, bool firs
 
 static void lc_txn_call(struct lc_txn *self) {
     self->cq = grpc_completion_queue_create_for_pluck(NULL);
-    self->call =
-        lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq, self->until_ns);
+    self->call = lc__link_call(self->node->link, "/lightcone.v1.Data/Transact", self->cq,
+                               self->until_ns, &self->ending);
+    self->certificate = self->ending.certificate;
     lc_txn_batch(self, &LC_OP_STATUS(&self->ending), 1, LC_TXN_TAG_ENDED);
     lc_txn_batch(self, &LC_OP_HEADERS(&self->ending), 1, LC_TXN_TAG_INITIAL);
 }
@@ -244,6 +244,7 @@ static bool lc_txn_next(struct lc_txn *self) {
         lc__guest_send(self->guest, requests);
     }
     const struct lc_guest_reply reply = lc__guest_wait(self->guest, UINT64_MAX, 0);
+    self->certificate = reply.error.certificate;
     if (reply.outcome == LC_GUEST_UNSUPPORTED && is_first) {
         lc_txn_leave(self, false);
         return lc_txn_next_own(self);
@@ -266,6 +267,7 @@ static void lc_txn_on_error(struct lc_txn *self, struct slice detail) {
         lc__txn_fail_status(self, STATUS_CORRUPT, "cannot decode a response");
         return;
     }
+    error.certificate = self->certificate;
     if (lc_is_certain(&error)) { self->may_have_committed = false; }
     // The node knows best where the outcome is kept. Without memory our own notes have to do.
     if (error.status == STATUS_UNKNOWN_OUTCOME && error.key.size > 0 && self->has_home &&

@@ -19,7 +19,7 @@ static struct lc_unary *lc_unary_make(struct lc_node *node, enum lc_route route,
     unary->client = self;
     unary->node = node;
     unary->tag = (struct lc_tag){.event = event, .owner = unary};
-    unary->call = lc__link_route(node->link, route, self->cq, deadline_ns);
+    unary->call = lc__link_route(node->link, route, self->cq, deadline_ns, &unary->ending);
     DL_PREPEND2(self->unaries, unary, previous, next);
     return unary;
 }
@@ -38,7 +38,7 @@ static void lc_unary_free(struct lc_unary *unary) {
 
 // Releases the mutex while the call starts.
 static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
-    const grpc_op ops[] = {lc__link_open(unary->node->link, &unary->ending),
+    const grpc_op ops[] = {unary->ending.open,
                            LC_OP_SEND(unary->out),
                            LC_OP_CLOSE,
                            LC_OP_HEADERS(&unary->ending),
