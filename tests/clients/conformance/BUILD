@@ -59,6 +59,7 @@ cluster_test(
     slow = [
         "ElectionTest",
         "OtherClientsTest",
+        "UpgradeTest",
     ],
 )
 

@@ -7,17 +7,26 @@ import time
 import grpc
 
 from case import BATCHED, LIBRARIES, SHORT, Case, Keyspace, add, start_cluster
-from cluster import detail, put, serves, transfer, wait
+from cluster import cli, detail, put, serves, transfer, wait
 from stubs import pb
 
 CATALOG = 1
 
 
+def epoch_at(node, known=0):
+    """Returns the node's newest epoch, or its refusal of the known one."""
+    try:
+        _, call = node.admin.MapGet.with_call(pb.MapGetRequest(), timeout=30, metadata=[("lightcone-epoch", f"{known:016x}")])
+    except grpc.RpcError as error:
+        return detail(error)
+    return int(dict(call.initial_metadata()).get("lightcone-epoch", f"{known:x}"), 16)
+
+
 class Resets(Case):
-    clients = ()
+    clients, config = (), ""
 
     def setUp(self):
-        self.cluster = start_cluster(self.enterContext, self.nodes)
+        self.cluster = start_cluster(self.enterContext, self.nodes, extra=self.config)
         self.stored = Keyspace(self.cluster)
 
     def copy_files(self):
@@ -89,23 +98,32 @@ class OtherClientsTest(Restarts, Resets):
     clients = ("Asyncio", "Go", *BATCHED)
 
 
+class UpgradeTest(Resets):
+    clients, config = ("C",), "dev_max_cluster_version: 12"
+
+    def test_a_reset_that_undoes_the_upgrade_is_noticed(self):
+        def lift_cap():
+            self.copy_files()
+            node.config.write_text(node.config.read_text().replace(self.config, ""))
+        node, = self.cluster.nodes
+        db = self.connect_all()["C"]
+        self.restart(lift_cap)
+        cli("cluster", "upgrade", address=node.rpc)
+        wait(lambda: epoch_at(node) > 0, 120, "the first epoch")
+        db.scan()
+        self.restart(self.restore_files)
+        self.check_refused(db.scan)
+
+
 class ElectionTest(Resets):
     clients, nodes = LIBRARIES, 3
 
-    def epoch_at(self, node, known=0):
-        """Returns the node's newest epoch, or its refusal of the known one."""
-        try:
-            _, call = node.admin.MapGet.with_call(pb.MapGetRequest(), timeout=30, metadata=[("lightcone-epoch", f"{known:016x}")])
-        except grpc.RpcError as error:
-            return detail(error)
-        return int(dict(call.initial_metadata()).get("lightcone-epoch", f"{known:x}"), 16)
-
     def elect(self, node):
         """Makes the node the catalog's leader, and returns its epoch."""
-        before = self.epoch_at(node)
+        before = epoch_at(node)
         transfer(self.cluster, CATALOG, next(number for number, it in self.cluster.node_ids(node).items() if it is node))
-        wait(lambda: self.epoch_at(node) > before, 120, "a new epoch")
-        return self.epoch_at(node)
+        wait(lambda: epoch_at(node) > before, 120, "a new epoch")
+        return epoch_at(node)
 
     def followers(self):
         leader = self.cluster.leader_of(CATALOG, self.cluster.nodes[0])
@@ -135,8 +153,8 @@ class ElectionTest(Resets):
             if node is not behind:
                 node.pause()
         behind.start()
-        wait(lambda: isinstance(told := self.epoch_at(behind), int) and told > 0, 120, "the node to give up waiting for a quorum")
-        refusal = self.epoch_at(behind, epoch)
+        wait(lambda: isinstance(told := epoch_at(behind), int) and told > 0, 120, "the node to give up waiting for a quorum")
+        refusal = epoch_at(behind, epoch)
         self.assertEqual((refusal.status, refusal.reason, refusal.action), ("UNAVAILABLE", "", pb.ACTION_NEXT_NODE))
         leader.resume()
-        wait(lambda: isinstance(self.epoch_at(behind, epoch), int), 120, "the node to catch up")
+        wait(lambda: isinstance(epoch_at(behind, epoch), int), 120, "the node to catch up")
