@@ -145,8 +145,8 @@ const struct cli_command commands_backup_status = {
     .operands = "[KEYSPACE]",
     .summary = "show how recent each keyspace's backups are",
     .details =
-        "Lists the backups that the JobStalled alert monitors: each `backup follow`, and the runs of "
-        "`backup create --alert-after`. Exits with code 4 if a keyspace is unavailable.",
+        "Lists each `backup follow`, and the runs of `backup create --alert-after`, which the "
+        "JobStalled alert monitors. Exits with code 4 if a keyspace is unavailable.",
     .examples = "  lightcone backup status\n",
     .operand_max = 1,
     .run = run_status,

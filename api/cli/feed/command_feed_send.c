@@ -6,12 +6,10 @@
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/feed/feed_internal.h"
-#include "api/cli/session/call.h"
 #include "api/cli/session/change_json.h"
 #include "api/cli/session/range.h"
 #include "api/client/epoch.h"
 #include "api/client/watch_early.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
 
 #include <inttypes.h>
@@ -58,18 +56,11 @@ static void note_saved(struct feed *self) {
     retry_report_position(self->saved);
 }
 
-static enum status identify(const struct session *session, uint64_t *out_id, struct err *err) {
-    ARENA_SCOPE;
-    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, err);
-    if (map != NULL) { *out_id = hash64(slice_make(map->cluster_id.data, map->cluster_id.len), 0); }
-    return err->status;
-}
-
 static bool claim(struct feed *self) {
     struct err err = {0};
     enum status st = STATUS_OK;
     do {
-        st = identify(self->cli->session, &self->cluster_id, &err);
+        st = feed_identify_cluster(self->cli->session, &self->cluster_id, &err);
         if (st == STATUS_OK) {
             st = feed__claim(self->cli->session, self->name, &self->position, &err);
         }
@@ -240,29 +231,6 @@ static void send_all(struct feed *self) {
     }
 }
 
-// Without the mark, a restarted sender would continue from the pin in the older files.
-static void mark_reset(struct feed *self) {
-    struct session fresh;
-    struct err err = {0};
-    uint64_t id = 0;
-    if (session_open(self->cli, &(struct session_options){.patient = true}, &fresh) != CLI_OK) {
-        return;
-    }
-    fresh.keyspace = self->cli->session->keyspace;
-    while (!interrupt_came()) {
-        enum status st = identify(&fresh, &id, &err);
-        if (st == STATUS_OK && id == self->cluster_id) {
-            st = feed_mark_reset(&fresh, self->name, &err);
-        }
-        if (!retry_is_transient(st)) { break; }
-        retry_pause(&self->cluster, &err);
-    }
-    if (id == self->cluster_id) {
-        (void)err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
-    }
-    session_close(&fresh);
-}
-
 static enum cli_exit report(struct feed *self) {
     char hint[ERR_MESSAGE_SIZE];
     if (self->err.status == STATUS_OK) { return CLI_OK; }
@@ -307,7 +275,10 @@ static enum cli_exit run(struct cli *cli) {
     if (exit == CLI_OK) {
         interrupt_catch();
         send_all(self);
-        if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0) { mark_reset(self); }
+        if (self->err.status == STATUS_WRONG_CLUSTER && self->progress > 0 &&
+            feed_mark_reset(cli, self->cluster_id, how.keyspace, self->name)) {
+            (void)err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, FEED_RESET_TEXT);
+        }
         interrupt_release();
         exit = report(self);
     }

@@ -17,7 +17,9 @@ uint64_t feed_pin_id(const char *name);
 // as of then. Safe to retry. After a failure, some shards may have the pin.
 NODISCARD enum status feed_reserve(const struct session *session, const char *name, uint64_t at,
                                    bool scans, struct err *err);
-// Records that all nodes were reset, so that the feed refuses to continue. The older files cannot
-// show that, so whoever outlives the reset calls this, with a new session of the same cluster.
-NODISCARD enum status feed_mark_reset(const struct session *session, const char *name,
-                                      struct err *err);
+// Returns a hash of the cluster's ID.
+NODISCARD enum status feed_identify_cluster(const struct session *session, uint64_t *out,
+                                            struct err *err);
+// For whoever gets WRONG_CLUSTER. If a new session reaches the same cluster, then all nodes were
+// reset: it marks the feed, which then refuses to continue, and returns true.
+bool feed_mark_reset(struct cli *cli, uint64_t cluster, const char *keyspace, const char *name);

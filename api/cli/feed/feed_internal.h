@@ -28,6 +28,8 @@ NODISCARD enum status feed__claim(const struct session *session, const char *nam
 // Renews the pin, and moves it forward to the position. Fails as feed__claim does.
 NODISCARD enum status feed__advance(const struct session *session, const char *name,
                                     struct feed_position position, struct err *err);
+NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
+                                        struct err *err);
 
 // --- The batch
 

@@ -158,6 +158,6 @@ enum status feed_reserve(const struct session *session, const char *name, uint64
     return feed__claim(session, name, &position, err);
 }
 
-enum status feed_mark_reset(const struct session *session, const char *name, struct err *err) {
+enum status feed__store_reset(const struct session *session, const char *name, struct err *err) {
     return store(session, name, (struct feed_position){.phase = FEED_RESET}, true, err);
 }

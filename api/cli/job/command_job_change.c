@@ -197,14 +197,14 @@ static enum cli_exit run_delete(struct cli *cli) {
 #define NUMBER(option, value, in, text)                                              \
     {                                                                                \
         .name = (option), .kind = ARGS_NUMBER, .placeholder = (value), .unit = (in), \
-        .number_min = 1, .number_max = INT64_MAX, .help = (text)                     \
+        .number_min = 1, .number_max = 3650 * ARGS_DAY_US / 1000, .help = (text)     \
     }
 
 static const struct args_option create_options[] = {
     TEXT("keyspace", "KEYSPACE", "the keyspace to read"),
-    TEXT(
-        "to", "DESTINATION",
-        "s3://BUCKET/PREFIX, a webhook's URL, kafka://BROKERS/TOPIC, or an absolute path on the runners"),
+    TEXT("to", "DESTINATION",
+         "s3://BUCKET/PREFIX, a webhook's URL, kafka://BROKERS/TOPIC, or an absolute path on "
+         "the runners"),
     FLAG("replace", "if the job exists, change its options and keep its position"),
     FLAG("all", "backup: save all keyspaces, along with settings, grants and jobs"),
     NUMBER("keep", "DURATION", UNITS_MS,
@@ -216,7 +216,7 @@ static const struct args_option create_options[] = {
      .bare_unit = UNITS_BYTES,
      .per_second = true,
      .number_min = 1,
-     .number_max = INT64_MAX,
+     .number_max = UINT64_MAX,
      .help = "backup: limit per second for base backups (default: 64MB)"},
     TEXT("key-file", "NAME", "backup: the encryption key"),
     NUMBER("interval", "DURATION", UNITS_MS,
@@ -243,11 +243,10 @@ const struct cli_command commands_job_create = {
     .details = "Runners (`job run`) keep the job's command running: `backup follow`, `ledger "
                "follow`, `outbox send` or `feed send`. An option that takes a NAME refers to a "
                "file in the runners' --secrets directory. A key range applies only to feeds.",
-    .examples =
-        "  lightcone job create backup nightly --all --to s3://backups/prod --keep 30d\n"
-        "  lightcone job create ledger audit --keyspace books --to s3://audit/b --signing-key b.key\n"
-        "  lightcone job create outbox mail --keyspace shop --topic mail --to kafka://k1:9092/mail\n"
-        "  lightcone job create feed search --keyspace shop --scan --to kafka://k1:9092/shop\n",
+    .examples = "  lightcone job create backup all --all --to s3://backups/prod --keep 30d\n"
+                "  lightcone job create ledger b --keyspace b --to s3://audit --signing-key b.key\n"
+                "  lightcone job create outbox m --keyspace a --topic m --to kafka://k:9092/m\n"
+                "  lightcone job create feed f --keyspace a --scan --to kafka://k:9092/a\n",
     .operand_min = 2,
     .operand_max = 2,
     .options = {create_options, sizeof(create_options) / sizeof(create_options[0])},

@@ -5,6 +5,7 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/retry.h"
 #include "api/cli/base/wait.h"
+#include "api/cli/feed/feed.h"
 #include "api/cli/job/job.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -20,6 +21,7 @@ struct slot {
     struct slot *next;
     struct job_worker worker;
     struct retry retry;
+    struct arena arena;  // holds the worker's job
     pthread_t thread;
     bool is_running;
     uint64_t free_ns;   // since when the job has had no runner; 0 = it has one
@@ -28,14 +30,11 @@ struct slot {
 
 struct runner {
     struct cli *cli;
+    uint64_t cluster;                            // as feed_identify_cluster gives it
+    const Lightcone__V1__JobListResponse *list;  // the last one, in the arena
     struct slot *slots;
     uint32_t held_count;
 };
-
-static struct slice packed(const void *message) {
-    uint8_t *bytes = arena_alloc(1, protobuf_c_message_get_packed_size(message) + 1);
-    return slice_make(bytes, protobuf_c_message_pack(message, bytes));
-}
 
 static void fail(struct slot *slot, const char *name, struct err err) {
     err_wrap(&err, "job %s", name);
@@ -44,9 +43,11 @@ static void fail(struct slot *slot, const char *name, struct err err) {
 }
 
 static void start(struct runner *self, struct slot *slot, const Lightcone__V1__Job *job) {
-    const struct slice copy = packed(job);
     struct job_worker *worker = &slot->worker;
-    worker->job = lightcone__v1__job__unpack(NULL, copy.size, copy.data);
+    const struct arena own = arena_steal();
+    worker->job = call_unpack(&lightcone__v1__job__descriptor, call_pack(&job->base));
+    slot->arena = arena_steal();
+    arena_adopt(own);
     worker->stopping = false;
     worker->done = false;
     if (slot->retry.failures == 0) { cli_warn(self->cli, "job %s: starting", job->name); }
@@ -65,7 +66,7 @@ static void reap(struct runner *self, struct slot *slot) {
     } else {
         cli_warn(self->cli, "job %s: stopped", worker->job->name);
     }
-    lightcone__v1__job__free_unpacked(worker->job, NULL);
+    arena_adopt(slot->arena);
     slot->is_running = false;
     self->held_count--;
 }
@@ -95,7 +96,8 @@ static void tend(struct runner *self, struct slot *slot, const Lightcone__V1__Jo
     if (slot->is_running && worker->done) {
         reap(self, slot);
     } else if (slot->is_running && is_known) {
-        if (!is_wanted || !slice_equal(packed(job->spec), packed(worker->job->spec))) {
+        if (!is_wanted ||
+            !slice_equal(call_pack(&job->spec->base), call_pack(&worker->job->spec->base))) {
             worker->stopping = true;
         }
     } else if (!slot->is_running && worker->claim.lock != NULL) {
@@ -155,27 +157,42 @@ static uint32_t claim_free_jobs(struct runner *self, const Lightcone__V1__JobLis
 
 // Running jobs do not depend on the list, so they continue while it is unavailable.
 static enum status serve(struct runner *self, struct err *err) {
+    const struct session *session = self->cli->session;
     struct retry retry = {.cli = self->cli};
     char reason[REASON_SIZE] = "";
     enum status st = STATUS_OK;
-    while (!interrupt_came() && st == STATUS_OK) {
-        ARENA_SCOPE;
+    for (const size_t mark = arena_mark(); !interrupt_came() && st == STATUS_OK;
+         arena_release(mark, self->list)) {
         const Lightcone__V1__JobListResponse *list =
-            CALL(self->cli->session, JobList, NULL, err, .reason = reason);
+            self->cluster != 0 || feed_identify_cluster(session, &self->cluster, err) == STATUS_OK
+                ? CALL(session, JobList, NULL, err, .reason = reason)
+                : NULL;
         match(self, list);
         if (list != NULL) {
+            self->list = list;
             retry_succeed(&retry);
             struct wait pause = wait_start(claim_free_jobs(self, list), TICK_MS);
             while (!interrupt_came() && wait_again(&pause)) {}
-        } else if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ||
-                   !(retry_is_transient(err->status) || err->status == STATUS_NOT_SUPPORTED)) {
-            st = err->status;
-        } else {
+        } else if (strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0) {
+            st = STATUS_WRONG_CLUSTER;
+        } else if (retry_is_transient(err->status) || err->status == STATUS_NOT_SUPPORTED) {
             retry_pause(&retry, err);
+        } else {
+            st = err->status;
         }
     }
     retry_deinit(&retry);
     return st;
+}
+
+// Backups and ledgers have the epoch at their destination. A feed has only its pin, and its command
+// does not outlive the outage of a reset.
+static void mark_feeds(const struct runner *self) {
+    for (size_t i = 0; self->list != NULL && i < self->list->n_jobs; i++) {
+        const Lightcone__V1__Job *job = self->list->jobs[i];
+        if (job->spec->kind != LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED) { continue; }
+        (void)feed_mark_reset(self->cli, self->cluster, job->spec->keyspace, job_feed_name(job));
+    }
 }
 
 static enum cli_exit run(struct cli *cli) {
@@ -188,8 +205,10 @@ static enum cli_exit run(struct cli *cli) {
     cli_warn(cli, "running jobs; press Ctrl-C to stop");
     const enum status st = serve(&self, &err);
     for (; self.slots != NULL; wait_pause(TICK_MS)) {
+        ARENA_SCOPE;
         match(&self, &(Lightcone__V1__JobListResponse){0});
     }
+    if (st == STATUS_WRONG_CLUSTER) { mark_feeds(&self); }
     interrupt_release();
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }

@@ -11,7 +11,7 @@
 
 // --- A job's lock, and the rows that it guards.
 // Invariants: a row is written only while the lock is held.
-// Ownership:  borrows the client. The caller ends a claim with job_claim_release, even if it failed.
+// Ownership:  borrows the client. The caller releases a claim, even if taking it has failed.
 // Thread:     one at a time.
 
 enum { JOB_PINS_MAX = 2048 };  // twice the keyspaces of a cluster
@@ -61,8 +61,8 @@ const char *job_feed_name(const Lightcone__V1__Job *job);
 
 struct job_worker {
     struct cli *cli;
-    struct job_claim claim;   // taken; the worker releases it
-    Lightcone__V1__Job *job;  // not in an arena
+    struct job_claim claim;  // taken; the worker releases it
+    const Lightcone__V1__Job *job;
     atomic_bool stopping;
     atomic_bool done;
     // Results.

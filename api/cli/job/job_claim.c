@@ -36,12 +36,11 @@ static enum status open_keyspace(struct session *session, struct err *err) {
 }
 
 static void take_rows(struct job_claim *self, struct slice status, struct slice pins) {
-    Lightcone__V1__JobStatus *it =
-        lightcone__v1__job_status__unpack(NULL, status.size, status.data);
+    const Lightcone__V1__JobStatus *it =
+        call_unpack(&lightcone__v1__job_status__descriptor, status);
     self->position = it != NULL ? it->position : 0;
     self->failing_since = it != NULL ? it->failing_since : 0;
     (void)snprintf(self->problem, sizeof(self->problem), "%s", it != NULL ? it->problem : "");
-    lightcone__v1__job_status__free_unpacked(it, NULL);
     self->pin_count = 0;
     for (size_t at = 0; at + PIN_SIZE <= pins.size; at += PIN_SIZE) {
         job_claim_add_pin(self,
@@ -109,15 +108,13 @@ enum status job_claim_save(struct job_claim *self, struct err *err) {
     status.position = self->position;
     status.failing_since = self->failing_since;
     status.problem = self->problem;
-    uint8_t *packed = arena_alloc(1, lightcone__v1__job_status__get_packed_size(&status) + 1);
     uint8_t *pins = arena_alloc(self->pin_count + 1, PIN_SIZE);
     for (size_t i = 0; i < self->pin_count; i++) {
         codec_store_u32(pins + i * PIN_SIZE, self->pins[i].keyspace);
         codec_store_u64(pins + i * PIN_SIZE + sizeof(uint32_t), self->pins[i].id);
     }
     const struct lc_mutation rows[] = {
-        {LC_PUT, key_of(self, PROTO_JOB_STATUS),
-         .value = slice_make(packed, lightcone__v1__job_status__pack(&status, packed))},
+        {LC_PUT, key_of(self, PROTO_JOB_STATUS), .value = call_pack(&status.base)},
         {LC_PUT, key_of(self, PROTO_JOB_PINS),
          .value = slice_make(pins, (size_t)self->pin_count * PIN_SIZE)}};
     const enum status st = commit(self, rows, self->pins_changed ? 2 : 1, err);

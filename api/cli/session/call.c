@@ -21,6 +21,16 @@ static void destroy_message(void *message) {
     protobuf_c_message_free_unpacked(message, NULL);
 }
 
+struct slice call_pack(const ProtobufCMessage *message) {
+    uint8_t *bytes = arena_alloc(1, protobuf_c_message_get_packed_size(message) + 1);
+    return slice_make(bytes, protobuf_c_message_pack(message, bytes));
+}
+
+void *call_unpack(const ProtobufCMessageDescriptor *type, struct slice bytes) {
+    ProtobufCMessage *message = protobuf_c_message_unpack(type, NULL, bytes.size, bytes.data);
+    return message != NULL ? arena_own(message, destroy_message) : NULL;
+}
+
 // Writes the method's name as lc_admin takes it.
 static const ProtobufCMethodDescriptor *find_method(const char *name, char out[METHOD_SIZE]) {
     const bool is_outbox = strncmp(name, OUTBOX, strlen(OUTBOX)) == 0;

@@ -68,6 +68,10 @@ void *call_ask(struct cli *cli, const struct call *call);
                                                      : print(cli, response),                  \
                            (enum cli_exit)CLI_OK))
 
+// These results belong to the arena too. call_unpack returns NULL for malformed bytes.
+struct slice call_pack(const ProtobufCMessage *message);
+void *call_unpack(const ProtobufCMessageDescriptor *type, struct slice bytes);
+
 // --- Many nodes
 
 struct call_reply {

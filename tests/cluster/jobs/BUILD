@@ -9,6 +9,7 @@ cluster_suite(
             "RunnersTest.test_a_frozen_machine_is_replaced",
             "RunnersTest.test_a_frozen_runner_is_replaced",
             "RunnersTest.test_a_killed_runner_is_replaced",
+            "RunnersTest.test_a_reset_of_all_nodes_ends_a_feed",
         ],
     },
 )

@@ -13,8 +13,8 @@ from cluster import LIGHTCONE, Cluster, cli, wait
 from webhook import SECRET, Receiver
 
 
-def children(pid: int) -> list[int]:
-    return [int(it) for it in subprocess.run(["pgrep", "--parent", str(pid)], stdout=subprocess.PIPE, check=False).stdout.split()]
+def children(pid: int, *filters: str) -> list[int]:
+    return [int(it) for it in subprocess.run(["pgrep", "--parent", str(pid), *filters], stdout=subprocess.PIPE, check=False).stdout.split()]
 
 
 def is_alive(pid: int) -> bool:

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lightcone job`, and what the cluster says about jobs."""
 import os
-import pathlib
 import subprocess
 
 import grpc
@@ -71,7 +70,7 @@ class CommandsTest(JobCase):
         self.catch_up("feed")
         self.assertEqual(self.keys("/new"), {"order/3"})
         self.cli(f"{replace} --prefix order/ --old")
-        wait(lambda: any("--old" in pathlib.Path(f"/proc/{it}/cmdline").read_text() for it in children(runner.pid)), 60, "the new options")
+        wait(lambda: children(runner.pid, "--full", "--", "--old"), 60, "the new options")
         self.cli("job delete feed")
         self.assertEqual((self.jobs(), self.json("pin list shop")["pins"], self.cli("kv count lightcone-jobs")), ({}, [], "0\n"))
         runner.terminate()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runners share the jobs, and take over from each other."""
 import os
+import shutil
 import signal
 
 import s3_mock
@@ -86,6 +87,24 @@ class RunnersTest(JobCase):
         second = self.runner()
         self.catch_up("feed")
         self.assertEqual(self.owners(), {"feed": second.pid})
+
+    def test_a_reset_of_all_nodes_ends_a_feed(self):
+        def restart(change_files):
+            self.node.kill()
+            os.kill(*children(runner.pid), signal.SIGKILL)  # as the loss of its lock would
+            change_files(self.node.data, self.folder / "copy")
+            self.node.start()
+            self.cluster.wait_until_whole(120)
+
+        runner = self.runner()
+        self.create_feed()
+        self.catch_up("feed")
+        restart(shutil.copytree)
+        self.catch_up("feed")
+        restart(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
+        self.assertEqual(runner.wait(120), 1)
+        self.runner()
+        wait(lambda: "all nodes were reset" in str(self.jobs()["feed"]["problem"]), 120, "the end of the feed")
 
     def test_runners_share_the_jobs(self):
         runners = {self.runner().pid for _ in range(2)}

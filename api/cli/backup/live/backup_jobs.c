@@ -13,10 +13,7 @@ enum status backup_jobs_read(const struct session *session, json_t *object, stru
     if (list == NULL) { return err->status; }
     json_t *saved = cli_json_array(object, "jobs");
     for (size_t i = 0; i < list->n_jobs; i++) {
-        const Lightcone__V1__JobSpec *spec = list->jobs[i]->spec;
-        uint8_t *bytes = arena_alloc(1, lightcone__v1__job_spec__get_packed_size(spec) + 1);
-        json_t *packed =
-            backup_json_from_bytes(slice_make(bytes, lightcone__v1__job_spec__pack(spec, bytes)));
+        json_t *packed = backup_json_from_bytes(call_pack(&list->jobs[i]->spec->base));
         (void)json_array_append_new(
             saved, json_pack("{s:s,s:o}", "name", list->jobs[i]->name, "spec", packed));
     }
@@ -25,6 +22,7 @@ enum status backup_jobs_read(const struct session *session, json_t *object, stru
 
 enum status backup_jobs_add(const struct session *session, const json_t *jobs, json_t *added,
                             struct err *err) {
+    ARENA_SCOPE;
     char by[OPERATION_BY_SIZE];
     enum status st = STATUS_OK;
     operation_name_operator(by);
@@ -34,13 +32,12 @@ enum status backup_jobs_add(const struct session *session, const json_t *jobs, j
         Lightcone__V1__JobChangeRequest request = LIGHTCONE__V1__JOB_CHANGE_REQUEST__INIT;
         request.action = LIGHTCONE__V1__JOB_ACTION__JOB_ACTION_CREATE;
         request.name = (char *)backup_json_text(it, "name");
-        request.spec = lightcone__v1__job_spec__unpack(NULL, packed->size, packed->data);
+        request.spec = call_unpack(&lightcone__v1__job_spec__descriptor, bytes_slice(packed));
         request.paused = true;
         request.by = by;
         st = CALL_STATUS(session, JobChange, &request, err, BACKUP_RETRY);
         if (st == STATUS_OK) { (void)json_array_append(added, json_object_get(it, "name")); }
         if (st == STATUS_ALREADY_EXISTS) { st = STATUS_OK; }
-        lightcone__v1__job_spec__free_unpacked(request.spec, NULL);
         bytes_unref(packed);
     }
     return st;

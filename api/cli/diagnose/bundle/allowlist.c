@@ -82,9 +82,10 @@ static const char SETTING_TEXTS[] =
     "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level "
     "listen.etcd* advertise.etcd* etcd.keyspace etcd.version";
 
-static const char METRIC_LABELS[] = "le certificate check code commit direction home keyspace "
-                                    "level method owner peer pool rank reason result role shards "
-                                    "size source status store topic version";
+static const char METRIC_LABELS[] =
+    "le certificate check code commit direction home keyspace "
+    "level method name owner peer pool rank reason result role shards "
+    "size source status store topic version";
 
 static bool matches(struct slice entry, struct slice name) {
     const size_t fixed = entry.size - 1;

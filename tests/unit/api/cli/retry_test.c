@@ -26,7 +26,7 @@ static void test_retry_reports_each_cause_once(void **state) {
     assert_int_equal(pipe2(fds, O_NONBLOCK), 0);
     (void)snprintf(number, sizeof(number), "%d", fds[1]);
     assert_int_equal(setenv(RETRY_PIPE_VARIABLE, number, 1), 0);
-    struct cli cli = {.err = fmemopen(log, sizeof(log), "w"), .quiet = true};
+    struct cli cli = {.out = stdout, .err = fmemopen(log, sizeof(log), "w"), .quiet = true};
     struct retry first = {.cli = &cli};
     struct retry second = {.cli = &cli};
     for (uint32_t i = 1; i <= 12; i++) {
