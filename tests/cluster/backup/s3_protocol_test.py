@@ -288,6 +288,14 @@ class ProcessTest(MockCase):
         self.await_segments(3)
         self.assertNotIn("retrying", self.errors())
 
+    def test_a_hung_process_ends_with_the_command(self):
+        self.write_script("sleep 100 & touch started; wait")
+        with subprocess.Popen(["bash", "-c", 'exec lightcone backup list "$TO"'], cwd=self.folder, env=self.environment, stderr=subprocess.PIPE) as process:
+            wait((self.folder / "started").exists)
+            process.terminate()
+            process.communicate(timeout=60)  # The script and its child hold the same pipe.
+        self.assertEqual(process.returncode, -signal.SIGTERM)
+
     def test_a_refusal_renews_them_early(self):
         def before(request):
             if request.access_key == "old" and request.key.endswith(".rows"):

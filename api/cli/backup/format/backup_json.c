@@ -29,8 +29,7 @@ uint64_t backup_json_number(const json_t *object, const char *name) {
 }
 
 const char *backup_json_text(const json_t *object, const char *name) {
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
+    return json_text_member(object, name);
 }
 
 // A salt becomes part of a path, so only its digits are taken.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every attempt reads the credentials and is signed again, so a renewal takes effect at once.
 #include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/err.h"
@@ -16,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 // --- Turns an error response of S3 into a status and advice.
 // Invariants: a message shows the code of a response but not its text, which may quote credentials.
@@ -289,9 +287,7 @@ static void prepare(struct s3_client *self) {
         (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->values[S3_CA_BUNDLE]);
         (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);  // or the system's CAs stay trusted
     } else {
-        const char *chosen = getenv("SSL_CERT_FILE");
-        const bool is_usable = chosen != NULL && access(chosen, R_OK) == 0;
-        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, is_usable ? chosen : system_ca_file());
+        (void)curl_easy_setopt(easy, CURLOPT_CAINFO, config->ca_file);
     }
     (void)curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     (void)curl_easy_setopt(easy, CURLOPT_USERAGENT, "lightcone");

@@ -3,6 +3,8 @@
 // endpoint.
 #include "api/cli/backup/store/s3_internal.h"
 #include "api/cli/base/args.h"
+#include "api/cli/base/json_text.h"
+#include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
 #include "dataplane/base/mem.h"
@@ -12,6 +14,7 @@
 #include <string.h>
 #include <strings.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum { NUMBER_MAX = 1000, REGION_SIZE_MAX = 64 };
 
@@ -230,19 +233,23 @@ static void adopt(struct s3_config *self, char **values) {
 
 static enum status ask_process(struct s3_config *self, const char *refused, struct err *err) {
     char *values[S3_SETTING_COUNT] = {0};
-    json_t *fresh = NULL;
+    struct s3_credentials fresh = {self->serial, NULL};
     const enum status st = s3_process_credentials(self->values[S3_PROCESS],
                                                   self->values[S3_ENDPOINT], &fresh, refused, err);
-    if (fresh == NULL) { return st; }
-    set(values, S3_ACCESS_KEY, json_string_value(json_object_get(fresh, "AccessKeyId")));
-    set(values, S3_SECRET_KEY, json_string_value(json_object_get(fresh, "SecretAccessKey")));
-    set(values, S3_SESSION_TOKEN, json_string_value(json_object_get(fresh, "SessionToken")));
-    json_decref(fresh);
-    (void)pthread_mutex_lock(&self->mutex);
-    adopt(self, values);
-    (void)pthread_mutex_unlock(&self->mutex);
+    if (fresh.json != NULL) {
+        set(values, S3_ACCESS_KEY, json_text_member(fresh.json, "AccessKeyId"));
+        set(values, S3_SECRET_KEY, json_text_member(fresh.json, "SecretAccessKey"));
+        set(values, S3_SESSION_TOKEN, json_text_member(fresh.json, "SessionToken"));
+        json_decref(fresh.json);
+        (void)pthread_mutex_lock(&self->mutex);
+        if (fresh.serial > self->serial) {  // another thread may have been faster
+            adopt(self, values);
+            self->serial = fresh.serial;
+        }
+        (void)pthread_mutex_unlock(&self->mutex);
+    }
     free_values(values);
-    return refused != NULL ? st : STATUS_OK;
+    return refused != NULL || fresh.serial == 0 || st == STATUS_UNAUTHENTICATED ? st : STATUS_OK;
 }
 
 enum status s3_config_renew(struct s3_config *self, const char *refused, struct err *err) {
@@ -271,6 +278,8 @@ enum status s3_config_read(const char *file, struct slice bucket, struct s3_conf
     *out = (struct s3_config){.mutex = PTHREAD_MUTEX_INITIALIZER};
     buf_init(&out->host, TEXT_BUF_MAX);
     buf_init(&out->path, TEXT_BUF_MAX);
+    const char *chosen = getenv("SSL_CERT_FILE");
+    out->ca_file = chosen != NULL && access(chosen, R_OK) == 0 ? chosen : system_ca_file();
     // A pipe can be read only once.
     if (file != NULL && stat(file, &info) == 0 && S_ISREG(info.st_mode)) {
         out->file = mem_strdup(file);

@@ -21,10 +21,17 @@
 // Ownership:  the caller releases the result.
 // Thread:     any; a call may block for 15 s.
 
-// Sets *out to the program's latest valid output, or NULL. `refused` is an access key that S3 has
-// just rejected, or NULL. An error describes the last run, even if *out has older credentials.
+struct s3_credentials {
+    uint64_t serial;  // grows with each valid output of the program; 0 = none
+    json_t *json;
+};
+
+// Sets *latest to the program's last valid output, if that has a higher serial number. `refused` is
+// an access key that S3 has just rejected, or NULL. An error describes the last run, even if older
+// credentials exist.
 NODISCARD enum status s3_process_credentials(const char *command, const char *endpoint,
-                                             json_t **out, const char *refused, struct err *err);
+                                             struct s3_credentials *latest, const char *refused,
+                                             struct err *err);
 
 // --- The address of a bucket, its credentials and the settings for transfers.
 // Invariants: there is no default endpoint, and the address never changes. No message shows the
@@ -62,7 +69,9 @@ struct s3_config {
     struct buf host;     // HOST[:PORT], including the bucket with virtual-host addressing
     struct buf path;     // of the bucket, without a slash at its end; may be empty
     char *file;          // that has the credentials; NULL = they are not in a regular file
+    const char *ca_file;
     pthread_mutex_t mutex;
+    _Atomic uint64_t serial;  // of the credentials from the process
     uint64_t generation;  // counts the changes of the credentials and the region
 };
 

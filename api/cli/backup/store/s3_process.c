@@ -2,6 +2,7 @@
 // Runs a `credential_process` without a shell, which the container image lacks. Its standard error
 // is ours, so the provider explains its own failures.
 #include "api/cli/backup/store/s3_internal.h"
+#include "api/cli/base/interrupt.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/moment.h"
 #include "dataplane/base/mem.h"
@@ -14,6 +15,7 @@
 #include <limits.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,12 +30,20 @@ static struct {
     char *endpoint;
     bool is_running;
     json_t *credentials;  // may be NULL
+    uint64_t serial;
     struct err failure;   // of the last run
     uint64_t due_ns;
     uint64_t refusals_ignored_until_ns;
 } cache = {.mutex = PTHREAD_MUTEX_INITIALIZER, .finished = PTHREAD_COND_INITIALIZER};
 
 // --- One run
+
+static _Atomic pid_t running;  // the leader of the program's session, which gets no signal of ours
+
+static void kill_running(void) {
+    const pid_t pid = running;
+    if (pid != 0) { (void)kill(-pid, SIGKILL); }
+}
 
 // AWS's tools would send their requests for credentials to the endpoint of the bucket.
 static char **child_environment(void) {
@@ -109,11 +119,14 @@ static enum status run(char *const *words, struct buf *out, struct err *err) {
     pid_t pid = 0;
     if (pipe2(ends, O_CLOEXEC) != 0) { return err_set(err, STATUS_IO, "%s", strerror(errno)); }
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    interrupt_set_cleanup(INTERRUPT_KILL_CHILD, kill_running);
     const int error = spawn(words, ends[1], &pid);
+    running = pid;
     (void)close(ends[1]);
     const enum status st =
         error != 0 ? err_set(err, STATUS_IO, "cannot run %.100s: %s", words[0], strerror(error))
                    : collect(pid, out, ends[0], err);
+    running = 0;
     (void)close(ends[0]);
     return st;
 }
@@ -175,6 +188,7 @@ static void refresh(const char *command) {
     if (fresh != NULL) {
         json_decref(cache.credentials);
         cache.credentials = fresh;
+        cache.serial++;
     }
     cache.failure = failure;
     cache.due_ns = due_ns;
@@ -187,13 +201,13 @@ static bool claim(const char *command, const char *endpoint) {
     if (cache.command == NULL) {
         cache.command = mem_strdup(command);
         cache.endpoint = mem_strdup(endpoint);
+        (void)atexit(kill_running);
     }
     return strcmp(cache.command, command) == 0 && strcmp(cache.endpoint, endpoint) == 0;
 }
 
-enum status s3_process_credentials(const char *command, const char *endpoint, json_t **out,
+enum status s3_process_credentials(const char *command, const char *endpoint, struct s3_credentials *latest,
                                    const char *refused, struct err *err) {
-    *out = NULL;
     (void)pthread_mutex_lock(&cache.mutex);
     if (!claim(command, endpoint)) {
         (void)pthread_mutex_unlock(&cache.mutex);
@@ -211,7 +225,9 @@ enum status s3_process_credentials(const char *command, const char *endpoint, js
     if (is_early || (runs && cache.failure.status != STATUS_OK)) {
         cache.refusals_ignored_until_ns = system_time_ns(CLOCK_MONOTONIC) + RETRY_S * S3_SECOND_NS;
     }
-    *out = json_deep_copy(cache.credentials);
+    if (cache.serial > latest->serial) {
+        *latest = (struct s3_credentials){cache.serial, json_deep_copy(cache.credentials)};
+    }
     const enum status st = cache.failure.status;
     if (st != STATUS_OK) {
         (void)err_set(err, st, "credential_process: %s", cache.failure.message);
