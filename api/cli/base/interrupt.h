@@ -13,7 +13,12 @@ bool interrupt_came(void);
 // Gives the signals back to their former handlers.
 void interrupt_release(void);
 
-enum interrupt_cleanup { INTERRUPT_KILL_CHILD, INTERRUPT_REMOVE_OUTPUT, INTERRUPT_PRINT_REPORT, INTERRUPT_CLEANUP_COUNT };
+enum interrupt_cleanup {
+    INTERRUPT_KILL_CHILD,
+    INTERRUPT_REMOVE_OUTPUT,
+    INTERRUPT_PRINT_REPORT,
+    INTERRUPT_CLEANUP_COUNT
+};
 // Runs `cleanup`, which must be async-signal-safe, before a signal terminates the process. Leaves a
 // signal alone that is ignored (nohup) or has a handler (the shell). Any thread may call it.
 void interrupt_set_cleanup(enum interrupt_cleanup which, void (*cleanup)(void));

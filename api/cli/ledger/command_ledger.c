@@ -51,9 +51,9 @@ static enum status open_store(struct cli *cli, const char *location, enum ledger
                               struct ledger_store **out, struct err *err) {
     const char *config = args_text(&cli->args, "s3-config");
     if (is_bucket(location)) { return ledger_bucket_open(location, config, role, out, err); }
-    return config == NULL
-               ? ledger_dir_open(location, role, out, err)
-               : err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config requires s3://BUCKET/PREFIX");
+    if (config == NULL) { return ledger_dir_open(location, role, out, err); }
+    (void)err_set(err, STATUS_INVALID_ARGUMENT, "--s3-config requires s3://BUCKET/PREFIX");
+    return STATUS_INVALID_ARGUMENT;
 }
 
 static void close_store(struct ledger_store *store) {

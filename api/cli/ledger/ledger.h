@@ -69,6 +69,8 @@ struct ledger_store {
     // Replaces the contents of `out`. NOT_FOUND.
     enum status (*read)(struct ledger_store *self, const char *path, struct buf *out,
                         struct err *err);
+    // Announces a `read` of a sealed tile. NULL if that gains nothing.
+    void (*prefetch)(struct ledger_store *self, const char *path);
     // Adds the names in `records` to a JSON object.
     enum status (*list_records)(struct ledger_store *self, json_t *names, struct err *err);
 
@@ -174,6 +176,7 @@ NODISCARD enum status ledger_checkpoint_parse(struct slice text, const struct le
 // Thread:     one. Another process may append to the ledger meanwhile.
 
 enum { LEDGER_ENTRIES = -1 };  // the level of entry bundles
+enum { LEDGER_TILE_SIZE_MAX = 64 << 10 };
 
 struct ledger_tile {
     int level;

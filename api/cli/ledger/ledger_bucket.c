@@ -266,6 +266,11 @@ static enum status read_file(struct ledger_store *store, const char *path, struc
     return get(self, path, out->size_max, out, err);
 }
 
+static void prefetch(struct ledger_store *store, const char *path) {
+    (void)backup_store_prefetch(((struct bucket *)store)->s3, object(path),
+                                (struct backup_range){0, LEDGER_TILE_SIZE_MAX});
+}
+
 // A writer also sees the file that its predecessor may still be uploading, and so discards it.
 static enum status list_records(struct ledger_store *store, json_t *names, struct err *err) {
     struct bucket *self = (struct bucket *)store;
@@ -387,6 +392,7 @@ static void close_bucket(struct ledger_store *store) {
 }
 
 static const struct ledger_store operations = {.read = read_file,
+                                               .prefetch = prefetch,
                                                .list_records = list_records,
                                                .acquire = acquire,
                                                .release = release,

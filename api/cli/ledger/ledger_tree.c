@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { HEIGHT = LEDGER_TILE_HEIGHT, WIDTH = LEDGER_TILE_WIDTH, TILE_SIZE_MAX = 64 << 10 };
+enum { HEIGHT = LEDGER_TILE_HEIGHT, WIDTH = LEDGER_TILE_WIDTH };
 
 char *ledger_tile_path(struct ledger_tile tile, char out[LEDGER_PATH_SIZE]) {
     int size = tile.level == LEDGER_ENTRIES
@@ -39,7 +39,7 @@ struct ledger_tree *ledger_tree_create(struct ledger_store *store) {
     struct ledger_tree *self = mem_alloc(sizeof(*self));
     self->store = store;
     buf_init(&self->note, LEDGER_NOTE_SIZE_MAX);
-    buf_init(&self->bundle, TILE_SIZE_MAX);
+    buf_init(&self->bundle, LEDGER_TILE_SIZE_MAX);
     return self;
 }
 
@@ -75,7 +75,7 @@ static enum status read_tile(const struct ledger_tree *self, struct ledger_tile 
 static enum status read_hashes(const struct ledger_tree *self, struct ledger_tile tile,
                                struct ledger_hash out[WIDTH], struct err *err) {
     struct buf bytes;
-    buf_init(&bytes, TILE_SIZE_MAX);
+    buf_init(&bytes, LEDGER_TILE_SIZE_MAX);
     enum status st = read_tile(self, &tile, &bytes, err);
     if (st == STATUS_OK && bytes.size != tile.width * sizeof(*out)) { st = damaged(tile, err); }
     if (st == STATUS_OK) { memcpy(out, bytes.data, bytes.size); }

@@ -2,8 +2,11 @@
 #include "api/cli/base/text.h"
 #include "api/cli/ledger/ledger.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <string.h>
+
+enum { PREFETCHED_TILES = 16 };
 
 enum line_state { READABLE = 0, ERASED = 1, ERASED_AND_LISTED = 3 };
 
@@ -13,6 +16,7 @@ struct check {
     struct ledger_source source;
     uint8_t *states;  // a line_state of two bits for each record
     size_t states_size;
+    uint64_t prefetched;      // the index of the last tile
     uint64_t unlisted_count;  // of erased records that no erase record has listed yet
 };
 
@@ -100,6 +104,20 @@ static void note_start(struct check *self, const struct ledger_reader *at) {
     (void)json_array_append_new(self->report->gaps, gap);
 }
 
+static void prefetch(struct check *self, const struct ledger_reader *at) {
+    struct ledger_store *store = at->tree->store;
+    char path[LEDGER_PATH_SIZE];
+    const uint64_t end = min_u64(at->next_index / LEDGER_TILE_WIDTH + PREFETCHED_TILES,
+                                 at->tree->count / LEDGER_TILE_WIDTH);
+    while (store->prefetch != NULL && self->prefetched + 1 < end) {
+        self->prefetched++;
+        for (int level = LEDGER_ENTRIES; level <= 0; level++) {
+            const struct ledger_tile tile = {level, self->prefetched, LEDGER_TILE_WIDTH};
+            store->prefetch(store, ledger_tile_path(tile, path));
+        }
+    }
+}
+
 static enum status check_next(struct check *self, struct ledger_reader *at, struct err *err) {
     struct ledger_report *report = self->report;
     enum status st = ledger_reader_seek(at, at->next_index, err);
@@ -161,6 +179,7 @@ enum status ledger_verify(struct ledger_tree *tree, const struct ledger_key *key
     report->gaps = json_array();
     enum status st = ledger_reader_open(&at, tree, err);
     while (st == STATUS_OK && at.next_index < tree->count) {
+        prefetch(&self, &at);
         st = check_next(&self, &at, err);
     }
     if (st == STATUS_OK && at.entry.kind != LEDGER_SEAL && at.entry.kind != LEDGER_ERASE) {

@@ -290,7 +290,8 @@ class ProcessTest(MockCase):
 
     def test_a_hung_process_ends_with_the_command(self):
         self.write_script("sleep 100 & touch started; wait")
-        with subprocess.Popen(["bash", "-c", 'exec lightcone backup list "$TO"'], cwd=self.folder, env=self.environment, stderr=subprocess.PIPE) as process:
+        with subprocess.Popen(["bash", "-c", 'exec lightcone backup list "$TO"'], cwd=self.folder, env=self.environment,
+                              stderr=subprocess.PIPE) as process:
             wait((self.folder / "started").exists)
             process.terminate()
             process.communicate(timeout=60)  # The script and its child hold the same pipe.

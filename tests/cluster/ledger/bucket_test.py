@@ -4,6 +4,7 @@ import itertools
 import os
 import signal
 import subprocess
+import threading
 
 import s3_mock
 from bucket_case import BucketCase
@@ -85,6 +86,16 @@ class BucketTest(MockCase):
         self.assertLess(len(requests), 40)
         self.ledger(*self.follow)
         self.assertEqual(len(self.bucket.keys(".jsonl")), 5)
+
+    def test_tiles_are_transferred_in_parallel(self):
+        for _ in range(3):
+            self.add_rows(900)
+        for words in self.follow, self.verify:
+            barrier = threading.Barrier(8, timeout=30)
+            tiles = {f"{PREFIX}tile/entries/00{number}" for number in range(1, 9)}
+            self.bucket.before = lambda request: request.key in tiles and barrier.wait()
+            self.ledger(*words)
+            self.assertFalse(barrier.broken)
 
     def test_a_service_that_ignores_a_condition_is_refused(self):
         for header in "If-Match", "If-None-Match":

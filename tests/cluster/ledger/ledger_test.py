@@ -385,12 +385,9 @@ class HomeTest(ActiveCase):
 
 
 class StallTest(LedgerCase):
-    nodes = 3
-
-    def test_a_stalled_watch_is_reported(self) -> None:
+    def test_a_watch_that_stalls_without_an_error_is_reported(self) -> None:
         follower = self.follow("1h")
-        for node in self.cluster.nodes[1:]:
-            node.kill()
+        self.node().admin.DevClock(pb.DevClockRequest(offset_ms=-3600000), timeout=30)
         self.assertIn("retrying: the watch is stalled", follower.stderr.readline())
 
 

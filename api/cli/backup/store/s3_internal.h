@@ -72,7 +72,7 @@ struct s3_config {
     const char *ca_file;
     pthread_mutex_t mutex;
     _Atomic uint64_t serial;  // of the credentials from the process
-    uint64_t generation;  // counts the changes of the credentials and the region
+    uint64_t generation;      // counts the changes of the credentials and the region
 };
 
 // Reads NAME=VALUE lines, or the environment if `file` is NULL. `bucket` needs no escaping.

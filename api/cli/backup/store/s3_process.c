@@ -31,7 +31,7 @@ static struct {
     bool is_running;
     json_t *credentials;  // may be NULL
     uint64_t serial;
-    struct err failure;   // of the last run
+    struct err failure;  // of the last run
     uint64_t due_ns;
     uint64_t refusals_ignored_until_ns;
 } cache = {.mutex = PTHREAD_MUTEX_INITIALIZER, .finished = PTHREAD_COND_INITIALIZER};
@@ -206,8 +206,9 @@ static bool claim(const char *command, const char *endpoint) {
     return strcmp(cache.command, command) == 0 && strcmp(cache.endpoint, endpoint) == 0;
 }
 
-enum status s3_process_credentials(const char *command, const char *endpoint, struct s3_credentials *latest,
-                                   const char *refused, struct err *err) {
+enum status s3_process_credentials(const char *command, const char *endpoint,
+                                   struct s3_credentials *latest, const char *refused,
+                                   struct err *err) {
     (void)pthread_mutex_lock(&cache.mutex);
     if (!claim(command, endpoint)) {
         (void)pthread_mutex_unlock(&cache.mutex);
