@@ -30,7 +30,7 @@ static struct ledger_key key;
 static struct ledger_store *store;
 static int dir;
 static struct ledger_writer writer;
-static struct ledger_source source = {"c1", 1, 0};
+static struct ledger_source source = {"c1", 1, .epoch = 7};
 static struct ledger_report report;
 static struct buf text;
 static struct err err;
