@@ -16,7 +16,9 @@
 
 #include <string.h>
 
-#define ERASE_FOLDER "erase"  // `erase` holds its lock, which asks the follower to yield
+#define PROBE          "probe"
+#define WRITERS_FOLDER "writers"
+#define ERASE_FOLDER   "erase"  // `erase` holds its lock, which asks the follower to yield
 
 enum {
     APPEND_SIZE_MAX = 128 << 10,  // an idle ledger fills a file in about 500 seals
@@ -37,6 +39,7 @@ struct bucket {
     struct err no_turn;                 // OK while this process has the turn
     bool has_claimed;
     bool has_probed;
+    bool has_mark;  // the service ignores conditions, so this writer must be the only one
     struct wait poll;
     struct {
         char path[LEDGER_PATH_SIZE];
@@ -98,18 +101,11 @@ static enum status turn_status(const struct bucket *self, struct err *err) {
 static enum status confirm(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     char version[BACKUP_VERSION_SIZE];
-    if (self->no_turn.status != STATUS_OK) { return turn_status(self, err); }
+    if (self->no_turn.status != STATUS_OK || self->has_mark) { return turn_status(self, err); }
     enum status st = get_version(self, LEDGER_NEXT_CHECKPOINT, version, &self->no_turn);
     if (st == STATUS_OK && strcmp(version, self->version) != 0) { st = lose_turn(self); }
     self->no_turn.status = st;
     return turn_status(self, err);
-}
-
-static enum status put_state(struct bucket *self, const char *version, struct err *err) {
-    buf_reset(&self->text);
-    (void)json_text_dump(&self->text, self->state, JSON_COMPACT);
-    return self->s3->put_if(self->s3, object(LEDGER_NEXT_CHECKPOINT), buf_slice(&self->text),
-                            version, err);
 }
 
 // Sets a member of the state, and takes ownership of the value. A failure ends the turn.
@@ -119,7 +115,10 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
     (void)json_object_set_new(self->state, name, value);
     cli_json_string(self->state, "nonce", nonce);
     if (self->no_turn.status != STATUS_OK) { return turn_status(self, err); }
-    enum status st = put_state(self, self->version, &self->no_turn);
+    buf_reset(&self->text);
+    (void)json_text_dump(&self->text, self->state, JSON_COMPACT);
+    enum status st = self->s3->put_if(self->s3, object(LEDGER_NEXT_CHECKPOINT),
+                                      buf_slice(&self->text), self->version, &self->no_turn);
     if (st == STATUS_CONDITION_FAILED) {  // an attempt whose response was lost may have won
         st = load_state(self, &self->no_turn);
         if (st == STATUS_OK && strcmp(json_text_member(self->state, "nonce"), nonce) != 0) {
@@ -133,21 +132,38 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
 
 // --- Taking turns
 
-// Both conditions are false. The contents stay the same if a service ignores them.
-static enum status probe(struct bucket *self, struct err *err) {
-    static const char *const versions[] = {"", "\"00000000000000000000000000000000\""};
-    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]) && !self->has_probed; i++) {
-        const enum status st = put_state(self, versions[i], err);
-        if (st == STATUS_OK) {
-            return err_set(err, STATUS_NOT_SUPPORTED,
-                           "the S3 service ignores %s on uploads, so two writers could fork the "
-                           "ledger: upgrade the service, or use a directory",
-                           i == 0 ? "If-None-Match" : "If-Match");
-        }
-        if (st != STATUS_CONDITION_FAILED) { return st; }
+// Of two writers that each leave a mark and then list the marks, at least one sees the other. A mark
+// never expires, because its writer may only be frozen.
+static enum status exclude_others(struct bucket *self, struct err *err) {
+    const struct backup_path mark = {WRITERS_FOLDER, self->id};
+    json_t *names = json_object();
+    self->has_mark = true;
+    enum status st = backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err);
+    if (st == STATUS_OK) { st = self->s3->list(self->s3, WRITERS_FOLDER, names, err); }
+    (void)json_object_del(names, self->id);
+    if (st == STATUS_OK && json_object_size(names) > 0) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the S3 service ignores conditional uploads, so no writer can take over: stop "
+                     "the other one or, if it is dead, delete the object " WRITERS_FOLDER "/%.40s",
+                     json_object_iter_key(json_object_iter(names)));
     }
-    self->has_probed = true;
-    return STATUS_OK;
+    json_decref(names);
+    return st;
+}
+
+// The first upload makes sure that the object exists, so the other conditions are false.
+static enum status probe(struct bucket *self, struct err *err) {
+    static const char *const versions[] = {"", "", "\"00000000000000000000000000000000\""};
+    bool is_ignored = false;
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]) && st == STATUS_OK; i++) {
+        st = self->s3->put_if(self->s3, object(PROBE), SLICE_LITERAL("\n"), versions[i], err);
+        is_ignored |= i > 0 && st == STATUS_OK;
+        if (st == STATUS_CONDITION_FAILED) { st = STATUS_OK; }
+    }
+    if (st == STATUS_OK && is_ignored) { st = exclude_others(self, err); }
+    self->has_probed = st == STATUS_OK;
+    return st;
 }
 
 static enum status find_erase(struct bucket *self, bool *out, struct err *err) {
@@ -212,15 +228,16 @@ static enum status check_unused(struct bucket *self, struct err *err) {
 
 static enum status acquire(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
-    enum status st =
-        self->role == LEDGER_FOLLOWER ? await_erase(self, err) : await_follower(self, err);
+    enum status st = self->has_probed ? STATUS_OK : probe(self, err);
+    if (st != STATUS_OK) { return st; }
+    st = self->role == LEDGER_FOLLOWER ? await_erase(self, err) : await_follower(self, err);
     if (st == STATUS_OK && self->version[0] == '\0') { st = check_unused(self, err); }
     if (st != STATUS_OK) { return st; }
     self->no_turn.status = STATUS_OK;
     self->poll = wait_start(POLL_MS, 0);
     st = save(self, "writing", json_true(), err);
     store->keeps_versions = self->s3->keeps_versions;
-    return st == STATUS_OK ? probe(self, err) : st;
+    return st;
 }
 
 static void release(struct ledger_store *store) {
@@ -382,6 +399,10 @@ static enum status publish(struct ledger_store *store, struct slice note, struct
 
 static void close_bucket(struct ledger_store *store) {
     struct bucket *self = (struct bucket *)store;
+    if (self->has_mark) {
+        (void)self->s3->remove(self->s3, (struct backup_path){WRITERS_FOLDER, self->id},
+                               &(struct err){0});
+    }
     self->s3->close(self->s3);
     for (size_t i = 0; i < TILES_MAX; i++) {
         buf_deinit(&self->tiles[i].bytes);

@@ -97,11 +97,22 @@ class BucketTest(MockCase):
             self.ledger(*words)
             self.assertFalse(barrier.broken)
 
-    def test_a_service_that_ignores_a_condition_is_refused(self):
-        for header in "If-Match", "If-None-Match":
-            self.bucket.ignored = {header.lower()}
-            self.refused(f"ignores {header} on uploads", *self.follow)
-            self.assertEqual(list(self.bucket.objects), [PREFIX + "checkpoint.next"])
+    def test_a_service_that_ignores_a_condition_allows_no_takeover(self):
+        for header in "if-match", "if-none-match":
+            self.bucket.ignored = {header}
+            self.add_rows(3)
+            self.ledger(*self.follow)
+            follower = self.running()
+            follower.send_signal(signal.SIGSTOP)
+            (mark,) = (key for key in self.bucket.objects if "/writers/" in key)
+            for words in self.follow, self.erase:
+                self.refused(f"no writer can take over.* {mark.removeprefix(PREFIX)}", *words)
+            follower.kill()
+            follower.wait()
+            del self.bucket.objects[mark]
+            self.add_rows(3)
+            self.ledger(*self.follow)
+            self.audit()
 
     def test_an_erasure_fails_if_old_versions_remain(self):
         self.write({SECRET_KEY: SECRET_VALUE})
