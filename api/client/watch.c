@@ -83,10 +83,6 @@ struct lc_watch *lc_watch_open_key(struct lc_client *client, const struct lc_wat
     return lc_watch_open_with(client, &one, flags);
 }
 
-uint32_t lc_watch_stream(const struct lc_watch *self) {
-    return self->call;
-}
-
 bool lc_watch_has_expirations(const struct lc_watch *self) {
     return self->has_expirations;
 }

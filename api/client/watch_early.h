@@ -11,6 +11,3 @@
 
 enum { LC_WATCH_EARLY = 1 << 29 };       // for lc_watch_open_with
 enum { LC_WATCH_EARLY_SIZE = 4 << 20 };  // of the unresolved changes that it holds back
-
-// Returns a number that changes with the first message after each reconnection; 0 before any.
-uint32_t lc_watch_stream(const struct lc_watch *self);

@@ -31,11 +31,7 @@ static enum cli_exit run(struct cli *cli) {
     const struct session_options options = {
         .raw = true, .keyspace = name, .patient = true, .needs_full_name = true};
     enum cli_exit exit = session_open(cli, &options, &session);
-    if (exit == CLI_OK) {
-        const struct session cluster = {.client = session.client, .cli = cli};
-        exit = backup_followers_run(cli, &cluster, store, name);
-        session_close(&session);
-    }
+    if (exit == CLI_OK) { exit = backup_followers_run(cli, session.client, store, name); }
     store->close(store);
     return exit;
 }

@@ -660,6 +660,25 @@ class Version11Test(CatalogCase):
         self.assertIn("may have been renamed", self.cli("backup", "restore", self.saved, "--until", unobserved, "--into", "past").stderr)
         self.assertEqual(self.cli("kv", "get", "past", "k").stdout.strip(), "before")
 
+    def test_a_follower_outlives_a_reset_without_epochs(self):
+        def restart(source, target):
+            self.node.kill()
+            subprocess.run(["sh", "-c", 'rm -rf "$1" && cp -a --sparse=always "$0" "$1"', source, target], check=True)
+            self.node.start()
+            self.cluster.wait_until_whole()
+        self.create("a")
+        follower = Follower(self, "--all").saves("a")
+        restart(self.node.data, copy := self.enterContext(tempfile.TemporaryDirectory()))
+        for number in range(30):  # raises the catalog's version
+            self.cli("grant", "add", f"undone{number}", "admin")
+        self.rename("a", "undone")
+        follower.saves("undone", self.write("undone", "undone"))
+        restart(copy, self.node.data)
+        self.create("b")
+        follower.saves("b").saves("a", self.write("b", "new")).stop()
+        self.assertEqual(self.restore_all("latest")[0], {"a": "a", "b": "new"})
+        self.assertNotIn("undone", self.cli("grant", "list", node=self.target).stdout)
+
     def test_a_rename_without_a_time_is_refused(self):
         self.create("shop", "v2")
         Follower(self, "--all").saves("shop").saves("v2").stop()

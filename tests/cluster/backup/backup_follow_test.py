@@ -313,7 +313,8 @@ class ResetTest(FollowCase):
                 self.stop()
             self.reset()
             if not keeps_running:
-                self.follow()
+                self.follow(stderr=subprocess.PIPE)
+                self.assertTrue(any("starting a new chain: all nodes were reset" in line for line in self.follower.stderr))
             self.save(put(b"new"))
             self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
             self.assertIn(b"undone", self.rows(self.restore(undone)))
@@ -402,16 +403,15 @@ class ResetTest(FollowCase):
 
     def test_reset_within_one_segment(self):
         self.options = ["--timeout", "60s"]  # so that the watch outlasts the restarts
-        self.follow(interval="1h")
+        self.follow(interval="1h", stderr=subprocess.PIPE)
         self.copy()
         for number in range(10):
             self.commit(put(b"undone%d" % number, os.urandom(1 << 20)))
         wait(self.segments, 60, "the first part of the segment")
         self.reset()
         self.commit(put(b"new"))
-        self.follower.terminate()
-        self.follower.wait(90)
-        self.follow()
+        for _ in range(2):  # No segment has an undone commit, so the log continues.
+            next(line for line in self.follower.stderr if "saving the changes" in line)
         self.stop()
         self.assertEqual(list(self.rows(self.restore())), [b"new"])
 

@@ -455,30 +455,36 @@ const char *backup_create_hint(enum status failure) {
 
 // --- Record keyspaces. A manifest has the id of its keyspace, and with it the mode.
 
-static enum status check_definition(const json_t *definition, struct err *err) {
-    if (json_is_true(json_object_get(definition, "whole_records"))) { return STATUS_OK; }
+enum status backup_mode_check(const struct backup_manifest *backup, struct err *err) {
+    const bool is_whole = json_is_true(json_object_get(backup->definition, "whole_records"));
+    if (is_whole || !shard_has_records(backup->keyspace_id)) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "an older CLI saved the keys without their versions and leases");
 }
 
-enum status backup_mode_check(const struct backup_manifest *backup, struct err *err) {
-    return shard_has_records(backup->keyspace_id) ? check_definition(backup->definition, err)
-                                                  : STATUS_OK;
-}
-
-static enum status check_entry(void *ctx, enum backup_entry kind, const struct backup_row *row,
-                               struct err *err) {
-    (void)ctx;
+static enum status take_definition(void *ctx, enum backup_entry kind, const struct backup_row *row,
+                                   struct err *err) {
+    json_t **definition = ctx;
+    (void)err;
     if (kind != BACKUP_ENTRY_SETTINGS) { return STATUS_OK; }
     json_t *settings = json_loadb((const char *)row->value.data, row->value.size, 0, NULL);
-    const enum status st = check_definition(json_object_get(settings, "definition"), err);
+    json_decref(*definition);
+    *definition = json_incref(json_object_get(settings, "definition"));
     json_decref(settings);
-    return st;
+    return STATUS_OK;
 }
 
-enum status backup_mode_check_log(const struct backup_log *log, const struct backup_manifest *base,
-                                  struct err *err) {
-    if (!shard_has_records(base->keyspace_id) || log->end <= base->timestamp) { return STATUS_OK; }
-    const struct backup_segment *last = backup_log_next(log, NULL, log->end - 1);
-    return last != NULL ? backup_segment_read(log, last, check_entry, NULL, err) : STATUS_OK;
+enum status backup_check_log_end(const struct backup_log *log, const struct backup_manifest *base,
+                                 uint64_t *out_epoch, struct err *err) {
+    struct backup_manifest end = {.keyspace_id = base->keyspace_id,
+                                  .definition = json_incref(base->definition)};
+    const struct backup_segment *last =
+        log->end > base->timestamp ? backup_log_next(log, NULL, log->end - 1) : NULL;
+    enum status st = last != NULL
+                         ? backup_segment_read(log, last, take_definition, &end.definition, err)
+                         : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_mode_check(&end, err); }
+    if (st == STATUS_OK) { *out_epoch = backup_json_number(end.definition, "epoch"); }
+    json_decref(end.definition);
+    return st;
 }

@@ -59,11 +59,13 @@ const char *backup_create_hint(enum status failure);
 enum cli_exit backup_cluster_create(struct cli *cli, const struct backup_create *spec,
                                     const char *only);
 
-// Release 0.3 saves only the values of records. Both fail with FAILED_PRECONDITION if it wrote the
-// backup, or the last segment after the base, so that nothing is added to those.
+// Release 0.3 saves only the values of records. FAILED_PRECONDITION: it wrote this backup of a
+// record keyspace, so nothing may be added to it.
 NODISCARD enum status backup_mode_check(const struct backup_manifest *backup, struct err *err);
-NODISCARD enum status backup_mode_check_log(const struct backup_log *log,
-                                            const struct backup_manifest *base, struct err *err);
+// Checks that for the last segment after the base, and returns its epoch, or else that of the base.
+NODISCARD enum status backup_check_log_end(const struct backup_log *log,
+                                           const struct backup_manifest *base, uint64_t *out_epoch,
+                                           struct err *err);
 
 // --- Tells the cluster how recent its backups are, so that it can raise the alert.
 // Invariants: only a finished backup or a durable segment moves the time that is reported.

@@ -9,8 +9,6 @@
 #include "api/cli/session/retain.h"
 #include "api/client/home_state.h"
 #include "api/client/lightcone_stream.h"
-#include "api/client/watch_early.h"
-#include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -36,11 +34,10 @@ enum status backup_follow_pin(const struct backup_follow *self, uint64_t at, uin
 }
 
 // Every shard renews the pin after the end of a segment, and before that segment is durable.
-static enum status renew_pin(const struct backup_follow *self, uint64_t at, retain_visit_fn visit,
-                             void *ctx, struct err *err) {
-    const struct hlc_ts renewed = {max_u64(self->saved, self->renewed)};
-    struct backup_pin_spec pin = pin_at(self, at);
-    pin.until_min = hlc_add_us(renewed, pin.ttl_ms * 1000).v;
+static enum status renew_pin(const struct backup_follow *self, retain_visit_fn visit, void *ctx,
+                             struct err *err) {
+    struct backup_pin_spec pin = pin_at(self, self->saved);
+    pin.until_min = hlc_add_us((struct hlc_ts){self->saved}, pin.ttl_ms * 1000).v;
     const struct backup_pin_state held = {pin.id, .at_max = self->saved,
                                           .until_min = pin.until_min};
     const enum status st = backup_check_pin(self->session, held, err);
@@ -48,21 +45,7 @@ static enum status renew_pin(const struct backup_follow *self, uint64_t at, reta
 }
 
 enum status backup_follow_renew(const struct backup_follow *self, struct err *err) {
-    return renew_pin(self, self->saved, NULL, NULL, err);
-}
-
-static void note_earliest(void *ctx, const Lightcone__V1__ShardRetainResponse *shard) {
-    uint64_t *earliest = ctx;
-    *earliest = min_u64(*earliest, shard->timestamp);
-}
-
-// The nodes may have stopped to have their files copied. A reset to those copies must undo a
-// renewal, or it could go unnoticed within one segment.
-static enum status note_reconnection(struct backup_follow *self, struct err *err) {
-    uint64_t earliest = UINT64_MAX;
-    const enum status st = renew_pin(self, self->saved, note_earliest, &earliest, err);
-    if (st == STATUS_OK) { self->renewed = earliest; }
-    return st;
+    return renew_pin(self, NULL, NULL, err);
 }
 
 // --- One segment
@@ -92,11 +75,7 @@ static void add_change(struct segment *self, const struct lc_row *row) {
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
-    const uint32_t stream = lc_watch_stream(watch);
-    enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
-    if (st == STATUS_OK && lc_watch_stream(watch) != stream) {
-        st = note_reconnection(self->follow, err);
-    }
+    const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {
         add_change(self, &changes.items[i].row);
@@ -196,7 +175,7 @@ static enum status finish(struct segment *self, struct err *err) {
     struct backup_follow *follow = self->follow;
     enum status st = fan_out(follow->session, add_records, self, err);
     // Renewing the pin goes through each shard's log, so the answers miss no fence.
-    if (st == STATUS_OK) { st = renew_pin(follow, follow->saved, add_fences, self, err); }
+    if (st == STATUS_OK) { st = renew_pin(follow, add_fences, self, err); }
     if (st == STATUS_OK) { st = add_settings(self, err); }
     if (st == STATUS_OK) { st = backup_recorder_reach(follow->recorder, self->resolved, err); }
     if (st == STATUS_OK) { st = backup_segment_finish(&self->writer, self->resolved, err); }
@@ -222,7 +201,7 @@ struct schedule {
 static enum status choose_last(const struct backup_follow *follow, struct schedule *schedule,
                                struct err *err) {
     schedule->last = 0;
-    return renew_pin(follow, follow->saved, retain_note_present, &schedule->last, err);
+    return renew_pin(follow, retain_note_present, &schedule->last, err);
 }
 
 static enum status write_segment(struct backup_follow *follow, struct lc_watch *watch,
@@ -264,6 +243,5 @@ enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *
         self->stopped = st == STATUS_OK && self->saved >= schedule.last;
     } while (st == STATUS_OK && !self->stopped && (self->stopping || goes_on(ctx)));
     lc_watch_close(watch);
-    self->renewed = 0;
     return st;
 }

@@ -25,6 +25,7 @@ struct backup_recorder {
     const char *cluster_id;
     uint64_t check_interval_ns;  // how often to check that the store still has the last snapshots
     atomic_bool is_foreign;      // read-only: another cluster has responded
+    atomic_bool was_reset;       // the nodes refuse the client, which the caller must replace
     _Atomic uint64_t
         reached;           // read-only: earlier changes of names are durable, or marked in doubt
     pthread_mutex_t lock;  // guards the rest, which is private
@@ -36,8 +37,7 @@ struct backup_recorder {
     uint64_t observed;        // the last time at which the node's catalog was current
     uint64_t confirm_ns;      // when `observed` is next added to the last snapshot
     uint64_t watched_ns;      // when the last poll ended, if it succeeded; else 0
-    uint64_t behind_ns;       // since when a node with a leader is behind the snapshots; 0 = is not
-    bool was_reset;           // that has lasted too long
+    bool is_behind;           // the node has a leader, but its catalog is older than a snapshot
 };
 void backup_recorder_deinit(struct backup_recorder *self);
 
@@ -77,7 +77,6 @@ struct backup_follow {
     atomic_bool stopping;          // save what has been acknowledged, and stop
     bool stopped;                  // that is done
     uint64_t foreign_alerts;       // private: for backup_alert_take_over
-    uint64_t renewed;              // private: every shard has renewed the pin since; 0 = unknown
     json_t *settings;              // private: of the last segment
 };
 void backup_follow_deinit(struct backup_follow *self);
@@ -108,6 +107,7 @@ struct backup_shared {
     char cluster_id[BACKUP_CLUSTER_ID_SIZE];
     struct backup_recorder recorder;
     pthread_mutex_t backup_lock;  // one first backup at a time, which bounds memory and the rate
+    pthread_mutex_t client_lock;  // the keeper holds it while it uses the session
     pthread_mutex_t owners_lock;
     json_t *owners;  // guarded by owners_lock: the keyspace id of each backup folder seen so far
 };

@@ -8,6 +8,7 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
+#include "api/client/epoch.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard.h"
 
@@ -117,7 +118,7 @@ static enum status probe_chain(const struct backup_inventory *inventory,
 // the log lacks the metadata of records.
 static enum status check_base(struct backup_follower *self,
                               const struct backup_inventory *inventory,
-                              const struct backup_manifest **base) {
+                              const struct backup_manifest **base, uint64_t *out_epoch) {
     const char *name = self->follow.keyspace;
     if (*base == NULL && self->log.end > self->dead_end) {
         cli_warn(self->follow.cli,
@@ -127,7 +128,7 @@ static enum status check_base(struct backup_follower *self,
     }
     enum status st = probe_chain(inventory, *base, &self->err);
     if (st == STATUS_OK && *base != NULL) {
-        st = backup_mode_check_log(&self->log, *base, &self->err);
+        st = backup_check_log_end(&self->log, *base, out_epoch, &self->err);
     }
     if (st == STATUS_OK || st == STATUS_UNAVAILABLE || inventory->store->refused) { return st; }
     cli_warn(self->follow.cli, "warning: taking a new backup of keyspace %s: %s", name,
@@ -280,7 +281,8 @@ static enum status prepare(struct backup_follower *self, const struct backup_inv
     enum status st = claim_log(self);
     if (st != STATUS_OK) { return st; }
     const struct backup_manifest *base = find_base(self, inventory, &self->log);
-    st = check_base(self, inventory, &base);
+    uint64_t epoch = 0;
+    st = check_base(self, inventory, &base, &epoch);
     // While the log is being written, the pin holds its end. A backup from there leaves no gap.
     if (self->announced && follow->saved == self->log.end) { present = self->log.end; }
     const bool is_new_chain = base == NULL && present == 0;
@@ -288,6 +290,11 @@ static enum status prepare(struct backup_follower *self, const struct backup_inv
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
+    st = lc_client_check_epoch(self->session.client, epoch, &self->err);
+    if (st == STATUS_WRONG_CLUSTER) {
+        st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RESET);
+    }
+    if (st != STATUS_OK) { return st; }
     st = is_new_chain ? backup_follow_pin(follow, follow->saved, &present, &self->err)
                       : backup_follow_renew(follow, &self->err);
     if (st != STATUS_OK || (base != NULL && base->finished)) { return st; }

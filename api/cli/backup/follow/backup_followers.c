@@ -131,6 +131,7 @@ static void report_end(struct followers *self, const struct worker *worker) {
     const struct backup_follower *follower = &worker->follower;
     struct cli *cli = self->shared.cli;
     char time[TEXT_SIZE];
+    if (self->shared.recorder.was_reset && worker->retired) { return; }
     if (follower->deleted_at != 0) {
         end_completion(self, worker);
     } else if (follower->deleted) {
@@ -380,9 +381,37 @@ static enum cli_exit stop(struct followers *self) {
     return self->incomplete ? CLI_PARTIAL : CLI_OK;
 }
 
+// The nodes refuse a client that has outlived a reset. The new followers find that the epoch of
+// their logs was undone.
+static enum cli_exit reconnect(struct followers *self) {
+    struct backup_shared *shared = &self->shared;
+    for (struct worker *it = self->workers; it != NULL; it = it->next) {
+        it->retired = true;
+        it->follower.follow.stopping = true;
+    }
+    struct session session;
+    interrupt_release();  // there is nothing to save, so a signal may end the process
+    for (; self->workers != NULL; reap(self)) {
+        wait_pause(TICK_MS);
+    }
+    const enum cli_exit exit = session_open(
+        shared->cli, &(struct session_options){.raw = true, .patient = true}, &session);
+    interrupt_catch();
+    if (exit != CLI_OK) { return exit; }
+    (void)pthread_mutex_lock(&shared->client_lock);
+    session_close(&shared->session);
+    shared->session.client = session.client;
+    (void)pthread_mutex_unlock(&shared->client_lock);
+    shared->recorder.was_reset = false;
+    shared->recorder.check_ns = 0;
+    return CLI_OK;
+}
+
 static enum cli_exit supervise(struct followers *self) {
     uint64_t poll_ns = 0;
     while (!interrupt_came() && self->failure.status == STATUS_OK) {
+        const enum cli_exit exit = self->shared.recorder.was_reset ? reconnect(self) : CLI_OK;
+        if (exit != CLI_OK) { return exit; }
         if (progress_now_ns() >= poll_ns) {
             (void)poll_once(self);
             if (self->started) { report_progress(self); }
@@ -402,16 +431,19 @@ static void abandon(const struct followers *self, enum cli_exit exit) {
     _exit((int)exit);
 }
 
-enum cli_exit backup_followers_run(struct cli *cli, const struct session *session,
+enum cli_exit backup_followers_run(struct cli *cli, struct lc_client *client,
                                    struct backup_store *store, const char *name) {
     const struct args *args = &cli->args;
     struct followers self = {
-        .shared = {cli, *session,
+        .shared = {cli,
+                   {client, .cli = cli},
                    .recorder = {&self.shared.session, store, self.shared.cluster_id,
                                 args_number(args, "check-interval") * 1000,
                                 .lock = PTHREAD_MUTEX_INITIALIZER},
                    .backup_lock = PTHREAD_MUTEX_INITIALIZER,
-                   .owners_lock = PTHREAD_MUTEX_INITIALIZER, .owners = json_object()},
+                   .client_lock = PTHREAD_MUTEX_INITIALIZER,
+                   .owners_lock = PTHREAD_MUTEX_INITIALIZER,
+                   .owners = json_object()},
         .name = name,
         .keeper = {&self.shared, name, args_number(args, "keep"),
                    .lock = PTHREAD_MUTEX_INITIALIZER},
@@ -424,6 +456,7 @@ enum cli_exit backup_followers_run(struct cli *cli, const struct session *sessio
     if (self.workers != NULL || self.keeper.running) { abandon(&self, exit); }
     backup_keeper_deinit(&self.keeper);
     retry_deinit(&self.retry);
+    session_close(&self.shared.session);
     backup_recorder_deinit(&self.shared.recorder);
     json_decref(self.shared.owners);
     json_decref(self.deletions);

@@ -106,7 +106,9 @@ static enum status maintain(struct round *self, const struct backup_manifest *ne
     enum status st = backup_folder_is_verified(newest, &is_verified, err);
     if (st == STATUS_OK && !is_verified) { st = verify(self, newest, &is_damaged, err); }
     if (st == STATUS_OK && (is_damaged || saved >= due)) {
+        (void)pthread_mutex_lock(&self->keeper->shared->client_lock);
         st = start_chain(self, newest, backup_json_number(log, "pin"), err);
+        (void)pthread_mutex_unlock(&self->keeper->shared->client_lock);
     }
     for (const struct backup_manifest *it = self->inventory.items; it < newest && st == STATUS_OK;
          it++) {

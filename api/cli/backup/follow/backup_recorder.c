@@ -6,13 +6,13 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
+#include "api/client/epoch.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
 
 #define CONFIRM_NS UINT64_C(60000000000)
-#define RESET_NS   UINT64_C(10000000000)
 
 void backup_recorder_deinit(struct backup_recorder *self) {
     json_decref(self->names);
@@ -49,6 +49,10 @@ static enum status ask_moment(struct backup_recorder *self, struct moment *out, 
     char reason[REASON_SIZE] = "";
     Lightcone__V1__ClusterStatusResponse *status =
         CALL(self->session, ClusterStatus, NULL, err, .reason = reason);
+    if (status == NULL && strstr(err->message, PROTO_RESET_MESSAGE) != NULL) {
+        self->was_reset = true;
+        return err_set(err, STATUS_UNAVAILABLE, BACKUP_RESET);
+    }
     if (status == NULL) {
         return strcmp(reason, PROTO_REASON_WRONG_CLUSTER) == 0 ? refuse_cluster(self, err)
                                                                : err->status;
@@ -176,18 +180,21 @@ static enum status read_keyspaces(const struct backup_recorder *self,
     return st;
 }
 
-// A node that reaches the catalog's leader soon catches up, unless all nodes were reset to older
-// files. The saved versions then say nothing about the present catalog.
-static void note_reset(struct backup_recorder *self, struct moment now) {
-    const uint64_t saved = max_u64(backup_json_number(self->names, "version"),
-                                   backup_json_number(self->access, "version"));
-    const bool is_behind = now.has_leader && now.version != 0 && now.version < saved;
-    if (!is_behind || self->behind_ns == 0) { self->behind_ns = is_behind ? progress_now_ns() : 0; }
-    self->was_reset = is_behind && progress_now_ns() > self->behind_ns + RESET_NS;
-}
-
-static bool is_undone(const struct backup_recorder *self, const json_t *last, uint64_t version) {
-    return self->was_reset && version < backup_json_number(last, "version");
+// After a reset of all nodes, even a fresh catalog is older than the snapshot, which then says
+// nothing about the present one. There was no reset if the epoch is still the same.
+static void drop_if_undone(struct backup_recorder *self, struct moment now, json_t **last) {
+    const uint64_t saved = backup_json_number(*last, "version");
+    const uint64_t epoch = backup_json_number(*last, "epoch");
+    if (!now.has_leader || now.version == 0 || now.version >= saved) { return; }
+    const uint64_t fresh = backup_catalog_version(self->session, CALL_NEEDS_FRESH);
+    if (fresh == 0 || fresh >= saved ||
+        (epoch != 0 && epoch == lc_client_epoch(self->session->client))) {
+        self->is_behind = true;
+        return;
+    }
+    json_decref(*last);
+    *last = NULL;
+    self->version = self->access_version = 0;
 }
 
 // Returns whether `last` differs in a field of `now`.
@@ -226,11 +233,11 @@ static enum status compare_names(struct backup_recorder *self, struct moment mom
     if (map == NULL) { return err->status; }
     json_t *now = json_pack("{s:[],s:b}", "keyspaces", "unstamped", !moment.has_stamps);
     enum status st = STATUS_OK;
-    const bool undone = is_undone(self, self->names, map->version);
-    if (undone || map->version >= backup_json_number(self->names, "version")) {
+    if (map->version >= backup_json_number(self->names, "version")) {
         st = read_keyspaces(self, map, json_object_get(now, "keyspaces"), err);
-        if (st == STATUS_OK && (undone || has_changed(self->names, now))) {
+        if (st == STATUS_OK && has_changed(self->names, now)) {
             add_number(now, "version", map->version);
+            add_number(now, "epoch", lc_client_epoch(self->session->client));
             add_number(now, "unchanged_until", self->observed);
             add_erased(self, now);
             if (!moment.has_leader || map->version < moment.version) {
@@ -286,10 +293,11 @@ static enum status update(struct backup_recorder *self, struct err *err) {
     struct moment now = {0};
     enum status st = check_store(self, err);
     if (st == STATUS_OK) { st = ask_moment(self, &now, err); }
-    note_reset(self, now);
+    self->is_behind = false;
+    drop_if_undone(self, now, &self->names);
+    drop_if_undone(self, now, &self->access);
     // The version is hidden from a user without a cluster-wide role.
-    if (st == STATUS_OK && (now.version != self->version || now.version == 0 ||
-                            is_undone(self, self->names, now.version))) {
+    if (st == STATUS_OK && (now.version != self->version || now.version == 0)) {
         st = compare_names(self, now, err);
     }
     if (st == STATUS_OK) { st = note_contact(self, now, err); }
@@ -311,7 +319,7 @@ enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timesta
 enum status backup_recorder_list(struct backup_recorder *self, json_t **out, struct err *err) {
     (void)pthread_mutex_lock(&self->lock);
     enum status st = update(self, err);
-    if (st == STATUS_OK && self->behind_ns != 0 && !self->was_reset) {
+    if (st == STATUS_OK && self->is_behind) {
         st = err_set(err, STATUS_UNAVAILABLE, "the node's catalog is older than the saved one");
     }
     if (st == STATUS_OK) { *out = json_deep_copy(json_object_get(self->names, "keyspaces")); }
@@ -351,8 +359,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     uint64_t version =
         max_u64(watched, is_stale ? backup_catalog_version(self->session, CALL_PREFERS_FRESH) : 0);
     (void)pthread_mutex_lock(&self->lock);
-    const bool due =
-        (version != 0 && version != self->access_version) || is_undone(self, self->access, version);
+    const bool due = version != 0 && version != self->access_version;
     (void)pthread_mutex_unlock(&self->lock);
     if (!due) { return STATUS_OK; }
     json_t *now = json_pack("{s:{},s:[],s:[]}", "settings", "grants", "tokens");
@@ -365,9 +372,8 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
                              "keyspaces are not being saved; see `lightcone cluster status`");
     }
     (void)pthread_mutex_lock(&self->lock);
-    if (st == STATUS_OK && (is_undone(self, self->access, version) ||
-                            (version >= backup_json_number(self->access, "version") &&
-                             has_changed(self->access, now)))) {
+    if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
+        has_changed(self->access, now)) {
         (void)json_object_update(now, marks);
         st = save(self, BACKUP_HISTORY_ACCESS, now, &self->access, err);
     }

@@ -69,6 +69,7 @@ NODISCARD enum status backup_describe(const struct session *session, struct back
 #define BACKUP_RECOVERED "an unsafe recovery may have lost commits"
 NODISCARD enum status backup_check_recovery(const struct session *session, uint64_t at,
                                             struct err *err);
+#define BACKUP_RESET "all nodes were reset to older copies of their files"
 
 struct backup_pin_spec {
     uint64_t id;
@@ -85,9 +86,8 @@ bool backup_pin_is_running(const Lightcone__V1__Pin *pin);
 // Sets or renews a pin on every shard.
 NODISCARD enum status backup_set_pin(const struct session *session, struct backup_pin_spec spec,
                                      retain_visit_fn visit, void *ctx, struct err *err);
-// A pin is the evidence that the cluster still has the history that was saved so far: nodes that
-// were reset to older files lack it, or its last renewal. So every renewal passes `until_min`.
-// It also checks first, because the nodes may have gone back to a version that ignores that.
+// The journal is complete only if the pin was never lost, so every renewal passes `until_min`. It
+// also checks first, for nodes that ignore that. This reveals a reset within one epoch too.
 struct backup_pin_state {
     uint64_t id;
     uint64_t at_min;
@@ -358,7 +358,8 @@ enum status backup_origin_ambiguous(struct err *err);
 
 // Returns 0 if no node answers.
 uint64_t backup_catalog_version(const struct session *session, enum call_freshness freshness);
-// Sets "version" and "stale". Pass the catalog's version and cli->stale_ns from before the read.
+// Sets "version", "epoch" and "stale". The last two arguments are from before the read: the
+// catalog's version, and cli->stale_ns.
 void backup_stale_mark(const struct session *session, json_t *part, uint64_t version,
                        uint64_t stale_ns);
 bool backup_is_stale(const json_t *part);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/client/epoch.h"
 #include "dataplane/base/minmax.h"
 
 #include <string.h>
@@ -23,6 +24,8 @@ void backup_stale_mark(const struct session *session, json_t *part, uint64_t ver
         cli_json_bool(part, "stale", true);
     }
     (void)json_object_set_new(part, "version", backup_json_from_number(version));
+    const uint64_t epoch = lc_client_epoch(session->client);
+    if (epoch != 0) { cli_json_set(part, "epoch", backup_json_from_number(epoch)); }
 }
 
 bool backup_is_stale(const json_t *part) {
