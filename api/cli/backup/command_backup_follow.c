@@ -47,7 +47,7 @@ static const struct args_option options[] = {
      .placeholder = "DURATION",
      .unit = UNITS_US,
      .number_min = ARGS_SECOND_US,
-     .number_max = UINT64_MAX,
+     .number_max = ARGS_HOUR_US * 24 * 36500,
      .help = "keep this much history restorable, such as 30d: take and verify a full backup every "
              "quarter of it, and prune older backups"},
     {.name = "interval",

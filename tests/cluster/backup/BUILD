@@ -53,6 +53,7 @@ cluster_suite(
             "CredentialsTest.test_follow_outlasts_a_refusal_that_new_credentials_would_not_end",
             "CredentialsTest.test_follow_uses_a_renewed_file",
             "CredentialsTest.test_refused_credentials_do_not_replace_the_base_backup",
+            "KeepTest",
             "LockTest.test_a_follower_that_was_paused_takes_over_again",
             "LockTest.test_a_higher_fencing_token_outlasts_a_late_renewal",
             "LockTest.test_a_second_follower_is_refused_until_the_first_has_crashed",

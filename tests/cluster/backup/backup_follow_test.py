@@ -319,6 +319,18 @@ class ResetTest(FollowCase):
             self.assertEqual(list(self.rows(self.restore())), [b"kept", b"new"])
             self.assertIn(b"undone", self.rows(self.restore(undone)))
 
+    # Regression: the log continued past the undone backup, from which a restore then started.
+    def test_an_undone_backup_is_not_continued_by_an_older_log(self):
+        self.follow()
+        self.stop()
+        self.copy()
+        self.commit(put(b"undone"))
+        self.cli("backup", "create", self.name, "--to", self.saved)
+        self.reset()
+        self.follow()
+        self.save(put(b"new"))
+        self.assertEqual(list(self.rows(self.restore())), [b"new"])
+
     def test_no_backup_is_continued(self):
         def start(*words):
             folders.append(self.folder / f"store{len(folders)}")

@@ -488,6 +488,20 @@ class LockTest(MockCase):
         self.check_restore("--until latest")
 
 
+class KeepTest(MockCase):
+    def test_pruning_outlasts_a_refusal_and_leaves_nothing_behind(self):
+        self.refuse(lambda request: request.key.endswith("REMOVING"), 403, "AccessDenied")
+        follower = self.follow("--keep 4s")
+        first = min(self.bucket.keys("MANIFEST")).removesuffix("MANIFEST")
+        wait(lambda: "cannot prune" in self.errors(), 60, "the refusal")
+        self.await_segments(2)
+        self.bucket.before = lambda request: None
+        wait(lambda: not any(key.startswith(first) for key in self.bucket.keys("")), 60, "the removal")
+        follower.terminate()
+        self.assertEqual(follower.wait(60), 0)
+        self.check_restore("--until latest")
+
+
 class TransferTest(MockCase):
     def check_parallel(self, method, suffix, count, run):
         gate = self.bucket.before = Gate(lambda request: request.method == method and request.key.endswith(suffix), count)

@@ -275,6 +275,24 @@ static enum status claim_log(struct backup_follower *self) {
     return STATUS_OK;
 }
 
+// The log must not continue an undone segment. Nor may it pass an undone backup, since a restore
+// would start there.
+static enum status check_epochs(struct backup_follower *self,
+                                const struct backup_inventory *inventory,
+                                const struct backup_manifest *base, uint64_t log_epoch) {
+    struct lc_client *client = self->session.client;
+    enum status st = lc_client_check_epoch(client, log_epoch, &self->err);
+    for (const struct backup_manifest *it = base + 1;
+         it < inventory->items + inventory->count && st == STATUS_OK; it++) {
+        if (it->finished && backup_shares_log(it, base)) {
+            st = lc_client_check_epoch(client, backup_json_number(it->definition, "epoch"),
+                                       &self->err);
+        }
+    }
+    return st == STATUS_WRONG_CLUSTER ? err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RESET)
+                                      : st;
+}
+
 static enum status prepare(struct backup_follower *self, const struct backup_inventory *inventory) {
     struct backup_follow *follow = &self->follow;
     uint64_t present = 0;
@@ -290,10 +308,7 @@ static enum status prepare(struct backup_follower *self, const struct backup_inv
     if (st != STATUS_OK) { return st; }
     follow->base = base != NULL ? base->timestamp : present;
     follow->saved = backup_log_reach(&self->log, follow->base);
-    st = lc_client_check_epoch(self->session.client, epoch, &self->err);
-    if (st == STATUS_WRONG_CLUSTER) {
-        st = err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RESET);
-    }
+    if (base != NULL) { st = check_epochs(self, inventory, base, epoch); }
     if (st != STATUS_OK) { return st; }
     st = is_new_chain ? backup_follow_pin(follow, follow->saved, &present, &self->err)
                       : backup_follow_renew(follow, &self->err);
