@@ -137,6 +137,7 @@ static void report_end(struct followers *self, const struct worker *worker) {
     } else if (follower->deleted) {
         cli_warn(cli, "keyspace %s was deleted; its backups remain", worker->name);
     } else if (worker->status == STATUS_OK) {
+        if (retry_has_runner()) { return; }  // `job delete` releases the pin
         cli_warn(cli,
                  "%s is saved up to %s. To stop permanently: lightcone backup stop %s %016" PRIx64,
                  worker->name, text_format_timestamp(follower->follow.saved, time), worker->name,
