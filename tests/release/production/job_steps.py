@@ -54,6 +54,7 @@ def start(site: Deployment) -> None:
     site.start(*RUNNERS)
     for kind, options in JOBS.items():
         site.cli(f"job create {kind} {kind} {options.format(url=site.receiver.url)}")
+    until("the first backup", lambda: int(listed(site)["backup"].get("position", 0)))
     catch_up(site)
     site.cli("job pause feed")
     site.shows("job show feed", "state +paused")
