@@ -31,12 +31,13 @@ static bool parse(struct slice hex, uint64_t *out) {
 }
 
 // A reset restarts every node, so it cannot have undone an epoch that began while this one ran.
-// That lets a node serve during a partition, and just after an election.
+// That lets a node serve during a partition, and just after an election. An epoch is in the future
+// only if most clocks were once ahead.
 static bool began_in_this_run(const struct rpc_epochs *self, uint64_t epoch) {
     const int64_t age_ms = (int64_t)(system_time_ns(CLOCK_REALTIME) / 1000000) -
                            (int64_t)(epoch >> CATALOG_EPOCH_RANDOM_BITS);
     const int64_t uptime_ms = (int64_t)(loop_monotonic_ns() - self->started_ns) / 1000000;
-    return age_ms > -CLOCK_OFFSET_MS_MAX && age_ms + CLOCK_OFFSET_MS_MAX < uptime_ms;
+    return age_ms + CLOCK_OFFSET_MS_MAX < uptime_ms;
 }
 
 static enum catalog_epoch_verdict judge(struct rpc_epochs *self, uint64_t epoch) {
@@ -82,7 +83,7 @@ bool rpc__epoch_refuses(struct rpc_call *call, struct rpc_error *out) {
     }
     if (call->learns_epoch || is_about_nodes(call->slot->method.path)) { return false; }
     out->message = SLICE_LITERAL("this node is starting, or its catalog is behind the client's; "
-                                 "if all nodes were reset to older files, restart the client");
+                                 "if a partition or a reset makes that last, restart the client");
     return true;
 }
 

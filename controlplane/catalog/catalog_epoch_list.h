@@ -7,7 +7,7 @@
 // Invariants: epochs ascend, and none is 0.
 // Ownership:  plain data; all zero is an empty list.
 // Thread:     any.
-// See:        docs/internals/protocols/recovery.md; tests/unit/controlplane/catalog
+// See:        docs/how-to/deploy.md "Reset all nodes"; tests/unit/controlplane/catalog
 #pragma once
 
 #include <stdbool.h>
@@ -35,7 +35,11 @@ static inline uint64_t catalog_epoch_newest(const struct catalog_epoch_list *sel
 static inline enum catalog_epoch_verdict catalog_epoch_judge(const struct catalog_epoch_list *self,
                                                              uint64_t epoch) {
     if (epoch == 0) { return CATALOG_EPOCH_KNOWN; }
-    if (epoch > catalog_epoch_newest(self)) { return CATALOG_EPOCH_NEWER; }
+    // No two epochs of one history have the same time.
+    if (epoch >> CATALOG_EPOCH_RANDOM_BITS > catalog_epoch_newest(self) >>
+        CATALOG_EPOCH_RANDOM_BITS) {
+        return CATALOG_EPOCH_NEWER;
+    }
     for (uint32_t i = self->count; i > 0; i--) {
         if (self->items[i - 1] == epoch) { return CATALOG_EPOCH_KNOWN; }
     }

@@ -12,6 +12,18 @@ const struct catalog_epochs *catalog_epochs(const struct catalog *self) {
     return self->heard_epochs.version > self->epochs.version ? &self->heard_epochs : &self->epochs;
 }
 
+static bool precedes_recovery(const struct catalog *self, const struct catalog_epochs *epochs) {
+    return catalog_generation(epochs->version) < catalog_generation(self->version);
+}
+
+static uint64_t term_of(const struct catalog *self, const struct catalog_epochs *epochs) {
+    return precedes_recovery(self, epochs) ? 0 : epochs->term;
+}
+
+uint64_t catalog_epochs_term(const struct catalog *self) {
+    return term_of(self, catalog_epochs(self));
+}
+
 void catalog__epochs_encode(struct codec_writer *w, const struct catalog_epochs *self) {
     codec_put_varint(w, self->version);
     codec_put_varint(w, self->term);
@@ -52,10 +64,14 @@ void catalog__add_epoch_decode(struct codec_reader *r, struct catalog_add_epoch 
 enum status catalog__apply_add_epoch(struct catalog *self, const struct catalog_add_epoch *command,
                                      struct err *err) {
     const enum status st = catalog__check_version(self, CLUSTER_VERSION_EPOCHS, "an epoch", err);
-    if (st != STATUS_OK || command->term == self->epochs.term) { return st; }
+    if (st != STATUS_OK || command->term == term_of(self, &self->epochs)) { return st; }
     struct catalog_epoch_list *list = &self->epochs.list;
+    const bool was_recovered = precedes_recovery(self, &self->epochs);
     const uint64_t wall_ms =
-        max_u64(command->wall_ms, (catalog_epoch_newest(list) >> CATALOG_EPOCH_RANDOM_BITS) + 1);
+        max_u64(command->wall_ms, (catalog_epoch_newest(list) >> CATALOG_EPOCH_RANDOM_BITS) +
+                                      (was_recovered ? CATALOG_EPOCHS_MAX : 1));
+    // The survivors may lack some epochs, which the new one exceeds even if clocks were ahead.
+    if (was_recovered) { *list = (struct catalog_epoch_list){.is_partial = true}; }
     if (list->count == CATALOG_EPOCHS_MAX) {
         memmove(list->items, list->items + 1, --list->count * sizeof(*list->items));
         list->is_partial = true;
@@ -65,9 +81,4 @@ enum status catalog__apply_add_epoch(struct catalog *self, const struct catalog_
     self->epochs.term = command->term;
     self->epochs.version = ++self->version;
     return STATUS_OK;
-}
-
-void catalog__forget_epochs(struct catalog *self) {
-    if (self->cluster_version < CLUSTER_VERSION_EPOCHS) { return; }
-    self->epochs = (struct catalog_epochs){self->version, .list.is_partial = true};
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // catalog_epochs.h - the catalog's list of epochs, from CLUSTER_VERSION_EPOCHS on.
-// Invariants: an unsafe cluster recovery forgets all epochs, since the survivors may lack some.
+// Invariants: the first epoch after an unsafe cluster recovery replaces all earlier ones.
 // Ownership:  results are valid until the catalog changes.
 // See:        controlplane/catalog/catalog_epoch_list.h
 #pragma once
@@ -16,6 +16,8 @@ struct catalog_epochs {
 
 // Returns the newest list that this node has seen. On a catalog replica, that may be from a delta.
 const struct catalog_epochs *catalog_epochs(const struct catalog *self);
+// Returns the term of the leader that added the newest; 0 = none since the last recovery.
+uint64_t catalog_epochs_term(const struct catalog *self);
 
 // Repeating the command with the same term changes nothing.
 struct catalog_add_epoch {

@@ -213,8 +213,6 @@ void catalog__add_epoch_decode(struct codec_reader *r, struct catalog_add_epoch 
 NODISCARD enum status catalog__apply_add_epoch(struct catalog *self,
                                                const struct catalog_add_epoch *command,
                                                struct err *err);
-// As a part of the current version.
-void catalog__forget_epochs(struct catalog *self);
 
 // --- Splits (catalog_range.c) -------------------------------------------------------------------
 void catalog__report_split_decode(struct codec_reader *r, struct catalog__report_split *out);

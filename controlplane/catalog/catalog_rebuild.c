@@ -202,7 +202,6 @@ void catalog__leap(struct catalog *self, const struct catalog_rebuild *order) {
     self->access.last_grant += CATALOG_REBUILD_ID_LEAP;
     self->access.last_token += CATALOG_REBUILD_ID_LEAP;
     replace_nodes(self, order);
-    catalog__forget_epochs(self);
 }
 
 enum status catalog__apply_rebuild(struct catalog *self, const struct catalog__rebuild *command,

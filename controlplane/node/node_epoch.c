@@ -14,7 +14,7 @@ uint64_t node_core__term_without_epoch(const struct node_core *self) {
     }
     uint64_t term = 0;
     (void)replica_leader(replica, &term);
-    return term != catalog_epochs(self->catalog)->term ? term : 0;
+    return term != catalog_epochs_term(self->catalog) ? term : 0;
 }
 
 // After a failure, the next round of upkeep tries again.
@@ -29,8 +29,14 @@ void node_core__epoch_check(struct node_core *self) {
         !replica_is_leader(replica_table_find(self->table, SHARD_CATALOG))) {
         return;
     }
-    // The confirmed time may still be that of the old files, which would order the epoch too early.
-    const struct catalog_add_epoch command = {term, env_wall_us(self->outer) / 1000,
+    // One wrong clock must not put all later epochs into the future. But until it is confirmed, the
+    // core's time may be that of old files, which would order the epoch too early.
+    const bool is_confirmed = self->time.was_confirmed;
+    if (!is_confirmed && self->skew.settled && self->skew_state == HLC_SKEW_QUARANTINED) {
+        return;
+    }
+    const uint64_t wall_us = is_confirmed ? node_core_wall_us(self) : env_wall_us(self->outer);
+    const struct catalog_add_epoch command = {term, wall_us / 1000,
                                               (uint32_t)env_random(self->config.env)};
     struct codec_writer w = codec_rewrite(&self->epoch_payload);
     catalog_add_epoch_encode(&w, &command);

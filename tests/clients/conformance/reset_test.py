@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients survive a restart of all nodes, and are refused after a reset to older files. All clients of a case share one cluster."""
 import concurrent.futures
+import contextlib
 import shutil
 import time
 
@@ -143,6 +144,17 @@ class ElectionTest(Resets):
             time.sleep(1)
         self.restart(self.restore_files)
         self.for_each(watchers, lambda _, db: self.check_refused(db.next, "watch"))
+
+    def test_a_leader_whose_clock_is_ahead_adds_no_epoch_in_the_future(self):
+        node = self.followers()[0]
+        wait(lambda: cli("node", "skew", address=node.rpc).stdout.count(" synced ") == 3, 120, "confirmed clocks")
+        before, leader = epoch_at(node), self.cluster.leader_of(CATALOG, node)
+        number = next(number for number, it in self.cluster.node_ids(node).items() if it is node)
+        node.admin.DevClock(pb.DevClockRequest(offset_ms=3_600_000), timeout=30)
+        with contextlib.suppress(grpc.RpcError):  # The wrong clock may be noticed first.
+            leader.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=CATALOG, target_node=number), timeout=30)
+            wait(lambda: epoch_at(node) > before, 120, "a new epoch")
+        self.assertLess((epoch_at(node) >> 20) / 1000, time.time() + 600)
 
     def test_a_node_that_is_behind_refuses_only_until_a_peer_tells_it(self):
         behind, leader = self.followers()

@@ -17,7 +17,7 @@ const ROUND_TRIPS = 2;
 const ROUND_TRIP_MAX_MS = 5000;
 const WITNESS_TICKS = 30; // until the other nodes are dialed again
 const SEARCH_TICKS = 8; // to find a node that is serving
-const REFRESH_PAUSES = 16; // between the probes of a single node, from which long streams learn a new epoch
+const REFRESH_MS = 4500; // between the probes of a single node, from which long streams learn a new epoch
 const NOISE_BYTES = 1024; // per sample; more than health checks and pings need
 
 const same = (bytes) => bytes;
@@ -147,6 +147,7 @@ async function check(nodes, link) {
 }
 
 async function refresh(nodes, link) {
+  link.refreshedAt = performance.now();
   const probe = new Probe(nodes, link);
   await probe.endsWithin(SEARCH_TICKS);
   probe.cancel();
@@ -163,10 +164,10 @@ async function monitor(nodes, link) {
   if (link.isMonitored) return;
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
-  for (let pauses = 1; !nodes.isClosed && !link.abandoned && link.calls.size > 0; pauses += 1) {
+  while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {
     sample(link);
     if (nodes.cluster.mayHaveSeveral) await check(nodes, link);
-    else if (pauses % REFRESH_PAUSES === 0) await refresh(nodes, link);
+    else if (performance.now() > link.refreshedAt + REFRESH_MS) await refresh(nodes, link);
     await pause(PAUSE_TICKS);
   }
   link.isMonitored = false;

@@ -34,6 +34,7 @@ function makeLink(address, files, token, batchMode) {
     sockets, // gRPC may try several addresses of a name
     sampledBytes: 0,
     hasDelivered: false, // a call has ended or received a message since that sample
+    refreshedAt: performance.now(), // when the node was last asked for its epoch
     receivingAt: -Infinity, // when a large response was last seen arriving
     watches: new Set(), // While the program does not read one, its data looks like a large response.
     greeting: undefined,

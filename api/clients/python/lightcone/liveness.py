@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds out that a node is frozen or not serving, while another one would do better."""
 import contextlib
-import itertools
 import time
 from typing import TYPE_CHECKING
 
@@ -22,7 +21,7 @@ _ROUND_TRIPS = 2
 _ROUND_TRIP_MAX = 5.0
 _WITNESS_TICKS = 30  # until the other nodes are dialed again
 _SEARCH_TICKS = 8  # to find a node that is serving
-_REFRESH_PAUSES = 16  # between the probes of a single node, from which long streams learn a new epoch
+_REFRESH = 4.5  # seconds between the probes of a single node, from which long streams learn a new epoch
 _NARROW = 30.0  # seconds for which a slow response is remembered
 CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The channel is closed, or the interpreter is exiting.
 
@@ -108,13 +107,13 @@ def answered(nodes: "Nodes", link: "Link", seconds: float) -> None:
 
 async def monitor(nodes: "Nodes", link: "Link") -> None:
     """Checks the node for as long as calls use the link."""
-    pauses = itertools.count(1)
     while not await nodes.closed.wait(_PAUSE_TICKS * _TICK) and nodes.keep_monitoring(link):
         _sample(nodes, link)
         with contextlib.suppress(*CLOSED):
             if nodes.cluster.may_have_several:
                 await _check(nodes, link)
-            elif next(pauses) % _REFRESH_PAUSES == 0:
+            elif time.monotonic() > link.refreshed_at + _REFRESH:
+                link.refreshed_at = time.monotonic()
                 probe = link.channel.check_health(REQUEST, nodes.cluster.metadata)
                 await _ends_within(nodes, link, probe, _SEARCH_TICKS)
                 if probe.response() is None:

@@ -50,6 +50,7 @@ class Link:
         self.calls = 0  # so far
         self.has_answered = False
         self.answers = 0  # messages received
+        self.refreshed_at = time.monotonic()  # when the node was last asked for its epoch
         self.progress_at = 0.0  # when the last response to a request arrived; heartbeats do not count
         self.monitor = runtime.monitor()  # guards the greeting
         self.is_greeting = False

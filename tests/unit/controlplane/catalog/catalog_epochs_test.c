@@ -82,8 +82,9 @@ static void test_histories_differ_also_with_a_clock_that_is_behind(void **state)
     struct catalog *copy = catalog_copy(catalog);
     const uint64_t second = add(catalog, (struct catalog_add_epoch){2, 5, 0});
     assert_true(second > first);
-    (void)add(copy, (struct catalog_add_epoch){2, 5, UINT32_MAX});
+    const uint64_t forked = add(copy, (struct catalog_add_epoch){2, 5, UINT32_MAX});
     assert_int_equal(judge(copy, second), CATALOG_EPOCH_UNDONE);
+    assert_int_equal(judge(catalog, forked), CATALOG_EPOCH_UNDONE);
     catalog_destroy(copy);
     catalog_destroy(catalog);
 }
@@ -129,7 +130,9 @@ static void test_an_unsafe_recovery_accepts_the_epochs_that_it_lost(void **state
     const struct catalog_rebuild order = {
         .token = 1, .first_new_node = 9, .recovery = {{1}, 1, .epoch = SHARD_RECOVERY_LEAP}};
     catalog_begin_generation(survivor, &order, SHARD_CATALOG);
-    assert_true(add(survivor, (struct catalog_add_epoch){1, 3000, 0}) > lost);
+    assert_int_equal(catalog_epochs_term(survivor), 0);
+    // The clocks have been set back since.
+    assert_true(add(survivor, (struct catalog_add_epoch){1, 5, 0}) > lost);
     assert_int_equal(judge(survivor, lost), CATALOG_EPOCH_KNOWN);
     catalog_destroy(survivor);
     catalog_destroy(catalog);
