@@ -23,6 +23,7 @@ const struct proto_job_field proto_job_fields[] = {
     {"key_file", "key-file", KIND(BACKUP), .is_file = true},
     {"s3_config", "s3-config", STORES, TO(S3), .is_file = true},
     {"signing_key", "signing-key", KIND(LEDGER), .is_required = true, .is_file = true},
+    {"since", "since", KIND(LEDGER), .is_file = true},
     {"accept_gap", "accept-gap", .kinds = KIND(LEDGER)},
     {"topic", "topic", KIND(OUTBOX), .is_required = true},
     {"concurrency", "concurrency", .kinds = KIND(OUTBOX)},

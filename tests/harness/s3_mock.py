@@ -156,6 +156,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         with self.server.mutex:
             if self.command == "POST" and query == {"delete": ""}:
                 return self.delete_batch(body)
+            if query == {"versioning": ""}:
+                return 200, b"<VersioningConfiguration/>", {}
             return self.access(request, body) if key else self.list_page(query)
 
     def serve(self) -> None:

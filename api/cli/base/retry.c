@@ -22,6 +22,11 @@ enum { DELAY_STEP_MS = 1000, DELAY_STEPS_MAX = 10, TICK_MS = 50 };
 static pthread_mutex_t failing_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct retry *failing;  // guarded by failing_lock, as are their causes; the oldest first
 
+bool retry_job_has_position(void) {
+    const char *position = getenv(RETRY_POSITION_VARIABLE);
+    return position != NULL && strcmp(position, "0") != 0;
+}
+
 bool retry_has_runner(void) {
     return getenv(RETRY_PIPE_VARIABLE) != NULL;
 }

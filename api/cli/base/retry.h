@@ -42,6 +42,9 @@ void retry_expect_progress(struct retry *self, uint64_t progress, const char *ca
 // The runner passes a pipe in this variable. Without it, the reports do nothing.
 #define RETRY_PIPE_VARIABLE "LIGHTCONE_JOB_FD"
 bool retry_has_runner(void);
+// The runner passes the position that earlier commands of the job have reported, or 0.
+#define RETRY_POSITION_VARIABLE "LIGHTCONE_JOB_POSITION"
+bool retry_job_has_position(void);
 // All work up to this timestamp is durable at the destination.
 void retry_report_position(uint64_t timestamp);
 // The command holds this pin, which `job delete` must release.

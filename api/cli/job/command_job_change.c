@@ -223,6 +223,7 @@ static const struct args_option create_options[] = {
            "backup, ledger: how often to save changes, from 1s to 2m"),
     TEXT("s3-config", "NAME", "backup, ledger: the S3 settings"),
     TEXT("signing-key", "NAME", "ledger: its .key file"),
+    TEXT("since", "NAME", "ledger: its last checkpoint, if its pin is gone"),
     FLAG("accept-gap", "ledger: if changes may be missing, record a gap and continue"),
     TEXT("topic", "TOPIC", "outbox: the topic to deliver"),
     NUMBER("concurrency", "N", UNITS_NONE, "outbox: maximum number of messages in flight"),

@@ -152,6 +152,7 @@ static enum status start(struct child *self, struct err *err) {
             (const char *const[]){
                 arena_format("LIGHTCONE_FENCE=%" PRIu64, lc_lock_token(worker->claim.lock)),
                 arena_format(RETRY_PIPE_VARIABLE "=%d", self->reports.fds[1]),
+                arena_format(RETRY_POSITION_VARIABLE "=%" PRIu64, worker->claim.position),
                 arena_format(LOCK_VARIABLE "=%d", lost), NULL},
         .timeout_ms = worker->cli->timeout_ms,
         .outputs = {self->output.fds[1], self->output.fds[1]},

@@ -132,8 +132,8 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
 
 // --- Taking turns
 
-// Of two writers that each leave a mark and then list the marks, at least one sees the other. A mark
-// never expires, because its writer may only be frozen.
+// Of two writers that each leave a mark and then list the marks, at least one sees the other.
+// A mark never expires, because its writer may only be frozen.
 static enum status exclude_others(struct bucket *self, struct err *err) {
     const struct backup_path mark = {WRITERS_FOLDER, self->id};
     json_t *names = json_object();
@@ -236,7 +236,7 @@ static enum status acquire(struct ledger_store *store, struct err *err) {
     self->no_turn.status = STATUS_OK;
     self->poll = wait_start(POLL_MS, 0);
     st = save(self, "writing", json_true(), err);
-    store->keeps_versions = self->s3->keeps_versions;
+    store->keeps_versions = self->role == LEDGER_ERASER && self->s3->keeps_versions(self->s3);
     return st;
 }
 
@@ -444,7 +444,9 @@ enum status ledger_bucket_open(const char *url, const char *config, enum ledger_
     while (url[size - 1] == '/') {
         size--;
     }
-    (void)snprintf(self->store.path, sizeof(self->store.path), "%.*s", (int)size, url);
+    // A replica at another endpoint may have the same URL.
+    (void)snprintf(self->store.path, sizeof(self->store.path), "%.*s at %s", (int)size, url,
+                   s3->endpoint);
     backup_salt_make(self->id);
     (void)lose_turn(self);
     buf_init(&self->text, TEXT_BUF_MAX);

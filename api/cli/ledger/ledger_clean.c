@@ -20,12 +20,16 @@ static enum status check_unsigned(const struct ledger_reader *at, struct err *er
     struct ledger_store *store = at->tree->store;
     struct buf text;
     bool was_signed = continues_after_seal(at->rest);
+    bool is_unknown = false;
     buf_init(&text, LEDGER_FILE_SIZE_MAX);
-    for (size_t i = at->next_file; i < at->file_count && !was_signed; i++) {
-        (void)store->read(store, ledger_records_path(at->files[i], path), &text, NULL);
+    for (size_t i = at->next_file; i < at->file_count && !was_signed && !is_unknown; i++) {
+        const enum status st =
+            store->read(store, ledger_records_path(at->files[i], path), &text, err);
+        is_unknown = st == STATUS_IO || st == STATUS_UNAVAILABLE;
         was_signed = continues_after_seal(buf_slice(&text));
     }
     buf_deinit(&text);
+    if (is_unknown) { return err->status; }
     if (!was_signed) { return STATUS_OK; }
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    LEDGER_CHECKPOINT

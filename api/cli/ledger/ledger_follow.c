@@ -240,6 +240,10 @@ static enum status check_current(struct follower *self, bool is_unpinned, struct
     if (options->since.count > 0) {
         st = ledger_tree_extends(self->writer.tree, &options->since, err);
         if (st != STATUS_OK) { err_wrap(err, "--since: continuing would fork the ledger"); }
+    } else if (self->writer.head.count == 0 && retry_job_has_position()) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the job's ledger is not at its destination, and a second one would fork it: "
+                     "put it back, or create a new job with a new key");
     } else if (is_unpinned && !self->is_current && !is_original && self->writer.head.count > 0) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
                      "the ledger's pin is gone, so this may be an old copy, which would fork: "
@@ -280,11 +284,11 @@ static enum status attempt(struct follower *self, struct err *err) {
     self->session->keyspace = now.source.keyspace_id;
     bool is_unpinned = false;
     st = ledger_pin_check(self->options->cli, writer, starts || now.gap != NULL, &is_unpinned, err);
+    if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
     if (st == STATUS_OK && !starts) { st = check_epoch(self, is_unpinned, err); }
-    if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
     if (st == STATUS_OK) { st = writer->store->claim(writer->store, err); }
     if (st == STATUS_OK) { report_attempt(self); }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`lightcone job`, and what the cluster says about jobs."""
 import os
+import shutil
 import subprocess
 
 import grpc
@@ -93,6 +94,27 @@ class CommandsTest(JobCase):
         self.receiver.status = 204
         for name in ("blocked", "feed"):
             self.assertIsNone(self.reaches(name, "running")["problem"])
+
+    def test_a_ledger_without_its_pin_never_forks(self):
+        ledger = self.folder / "ledger"
+        create = f"job create ledger ledger --keyspace shop --to {ledger} --signing-key shop.key --interval 1s --replace"
+        self.runner()
+        self.cli(create)
+        self.catch_up("ledger")
+        self.cli("job pause ledger")
+        ledger.rename(self.folder / "moved")
+        (pin,) = self.json("pin list shop")["pins"]
+        self.cli(f"pin release shop {pin['id']}")
+        self.cli("job resume ledger")
+        wait(lambda: "a second one would fork" in (self.jobs()["ledger"]["problem"] or ""), 60)
+        self.cli("job pause ledger")
+        shutil.rmtree(ledger)
+        (self.folder / "moved").rename(ledger)
+        self.cli("job resume ledger")
+        wait(lambda: "--since" in (self.jobs()["ledger"]["problem"] or ""), 60)
+        shutil.copy(ledger / "checkpoint", self.folder / "published")
+        self.cli(f"{create} --since published")
+        self.catch_up("ledger")
 
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")

@@ -121,6 +121,17 @@ class BucketTest(MockCase):
         self.refused("noncurrent versions", *self.erase, "--force")
         self.check_erased()
 
+    def test_a_replica_at_another_endpoint_is_a_copy(self):
+        self.write({SECRET_KEY: SECRET_VALUE})
+        self.ledger(*self.follow)
+        replica = self.enterContext(s3_mock.serve())
+        replica.objects.update(self.bucket.objects)
+        config = self.configure("replica", replica.settings())
+        self.refused("--moved", *self.erase[:-2], *config, "--force")
+        with Cluster(1) as rebuilt:
+            rebuilt.found(1).create(self.keyspace, replicas=1)
+            self.refused("--since", *self.follow[:-2], *config, "--accept-gap", "--address", rebuilt.addresses)
+
     def test_a_late_record_file_changes_nothing(self):
         self.check_a_late_record_file()
 
@@ -199,7 +210,8 @@ class WriterTest(MockCase):
         follower.send_signal(signal.SIGSTOP)
         self.settings["LIGHTCONE_S3_LOCK_SECONDS"] = "2"
         published = self.checkpoint()
-        _, eraser = self.freeze((*self.erase[:-2], "--force", *self.config), lambda number, path: self.checkpoint() != published and ".jsonl" in path)
+        _, eraser = self.freeze((*self.erase[:-2], "--force", "--moved", *self.config),
+                                lambda number, path: self.checkpoint() != published and ".jsonl" in path)
         eraser.kill()
         self.assertIn(SECRET_VALUE.encode(), self.contents())
         follower.send_signal(signal.SIGCONT)

@@ -37,6 +37,9 @@ class MinioTest(BucketCase):
     def test_an_erasure_fails_if_old_versions_remain(self):
         self.write({SECRET_KEY: SECRET_VALUE})
         self.ledger(*self.follow)
-        enable = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        self.minio.call("s3", "/bucket?versioning=", "-X", "PUT", "-d", enable, *UNSIGNED).check_returncode()
-        self.assertIn("noncurrent versions", self.attempt(*self.erase, "--force").stderr)
+        for status in "Enabled", "Suspended":
+            setting = f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
+            self.minio.call("s3", "/bucket?versioning=", "-X", "PUT", "-d", setting, *UNSIGNED).check_returncode()
+            self.write({SECRET_KEY: SECRET_VALUE})
+            self.ledger(*self.follow)
+            self.assertIn("noncurrent versions", self.attempt(*self.erase, "--force").stderr)

@@ -83,11 +83,14 @@ struct backup_store {
     enum status (*await_uploads)(struct backup_store *self, size_t *pending, struct err *err);
     void (*cancel_uploads)(struct backup_store *self);
     // Writes a whole file if it has this version, or for "", if it does not exist. Otherwise
-    // CONDITION_FAILED, which is also possible after a lost response. These two are only for S3.
+    // CONDITION_FAILED, which is also possible after a lost response. These are only for S3.
     enum status (*put_if)(struct backup_store *self, struct backup_path path, struct slice bytes,
                           const char *version, struct err *err);
     // Does the same for "" as an upload, outside the memory budget.
     void (*upload_new)(struct backup_store *self, struct backup_path path, struct slice bytes);
+    // Returns whether the bucket may keep the data that `put_if` has replaced.
+    bool (*keeps_versions)(struct backup_store *self);
+    const char *endpoint;
     // Appends the range to `out`; less of it only at the end of the file. NOT_FOUND.
     // NOT_SUPPORTED: the file is archived.
     enum status (*get)(struct backup_store *self, struct backup_path path,
@@ -111,7 +114,6 @@ struct backup_store {
 
     bool advisory_locks;                // a lock does not prove that nobody else writes the folder
     bool refused;                       // the last `get` or `list` failed for invalid credentials
-    bool keeps_versions;                // the bucket keeps the data that the last `put_if` replaced
     char version[BACKUP_VERSION_SIZE];  // after `put_if`, or a `get` that was not prefetched
     uint64_t object_size_max;
     struct backup_key key;  // of all its backups; the store itself does not use it

@@ -44,6 +44,7 @@ struct bucket {
     struct buf response;
     struct buf writing;  // the target of `body`
     struct buf body;
+    bool has_version_ids;  // in the response to the last put_if
 };
 
 // --- Targets
@@ -235,8 +236,18 @@ static enum status put_if(struct backup_store *store, struct backup_path path, s
     const enum status st = s3_client_call(self->client, &request, &self->response, err);
     if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_CONDITION_FAILED : st; }
     note_version(self);
-    store->keeps_versions = s3_client_header(self->client, "x-amz-version-id")[0] != '\0';
+    self->has_version_ids = s3_client_header(self->client, "x-amz-version-id")[0] != '\0';
     return STATUS_OK;
+}
+
+// Suspended versioning keeps the earlier versions, but may give uploads no version ID.
+static bool keeps_versions(struct backup_store *store) {
+    struct bucket *self = (struct bucket *)store;
+    text_add_string(begin_query(self), "versioning=");
+    const struct s3_request request = {.method = "GET", .target = text_string(&self->target)};
+    return self->has_version_ids ||
+           (s3_client_call(self->client, &request, &self->response, &(struct err){0}) == STATUS_OK &&
+            strstr(text_string(&self->response), "<Status>") != NULL);
 }
 
 static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
@@ -511,6 +522,7 @@ enum status backup_store_s3(const char *location, const char *config, struct bac
                                         .cancel_uploads = cancel_uploads,
                                         .put_if = put_if,
                                         .upload_new = upload_new,
+                                        .keeps_versions = keeps_versions,
                                         .get = get,
                                         .prefetch = prefetch,
                                         .cancel_prefetches = cancel_prefetches,
@@ -537,6 +549,7 @@ enum status backup_store_s3(const char *location, const char *config, struct bac
         close_store(&self->store);
         return st;
     }
+    self->store.endpoint = text_string(&self->config.host);
     *out = &self->store;
     return STATUS_OK;
 }
