@@ -15,6 +15,7 @@
 struct ranges {
     struct access_span *items;
     uint32_t count;
+    uint32_t excluded;  // the keyspace to which grants on all keyspaces do not apply
 };
 
 struct access_rights {
@@ -91,6 +92,7 @@ static const struct access_span *range_from(const struct ranges *self, uint32_t 
 static const struct access_span *next_range(const struct ranges *self, uint32_t keyspace,
                                             struct slice key) {
     const struct access_span *own = range_from(self, shard_keyspace_serial(keyspace), key);
+    if (keyspace == self->excluded && keyspace != 0) { return own; }
     const struct access_span *all = range_from(self, CATALOG_ALL_KEYSPACES, key);
     if (own == NULL || all == NULL) { return own != NULL ? own : all; }
     return slice_compare(own->start, all->start) <= 0 ? own : all;
@@ -157,6 +159,11 @@ struct access_table *access_table_create(const struct access_source *source) {
     for (uint32_t i = 0; i < source->keyspace_count; i++) {
         self->keyspaces[i].id = source->keyspaces[i]->id;
         memcpy(self->keyspaces[i].name, source->keyspaces[i]->name, sizeof(self->keyspaces->name));
+        if (strcmp(self->keyspaces[i].name, SHARD_JOBS_KEYSPACE) != 0) { continue; }
+        // Its rows can stop jobs, and decide which pins `job delete` releases.
+        for (uint32_t user = 0; user < self->user_count; user++) {
+            self->users[user].ranges[ACCESS_WRITE].excluded = self->keyspaces[i].id;
+        }
     }
     return self;
 }

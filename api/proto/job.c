@@ -160,13 +160,14 @@ enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
                                         const Lightcone__V1__JobSpec *spec, struct err *err) {
     const bool moves =
         (1U << spec->kind & STORES) != 0 && strcmp(old->destination, spec->destination) != 0;
-    if (old->kind == spec->kind && strcmp(old->keyspace, spec->keyspace) == 0 && !moves &&
+    if (old->kind == spec->kind && (old->keyspace[0] == '\0') == (spec->keyspace[0] == '\0') &&
+        !moves &&
         strcmp(old->topic, spec->topic) == 0 && old->scan == spec->scan &&
         slice_equal(key_of(old->start), key_of(spec->start)) &&
         slice_equal(key_of(old->end), key_of(spec->end))) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "a job keeps its kind, keyspace, topic, range and --scan, and a backup or a "
+                   "a job keeps its kind, topic, range, --all and --scan, and a backup or a "
                    "ledger also its destination; create a new job, and then delete this one");
 }

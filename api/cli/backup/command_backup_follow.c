@@ -3,16 +3,6 @@
 #include "api/cli/backup/follow/backup_followers.h"
 #include "api/cli/base/cli.h"
 
-#include <sys/resource.h>
-
-// Each keyspace needs a lock or a connection to the destination.
-static void raise_file_limit(void) {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) { return; }
-    limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 static enum cli_exit run(struct cli *cli) {
     const struct args *args = &cli->args;
     const char *name = args_operand(args, 0);
@@ -27,7 +17,7 @@ static enum cli_exit run(struct cli *cli) {
         err_wrap(&err, "cannot use the destination %.80s", args_text(args, "to"));
         return cli_fail_err(cli, &err, NULL);
     }
-    raise_file_limit();
+    cli_raise_file_limit();
     const struct session_options options = {
         .raw = true, .keyspace = name, .patient = true, .needs_full_name = true};
     enum cli_exit exit = session_open(cli, &options, &session);

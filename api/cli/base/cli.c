@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/resource.h>
 
 enum { CLI_MESSAGE_SIZE = 2048 };
 
@@ -321,4 +322,11 @@ void cli_json_timestamp(json_t *object, const char *name, uint64_t timestamp) {
     (void)snprintf(text_name, sizeof(text_name), "%s_text", name);
     cli_json_string(object, text_name,
                     timestamp == 0 ? NULL : text_format_timestamp(timestamp, text));
+}
+
+void cli_raise_file_limit(void) {
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0) { return; }
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
 }

@@ -110,6 +110,8 @@ void cli_note(struct cli *cli, const char *format, ...) __attribute__((format(pr
 enum cli_exit cli_exit_of(enum status st);
 // Scripts parse err as one JSON value, so the error and warnings between these calls are combined.
 void cli_hold_reports(struct cli *cli);
+// For a command that opens files or connections for each keyspace or job.
+void cli_raise_file_limit(void);
 void cli_release_reports(struct cli *cli);
 
 // How tables are to look on out.

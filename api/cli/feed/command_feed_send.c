@@ -245,7 +245,7 @@ static enum cli_exit report(struct feed *self) {
     (void)snprintf(hint, sizeof(hint),
                    "if `pin list` shows it: lightcone pin release %s %016" PRIx64,
                    self->cli->args.operands[0], feed_pin_id(self->name));
-    return cli_fail_err(self->cli, &lost, hint);
+    return cli_fail_err(self->cli, &lost, retry_has_runner() ? NULL : hint);
 }
 
 static enum cli_exit read_options(struct feed *self) {

@@ -173,7 +173,15 @@ static enum cli_exit run_delete(struct cli *cli) {
     struct session source = *cli->session;
     struct err err = {0};
     enum status st = STATUS_OK;
-    if (claim == NULL) { return cli->failure; }
+    const Lightcone__V1__JobListResponse *list =
+        claim != NULL ? ASK(cli, JobList, NULL, NULL) : NULL;
+    if (list == NULL) { return cli->failure; }
+    // A backup's pin belongs to its destination, and a ledger's to its key, so jobs may share them.
+    for (size_t i = 0; i < list->n_jobs && st == STATUS_OK; i++) {
+        const Lightcone__V1__Job *other = list->jobs[i];
+        if (other->id == claim->id || claim->pin_count == 0) { continue; }
+        st = job_claim_forget_pins_of(claim, other->id, &err);
+    }
     for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
         source.keyspace = claim->pins[i].keyspace;
         st = retain_release(&source, claim->pins[i].id, &err);
@@ -205,7 +213,7 @@ static const struct args_option create_options[] = {
     TEXT("to", "DESTINATION",
          "s3://BUCKET/PREFIX, a webhook's URL, kafka://BROKERS/TOPIC, or an absolute path on "
          "the runners"),
-    FLAG("replace", "if the job exists, change its options and keep its position"),
+    FLAG("replace", "if the job exists, replace all its options and keep its position"),
     FLAG("all", "backup: save all keyspaces, along with settings, grants and jobs"),
     NUMBER("keep", "DURATION", UNITS_MS,
            "backup: how far back any instant stays restorable (default: forever)"),

@@ -201,6 +201,7 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = session_locate(cli);
     if (exit == CLI_OK) { exit = session_connect(cli, &(struct session_options){.patient = true}); }
     if (exit != CLI_OK) { return exit; }
+    cli_raise_file_limit();
     interrupt_catch();
     cli_warn(cli, "running jobs; press Ctrl-C to stop");
     const enum status st = serve(&self, &err);
@@ -210,6 +211,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     if (st == STATUS_WRONG_CLUSTER) { mark_feeds(&self); }
     interrupt_release();
+    if (st == STATUS_PERMISSION_DENIED) { (void)err_set(&err, st, JOB_NEEDS_ADMIN); }
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }
 

@@ -9,6 +9,8 @@
 
 #include <pthread.h>
 
+#define JOB_NEEDS_ADMIN "running or changing jobs requires the admin role"
+
 // --- A job's lock, and the rows that it guards.
 // Invariants: a row is written only while the lock is held.
 // Ownership:  borrows the client. The caller releases a claim, even if taking it has failed.
@@ -38,6 +40,9 @@ struct job_claim {
 // session and the id. CONDITION_FAILED: the lock was held throughout `wait_ms`.
 NODISCARD enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err *err);
 void job_claim_add_pin(struct job_claim *self, struct job_pin pin);
+// Removes the pins that another job also holds, in memory.
+NODISCARD enum status job_claim_forget_pins_of(struct job_claim *self, uint64_t other_id,
+                                               struct err *err);
 NODISCARD enum status job_claim_save(struct job_claim *self, struct err *err);
 NODISCARD enum status job_claim_erase(struct job_claim *self, struct err *err);
 void job_claim_release(struct job_claim *self);

@@ -73,16 +73,22 @@ enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err 
     if (st == STATUS_OK) {
         st = lc_campaign(self->session.client, &options, runner, &self->lock, err);
     }
+    if (st == STATUS_PERMISSION_DENIED) { return err_set(err, st, JOB_NEEDS_ADMIN); }
     return st == STATUS_OK ? load(self, err) : st;
 }
 
-// A full list drops the pin that was reported longest ago. Its keyspace is usually gone.
-void job_claim_add_pin(struct job_claim *self, struct job_pin pin) {
+static uint32_t find_pin(const struct job_claim *self, struct job_pin pin) {
     uint32_t at = 0;
     while (at < self->pin_count &&
            (self->pins[at].keyspace != pin.keyspace || self->pins[at].id != pin.id)) {
         at++;
     }
+    return at;
+}
+
+// A full list drops the pin that was reported longest ago. Its keyspace is usually gone.
+void job_claim_add_pin(struct job_claim *self, struct job_pin pin) {
+    uint32_t at = find_pin(self, pin);
     self->pins_changed |= at == self->pin_count;
     at %= JOB_PINS_MAX;
     if (at < self->pin_count) {
@@ -127,6 +133,19 @@ enum status job_claim_erase(struct job_claim *self, struct err *err) {
     const struct lc_mutation rows[] = {{LC_DELETE, .key = key_of(self, PROTO_JOB_STATUS)},
                                        {LC_DELETE, .key = key_of(self, PROTO_JOB_PINS)}};
     return commit(self, rows, 2, err);
+}
+
+enum status job_claim_forget_pins_of(struct job_claim *self, uint64_t other_id, struct err *err) {
+    ARENA_SCOPE;
+    struct job_claim *other = arena_alloc(1, sizeof(*other));
+    other->session = self->session;
+    other->id = other_id;
+    const enum status st = load(other, err);
+    for (const struct job_pin *pin = other->pins; pin < other->pins + other->pin_count; pin++) {
+        const uint32_t at = find_pin(self, *pin);
+        if (at < self->pin_count) { self->pins[at] = self->pins[--self->pin_count]; }
+    }
+    return st;
 }
 
 void job_claim_release(struct job_claim *self) {

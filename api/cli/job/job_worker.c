@@ -98,9 +98,19 @@ static void take_output(struct child *self, const char *line) {
     const bool is_error = slice_has_prefix(slice_from_string(line), SLICE_LITERAL("lightcone "));
     const char *colon = is_error ? strstr(line, ": ") : NULL;
     const size_t size = line[0] == ' ' ? strlen(self->last_words) : 0;
-    cli_warn_always(self->worker->cli, "job %s: %s", self->worker->job->name, line);
-    (void)snprintf(self->last_words + size, sizeof(self->last_words) - size, "%s%s",
-                   size > 0 ? "; " : "", colon != NULL ? colon + 2 : line + strspn(line, " "));
+    const char *text = colon != NULL ? colon + 2 : line + strspn(line, " ");
+    const bool fits = size == 0 || size + strlen("; ") + strlen(text) < sizeof(self->last_words);
+    if (fits) {
+        (void)snprintf(self->last_words + size, sizeof(self->last_words) - size, "%s%s",
+                       size > 0 ? "; " : "", text);
+    }
+    // The runner repeats a known problem at its own pace.
+    const bool is_known = (is_error || size > 0) &&
+                          slice_has_prefix(slice_from_string(self->worker->claim.problem),
+                                           slice_from_string(self->last_words));
+    if (!is_known) {
+        cli_warn_always(self->worker->cli, "job %s: %s", self->worker->job->name, line);
+    }
 }
 
 // Returns whether it has read anything. A line that fills the buffer is cut there.
@@ -140,6 +150,16 @@ static enum status start(struct child *self, struct err *err) {
         return err_set(err, STATUS_PERMISSION_DENIED, "this runner writes only below %s",
                        args_text(args, "write-dir"));
     }
+    const char *name = worker->job->spec->keyspace;
+    uint32_t keyspace = 0;
+    if (name[0] != '\0' &&
+        lc_keyspace(worker->claim.session.client, name, &keyspace, err) == STATUS_NOT_FOUND) {
+        return err_set(err, STATUS_NOT_FOUND,
+                       "there is no keyspace %s: if it was renamed, run `job create --replace` "
+                       "with its new name",
+                       name);
+    }
+    *err = (struct err){0};
     if (pipe2(self->output.fds, O_CLOEXEC) != 0 || pipe2(self->reports.fds, O_CLOEXEC) != 0 ||
         fcntl(self->output.fds[0], F_SETFL, O_NONBLOCK) != 0 ||
         fcntl(self->reports.fds[0], F_SETFL, O_NONBLOCK) != 0) {

@@ -4,6 +4,11 @@ load("//tests/harness:suite.bzl", "cluster_suite")
 cluster_suite(
     data = ["job_case.py"],
     slow = {
+        "job_commands_test": [
+            "CommandsTest.test_a_feed_follows_a_rename_only_when_told",
+            "CommandsTest.test_a_ledger_without_its_pin_never_forks",
+            "CommandsTest.test_deleting_a_job_keeps_the_pin_that_another_shares",
+        ],
         "job_runners_test": [
             "RunnersTest.test_a_cluster_backup_restores_the_jobs_paused",
             "RunnersTest.test_a_frozen_machine_is_replaced",

@@ -116,6 +116,32 @@ class CommandsTest(JobCase):
         self.cli(f"{create} --since published")
         self.catch_up("ledger")
 
+    def test_a_feed_follows_a_rename_only_when_told(self):
+        self.create_feed()
+        self.runner()
+        self.catch_up("feed")
+        self.cli("job pause feed")
+        self.cli("kv put shop missed 1")
+        self.cli("keyspace rename shop store --yes")
+        self.cli("job resume feed")
+        wait(lambda: "job create --replace" in (self.jobs()["feed"]["problem"] or ""), 60)
+        self.cli("keyspace create shop")
+        self.cli("kv put shop stranger 1")
+        wait(lambda: "position is lost" in (self.jobs()["feed"]["problem"] or ""), 60)
+        self.cli(f"job create feed feed --replace --keyspace store --to {self.receiver.url}/feed --secret-file hook.secret")
+        wait(lambda: "missed" in self.keys(), 60)
+        self.assertNotIn("stranger", self.keys())
+
+    def test_deleting_a_job_keeps_the_pin_that_another_shares(self):
+        self.runner()
+        for name in "first", "second":
+            self.cli(f"job create backup {name} --keyspace shop --to {self.folder}/backups --interval 1s")
+            self.catch_up(name)
+            self.cli(f"job pause {name}")
+        for name, left in ("second", 1), ("first", 0):
+            self.cli(f"job delete {name}")
+            self.assertEqual(len(self.json("pin list shop")["pins"]), left)
+
     def test_the_lag_shows_without_any_runner(self):
         self.cli(f"job create outbox mail --keyspace shop --topic mail --to {self.folder}/mail")
         self.assertIn("job run", self.reaches("mail", "waiting")["problem"])

@@ -238,12 +238,31 @@ static void test_roles_of_the_cluster(void **state) {
     access_table_unref(table);
 }
 
+static void test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs(void **state) {
+    static const struct catalog_keyspace shop = {.id = 1, .name = "shop"};
+    static const struct catalog_keyspace jobs = {.id = 2, .name = "lightcone-jobs"};
+    static const struct catalog_grant grant = {.user = "app", .role = CATALOG_ROLE_WRITER};
+    (void)state;
+    struct access_table *table = access_table_create(
+        &(struct access_source){.grants = (const struct catalog_grant *[]){&grant},
+                                .grant_count = 1,
+                                .keyspaces = (const struct catalog_keyspace *[]){&shop, &jobs},
+                                .keyspace_count = 2});
+    const struct access_rights *rights = access_table_rights(table, "app");
+    assert_true(access_rights_cover(rights, &(struct access_span){.keyspace = 1}, ACCESS_WRITE));
+    assert_true(access_rights_cover(rights, &(struct access_span){.keyspace = 2}, ACCESS_READ));
+    assert_false(access_rights_cover(rights, &(struct access_span){.keyspace = 2}, ACCESS_WRITE));
+    assert_false(access_rights_write_some(rights, 2));
+    access_table_unref(table);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cover_agrees_with_the_model),
         cmocka_unit_test(test_clip_agrees_with_the_model),
         cmocka_unit_test(test_held_spans_notice_a_lost_grant),
         cmocka_unit_test(test_roles_of_the_cluster),
+        cmocka_unit_test(test_a_writer_of_all_keyspaces_only_reads_that_of_the_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
