@@ -69,11 +69,19 @@ static enum status take_spec(struct admin_call *call, struct catalog_job_change 
                              struct err *err) {
     const Lightcone__V1__JobSpec *spec =
         ((const Lightcone__V1__JobChangeRequest *)(const void *)call->request)->spec;
-    const struct catalog_job *old =
-        catalog_job(node_core_catalog(admin__core(call)), command->job.name);
+    const struct catalog *catalog = node_core_catalog(admin__core(call));
+    const struct catalog_job *old = catalog_job(catalog, command->job.name);
     enum status st = proto_job_check(spec, err);
     if (st == STATUS_OK && command->step == CATALOG_JOB_REPLACE) {
         st = proto_job_check_replacement(spec_of(call, old), spec, err);
+    }
+    for (uint32_t i = 0; i < catalog_job_count(catalog) && st == STATUS_OK; i++) {
+        const struct catalog_job *other = catalog_job_at(catalog, i);
+        if (other != old && proto_job_overlaps(spec, spec_of(call, other))) {
+            st = err_set(err, STATUS_ALREADY_EXISTS,
+                         "job %s already writes there: replace it, or choose another destination",
+                         other->name);
+        }
     }
     if (st != STATUS_OK) { return st; }
     if (lightcone__v1__job_spec__get_packed_size(spec) > sizeof(command->job.spec)) {

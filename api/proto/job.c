@@ -161,8 +161,7 @@ enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
     const bool moves =
         (1U << spec->kind & STORES) != 0 && strcmp(old->destination, spec->destination) != 0;
     if (old->kind == spec->kind && (old->keyspace[0] == '\0') == (spec->keyspace[0] == '\0') &&
-        !moves &&
-        strcmp(old->topic, spec->topic) == 0 && old->scan == spec->scan &&
+        !moves && strcmp(old->topic, spec->topic) == 0 && old->scan == spec->scan &&
         slice_equal(key_of(old->start), key_of(spec->start)) &&
         slice_equal(key_of(old->end), key_of(spec->end))) {
         return STATUS_OK;
@@ -170,4 +169,19 @@ enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
     return err_set(err, STATUS_FAILED_PRECONDITION,
                    "a job keeps its kind, topic, range, --all and --scan, and a backup or a "
                    "ledger also its destination; create a new job, and then delete this one");
+}
+
+static struct slice place_of(const Lightcone__V1__JobSpec *spec) {
+    struct slice place = slice_from_string(spec->destination);
+    while (place.size > 0 && place.data[place.size - 1] == '/') {
+        place.size--;
+    }
+    return place;
+}
+
+bool proto_job_overlaps(const Lightcone__V1__JobSpec *a, const Lightcone__V1__JobSpec *b) {
+    return a->kind == b->kind && (1U << a->kind & STORES) != 0 &&
+           slice_equal(place_of(a), place_of(b)) && strcmp(a->s3_config, b->s3_config) == 0 &&
+           (a->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER || a->keyspace[0] == '\0' ||
+            b->keyspace[0] == '\0' || strcmp(a->keyspace, b->keyspace) == 0);
 }

@@ -38,6 +38,8 @@ bool proto_job_has(const Lightcone__V1__JobSpec *spec, const struct proto_job_fi
 
 // INVALID_ARGUMENT names the option and what is wrong with it.
 NODISCARD enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err);
+// Returns whether two jobs would write the same backup log or ledger.
+bool proto_job_overlaps(const Lightcone__V1__JobSpec *a, const Lightcone__V1__JobSpec *b);
 // FAILED_PRECONDITION if the new spec could not continue from the old one's position.
 NODISCARD enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
                                                   const Lightcone__V1__JobSpec *spec,

@@ -10,18 +10,11 @@
 
 static enum cli_exit compare_live(struct cli *cli, const struct backup_manifest *backup) {
     struct session session;
-    struct digest live;
     struct err err = {0};
     const enum cli_exit exit = session_open(
         cli, &(struct session_options){.keyspace = backup->keyspace, .raw = true}, &session);
     if (exit != CLI_OK) { return exit; }
-    struct backup_manifest moment = {.timestamp = backup->timestamp};
-    enum status st =
-        backup_source_drain(cli, backup_live_open(&session, &moment, SLICE_EMPTY), &live, &err);
-    if (st == STATUS_OK && !backup_digests_equal(&live, &backup->state)) {
-        st = err_set(&err, STATUS_CORRUPT, "backup %s differs from keyspace %s at its timestamp",
-                     backup->id, backup->keyspace);
-    }
+    const enum status st = backup_compare_live(cli, &session, backup, &err);
     session_close(&session);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &err, NULL);
 }

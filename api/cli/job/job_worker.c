@@ -105,9 +105,9 @@ static void take_output(struct child *self, const char *line) {
                        size > 0 ? "; " : "", text);
     }
     // The runner repeats a known problem at its own pace.
-    const bool is_known = (is_error || size > 0) &&
-                          slice_has_prefix(slice_from_string(self->worker->claim.problem),
-                                           slice_from_string(self->last_words));
+    const bool is_known =
+        (is_error || size > 0) && slice_has_prefix(slice_from_string(self->worker->claim.problem),
+                                                   slice_from_string(self->last_words));
     if (!is_known) {
         cli_warn_always(self->worker->cli, "job %s: %s", self->worker->job->name, line);
     }

@@ -284,11 +284,11 @@ static enum status attempt(struct follower *self, struct err *err) {
     self->session->keyspace = now.source.keyspace_id;
     bool is_unpinned = false;
     st = ledger_pin_check(self->options->cli, writer, starts || now.gap != NULL, &is_unpinned, err);
-    if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK && !starts && now.gap != NULL) {
         st = err_set(err, STATUS_SNAPSHOT_TOO_OLD, "%s", now.gap);
     }
     if (st == STATUS_OK && !starts) { st = check_epoch(self, is_unpinned, err); }
+    if (st == STATUS_OK) { st = check_current(self, is_unpinned, err); }
     if (st == STATUS_OK) { st = ledger_writer_clean(writer, err); }
     if (st == STATUS_OK) { st = writer->store->claim(writer->store, err); }
     if (st == STATUS_OK) { report_attempt(self); }

@@ -34,7 +34,10 @@ cluster_suite(
             "ResetTest",
         ],
         "backup_keep_test": [
+            "KeepTest.test_a_refused_follower_prunes_nothing",
             "KeepTest.test_a_running_follower_starts_chains_and_prunes_only_its_keyspace",
+            "KeepTest.test_an_unreadable_segment_does_not_stop_the_pruning",
+            "KeepTest.test_incremental_backups_do_not_stop_the_pruning",
             "QuarterTest",
         ],
         "backup_test": ["BackupTest.test_no_transaction_is_saved_in_half_while_nodes_die_and_shards_split"],

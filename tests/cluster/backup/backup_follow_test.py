@@ -299,6 +299,12 @@ class ResetTest(FollowCase):
     def copy(self):
         self.restart(lambda data, copy: subprocess.run(["cp", "-a", "--sparse=always", data, copy], check=True))
 
+    def copy_running_nodes(self):
+        for number, node in enumerate(self.cluster.nodes):
+            node.process.send_signal(signal.SIGSTOP)
+            subprocess.run(["cp", "-a", "--sparse=always", node.data, self.folder / f"copy{number}"], check=True)
+            node.process.send_signal(signal.SIGCONT)
+
     def reset(self):
         self.restart(lambda data, copy: (shutil.rmtree(data), shutil.move(copy, data)))
 
@@ -322,14 +328,15 @@ class ResetTest(FollowCase):
     # Regression: the log continued past the undone backup, from which a restore then started.
     def test_an_undone_backup_is_not_continued_by_an_older_log(self):
         self.follow()
-        self.stop()
-        self.copy()
-        self.commit(put(b"undone"))
-        self.cli("backup", "create", self.name, "--to", self.saved)
-        self.reset()
-        self.follow()
-        self.save(put(b"new"))
-        self.assertEqual(list(self.rows(self.restore())), [b"new"])
+        for copy in self.copy, self.copy_running_nodes:
+            self.stop()
+            copy()
+            self.commit(put(b"undone"))
+            self.cli("backup", "create", self.name, "--to", self.saved)
+            self.reset()
+            self.follow()
+            self.save(put(b"new"))
+            self.assertEqual(list(self.rows(self.restore())), [b"new"])
 
     def test_no_backup_is_continued(self):
         def start(*words):
@@ -443,6 +450,11 @@ class ResetTest(FollowCase):
         self.reset()
         self.cluster.create("reuses-the-id", shards=1)
         follow_all("later", 5)
+        superseded, = self.saved.glob("reuses-the-id-*")
+        self.follower = self.command("backup", "follow", "--all", "--to", self.saved, "--keep", "4s", "--interval", "1s")
+        wait(lambda: not superseded.exists(), 60, "the pruning")
+        self.stop()
+        self.assertEqual(len(list(self.saved.glob("undone-*/MANIFEST"))), 1)
 
 
 class RecoveryTest(FollowCase):

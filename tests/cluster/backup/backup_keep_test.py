@@ -6,7 +6,7 @@ import signal
 import tempfile
 
 from backup_catalog_test import SHIM, CatalogCase, Follower
-from cluster import Cluster, put, wait
+from cluster import Cluster, cli, put, wait
 
 DAY = 86400 * 1000000 << 12
 
@@ -63,6 +63,36 @@ class KeepTest(KeepCase):
         follower = Follower(self, "--all", "--keep", "1h", "--quiet")
         follower.says(f"cannot prune: backup {unreadable.name}")
         follower.saves("a", self.write("a", "later")).stop()
+
+    def test_incremental_backups_do_not_stop_the_pruning(self):
+        self.create("a")
+        follower = Follower(self, "a", "--keep", "4s").saves("a")
+        first = self.bases("a")[0]
+        wait(lambda: (self.attempt_increment(), not first.exists())[1], 60, "the removal of the first base")
+        follower.stop()
+
+    def attempt_increment(self):
+        cli("backup", "create", "a", "--to", self.saved, "--since", "last", address=self.node.rpc, check=False)  # its parent may be pruned
+
+    def test_an_unreadable_segment_does_not_stop_the_pruning(self):
+        self.create("a")
+        Follower(self, "a").saves("a").saves("a", self.write("a", "1")).saves("a", self.write("a", "2")).stop()
+        first, segment = self.bases("a")[0], min(self.saved.glob("log-*/*.log"))
+        segment.unlink()
+        segment.mkdir()
+        follower = Follower(self, "a", "--keep", "4s")
+        wait(lambda: not first.exists(), 60, "the removal of the first base")
+        follower.stop()
+
+    def test_a_refused_follower_prunes_nothing(self):
+        self.create("a")
+        follower = Follower(self, "--all", "--keep", "30d", "--check-interval", "1s").saves("a")
+        for count in range(1, 4):
+            wait(lambda: len(self.verified("a")) == count, 60, "a verified backup")
+            self.cli("backup", "create", "a", "--to", self.saved)
+        self.assertEqual(Follower(self, "a", "--keep", "1s").process.wait(60), 1)
+        self.assertEqual(len(self.bases("a")), 4)
+        follower.stop()
 
     def test_an_interrupted_base_is_resumed(self):
         self.create("a")

@@ -134,8 +134,11 @@ class CommandsTest(JobCase):
 
     def test_deleting_a_job_keeps_the_pin_that_another_shares(self):
         self.runner()
+        (self.folder / "first").mkdir()
+        (self.folder / "second").symlink_to("first")
         for name in "first", "second":
-            self.cli(f"job create backup {name} --keyspace shop --to {self.folder}/backups --interval 1s")
+            self.cli(f"job create backup {name} --keyspace shop --to {self.folder / name} --interval 1s")
+            self.assertIn(f"job {name} already writes", self.cli(f"job create backup all --all --to {self.folder / name}/", 1))
             self.catch_up(name)
             self.cli(f"job pause {name}")
         for name, left in ("second", 1), ("first", 0):

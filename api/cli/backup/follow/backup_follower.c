@@ -275,19 +275,29 @@ static enum status claim_log(struct backup_follower *self) {
     return STATUS_OK;
 }
 
+// If the files were copied from running nodes, a reset keeps the epoch of a backup that it undid.
+static enum status check_later_backup(struct backup_follower *self,
+                                      const struct backup_manifest *backup) {
+    struct lc_client *client = self->session.client;
+    const uint64_t epoch = backup_json_number(backup->definition, "epoch");
+    enum status st = lc_client_check_epoch(client, epoch, &self->err);
+    if (st != STATUS_OK || epoch == lc_client_epoch(client) ||
+        backup->timestamp <= self->follow.saved) {
+        return st;
+    }
+    st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
+    return st == STATUS_CORRUPT ? STATUS_WRONG_CLUSTER : st;
+}
+
 // The log must not continue an undone segment. Nor may it pass an undone backup, since a restore
 // would start there.
 static enum status check_epochs(struct backup_follower *self,
                                 const struct backup_inventory *inventory,
                                 const struct backup_manifest *base, uint64_t log_epoch) {
-    struct lc_client *client = self->session.client;
-    enum status st = lc_client_check_epoch(client, log_epoch, &self->err);
+    enum status st = lc_client_check_epoch(self->session.client, log_epoch, &self->err);
     for (const struct backup_manifest *it = base + 1;
          it < inventory->items + inventory->count && st == STATUS_OK; it++) {
-        if (it->finished && backup_shares_log(it, base)) {
-            st = lc_client_check_epoch(client, backup_json_number(it->definition, "epoch"),
-                                       &self->err);
-        }
+        if (it->finished && backup_shares_log(it, base)) { st = check_later_backup(self, it); }
     }
     return st == STATUS_WRONG_CLUSTER ? err_set(&self->err, STATUS_SNAPSHOT_TOO_OLD, BACKUP_RESET)
                                       : st;

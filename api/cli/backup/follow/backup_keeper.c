@@ -96,16 +96,28 @@ static enum status verify(struct round *self, const struct backup_manifest *base
     return backup_folder_set_verified(base, err);
 }
 
+// An incremental backup does not start a chain, since its parents cannot be pruned.
+static uint64_t next_chain_at(const struct round *self, const struct backup_manifest *newest) {
+    const struct backup_manifest *full = newest;
+    for (uint32_t i = backup_chain_length(&self->inventory, newest); i > 1; i--) {
+        const struct backup_manifest *parent =
+            backup_inventory_find(&self->inventory, full->parent);
+        if (parent != NULL) { full = parent; }
+    }
+    return hlc_add_us((struct hlc_ts){full->timestamp}, self->keeper->keep_us / CHAINS_PER_WINDOW)
+        .v;
+}
+
 static enum status maintain(struct round *self, const struct backup_manifest *newest,
                             const json_t *log, struct err *err) {
-    const uint64_t saved = backup_json_number(log, "saved");
-    const uint64_t due =
-        hlc_add_us((struct hlc_ts){newest->timestamp}, self->keeper->keep_us / CHAINS_PER_WINDOW).v;
     bool is_verified = false;
     bool is_damaged = false;
     enum status st = backup_folder_is_verified(newest, &is_verified, err);
     if (st == STATUS_OK && !is_verified) { st = verify(self, newest, &is_damaged, err); }
-    if (st == STATUS_OK && (is_damaged || saved >= due)) {
+    // A file that stays unreadable must not keep the next chain from starting.
+    if (st != STATUS_OK) { note_failure(self, newest->keyspace, err); }
+    st = STATUS_OK;
+    if (is_damaged || backup_json_number(log, "saved") >= next_chain_at(self, newest)) {
         (void)pthread_mutex_lock(&self->keeper->shared->client_lock);
         st = start_chain(self, newest, backup_json_number(log, "pin"), err);
         (void)pthread_mutex_unlock(&self->keeper->shared->client_lock);
@@ -125,6 +137,8 @@ static void run_round(struct round *self, const json_t *logs) {
     struct backup_keeper *keeper = self->keeper;
     const char *cluster_id = keeper->shared->cluster_id;
     struct err err = {0};
+    // Without a log, this process may be about to be refused.
+    if (keeper->name != NULL && json_array_size(logs) == 0) { return; }
     if (backup_create_open(self->cli, &self->inventory, &self->failure) != STATUS_OK) { return; }
     self->failure = err;
     for (size_t i = 0; i < json_array_size(logs) && !keeper->stopping; i++) {
@@ -139,7 +153,7 @@ static void run_round(struct round *self, const json_t *logs) {
     const uint64_t now_us = min_u64(system_time_ns(CLOCK_REALTIME) / 1000,
                                     hlc_wall_us((struct hlc_ts){keeper->shared->recorder.reached}));
     const struct backup_window window = {
-        cluster_id, keeper->name, hlc_from_wall(now_us - min_u64(now_us, keeper->keep_us)).v};
+        cluster_id, keeper->name, logs, hlc_from_wall(now_us - min_u64(now_us, keeper->keep_us)).v};
     if (!keeper->stopping &&
         backup_prune_window(self->cli, &self->inventory, &window, &err) != STATUS_OK &&
         self->failure.status == STATUS_OK) {

@@ -306,3 +306,14 @@ enum status backup_keyspace_id(const struct session *session, const char *name, 
     *out = lookup_id(lookup, list->keyspaces, list->n_keyspaces);
     return STATUS_OK;
 }
+
+enum status backup_compare_live(struct cli *cli, const struct session *session,
+                                const struct backup_manifest *backup, struct err *err) {
+    struct backup_manifest moment = {.timestamp = backup->timestamp};
+    struct digest live;
+    const enum status st =
+        backup_source_drain(cli, backup_live_open(session, &moment, SLICE_EMPTY), &live, err);
+    if (st != STATUS_OK || backup_digests_equal(&live, &backup->state)) { return st; }
+    return err_set(err, STATUS_CORRUPT, "backup %s differs from keyspace %s at its timestamp",
+                   backup->id, backup->keyspace);
+}

@@ -113,6 +113,9 @@ bool backup_retries(enum status st, uint64_t begin_ns);
 // without a backup the newest of each page. They have their state if the backup has a progress.
 struct backup_source *backup_live_open(const struct session *session,
                                        struct backup_manifest *backup, struct slice after);
+// CORRUPT: the session's keyspace had other rows at the backup's timestamp.
+NODISCARD enum status backup_compare_live(struct cli *cli, const struct session *session,
+                                          const struct backup_manifest *backup, struct err *err);
 // Returns how many rows of such a source had concurrent values, in its longest pass.
 uint64_t backup_live_rows_with_others(const struct backup_source *source);
 

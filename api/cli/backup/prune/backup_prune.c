@@ -149,13 +149,14 @@ static bool precedes_reuse(const struct backup_inventory *inventory,
     return false;
 }
 
-static void spare_undone(struct pruning *self) {
+static void spare_undone(struct pruning *self, bool warns) {
     for (size_t i = 0; i < self->inventory.count; i++) {
         const struct backup_manifest *it = &self->inventory.items[i];
         if (!it->finished || !is_victim(self, it) || !precedes_reuse(&self->inventory, it)) {
             continue;
         }
         (void)json_object_del(self->victims, it->folder);
+        if (!warns) { continue; }
         cli_warn(self->cli,
                  "kept backup %s: keyspace %s was renamed more than once, or its ID was reused "
                  "after a reset of the nodes; if you no longer need it, remove its directory",
@@ -300,7 +301,7 @@ static enum status prune(struct pruning *self, bool dry_run) {
     enum status st =
         backup_deleted_find(&self->inventory, self->age_us, &self->deleted, &self->err);
     if (st == STATUS_OK) { st = choose(self); }
-    if (st == STATUS_OK) { spare_undone(self); }
+    if (st == STATUS_OK) { spare_undone(self, true); }
     if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
     if (st == STATUS_OK) {
         st = backup_cluster_prune(self->cli, &self->inventory, self->age_us, self->victims,
@@ -383,8 +384,15 @@ enum cli_exit backup_prune(struct cli *cli) {
 
 // --- backup follow --keep
 
+static bool has_log(const struct backup_window *window, uint32_t keyspace) {
+    for (size_t i = 0; i < json_array_size(window->logs); i++) {
+        if (backup_json_number(json_array_get(window->logs, i), "id") == keyspace) { return true; }
+    }
+    return false;
+}
+
 // The newest backup supersedes no other, because the log may not have reached it yet.
-static enum status choose_superseded(struct pruning *self, uint64_t start) {
+static enum status choose_superseded(struct pruning *self, const struct backup_window *window) {
     json_t *covered = json_object();  // by keyspace id: a later backup covers the window
     json_t *checked = json_object();
     enum status st = STATUS_OK;
@@ -393,13 +401,14 @@ static enum status choose_superseded(struct pruning *self, uint64_t start) {
         char id[TEXT_SIZE];
         (void)snprintf(id, sizeof(id), "%u", it->keyspace_id);
         if (goes_with_keyspace(self, it)) { add_victim(self, it); }
-        if (!it->finished || !is_in_scope(self, it, latest_name(&self->inventory, it))) {
+        if (!it->finished || !has_log(window, it->keyspace_id) ||
+            !is_in_scope(self, it, latest_name(&self->inventory, it))) {
             continue;
         }
         bool covers = json_is_true(json_object_get(covered, id));
         if (covers) {
             add_victim(self, it);
-        } else if (it->timestamp <= start && json_object_get(covered, id) != NULL) {
+        } else if (it->timestamp <= window->start && json_object_get(covered, id) != NULL) {
             st = backup_folder_is_verified(it, &covers, &self->err);
             if (covers) { st = is_complete(self, it, checked, &covers); }
         }
@@ -445,7 +454,9 @@ enum status backup_prune_window(struct cli *cli, struct backup_inventory *invent
     if (st == STATUS_OK) {
         st = backup_deleted_find(&self.inventory, age_us, &self.deleted, &self.err);
     }
-    if (st == STATUS_OK) { st = choose_superseded(&self, window->start); }
+    if (st == STATUS_OK) { st = choose_superseded(&self, window); }
+    if (st == STATUS_OK) { spare_undone(&self, false); }
+    if (st == STATUS_OK) { st = spare_ancestors(&self); }
     if (st == STATUS_OK) { st = backup_cluster_list(&self.inventory, clusters, &self.err); }
     for (size_t i = 0; i < json_array_size(clusters) && st == STATUS_OK; i++) {
         st = settle_cluster(&self, json_array_get(clusters, i));

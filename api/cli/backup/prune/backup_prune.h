@@ -13,6 +13,7 @@ enum cli_exit backup_prune(struct cli *cli);
 struct backup_window {
     const char *cluster_id;
     const char *keyspace;  // NULL = all, and the cluster backups
+    const json_t *logs;    // objects with the "id" of each keyspace whose log the caller writes
     uint64_t start;        // every later time must stay restorable
 };
 // Removes the backups of erased keyspaces, and those that a verified backup from before the window

@@ -245,9 +245,9 @@ static bool keeps_versions(struct backup_store *store) {
     struct bucket *self = (struct bucket *)store;
     text_add_string(begin_query(self), "versioning=");
     const struct s3_request request = {.method = "GET", .target = text_string(&self->target)};
-    return self->has_version_ids ||
-           (s3_client_call(self->client, &request, &self->response, &(struct err){0}) == STATUS_OK &&
-            strstr(text_string(&self->response), "<Status>") != NULL);
+    return self->has_version_ids || (s3_client_call(self->client, &request, &self->response,
+                                                    &(struct err){0}) == STATUS_OK &&
+                                     strstr(text_string(&self->response), "<Status>") != NULL);
 }
 
 static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {
