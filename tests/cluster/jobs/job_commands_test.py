@@ -122,7 +122,7 @@ class CommandsTest(JobCase):
         self.catch_up("feed")
         self.cli("job pause feed")
         self.cli("kv put shop missed 1")
-        self.cli("keyspace rename shop store --yes")
+        self.cli("keyspace alter shop --name store")
         self.cli("job resume feed")
         wait(lambda: "job create --replace" in (self.jobs()["feed"]["problem"] or ""), 60)
         self.cli("keyspace create shop")
