@@ -31,13 +31,13 @@ static bool parse(struct slice hex, uint64_t *out) {
 }
 
 // A reset restarts every node, so it cannot have undone an epoch that began while this one ran.
-// That lets a node serve during a partition, and just after an election. An epoch is in the future
-// only if most clocks were once ahead.
+// That lets a node serve during a partition, and just after an election. An epoch in the future
+// comes from a wrong clock, so its age is unknown.
 static bool began_in_this_run(const struct rpc_epochs *self, uint64_t epoch) {
     const int64_t age_ms = (int64_t)(system_time_ns(CLOCK_REALTIME) / 1000000) -
                            (int64_t)(epoch >> CATALOG_EPOCH_RANDOM_BITS);
     const int64_t uptime_ms = (int64_t)(loop_monotonic_ns() - self->started_ns) / 1000000;
-    return age_ms + CLOCK_OFFSET_MS_MAX < uptime_ms;
+    return age_ms > -CLOCK_OFFSET_MS_MAX && age_ms + CLOCK_OFFSET_MS_MAX < uptime_ms;
 }
 
 static enum catalog_epoch_verdict judge(struct rpc_epochs *self, uint64_t epoch) {

@@ -31,11 +31,8 @@ void node_core__epoch_check(struct node_core *self) {
     }
     // One wrong clock must not put all later epochs into the future. But until it is confirmed, the
     // core's time may be that of old files, which would order the epoch too early.
-    const bool is_confirmed = self->time.was_confirmed;
-    if (!is_confirmed && self->skew.settled && self->skew_state == HLC_SKEW_QUARANTINED) {
-        return;
-    }
-    const uint64_t wall_us = is_confirmed ? node_core_wall_us(self) : env_wall_us(self->outer);
+    const uint64_t wall_us =
+        self->time.was_confirmed ? node_core_wall_us(self) : env_wall_us(self->outer);
     const struct catalog_add_epoch command = {term, wall_us / 1000,
                                               (uint32_t)env_random(self->config.env)};
     struct codec_writer w = codec_rewrite(&self->epoch_payload);
