@@ -79,7 +79,8 @@ static enum status take_spec(struct admin_call *call, struct catalog_job_change 
         const struct catalog_job *other = catalog_job_at(catalog, i);
         if (other != old && proto_job_overlaps(spec, spec_of(call, other))) {
             st = err_set(err, STATUS_ALREADY_EXISTS,
-                         "job %s already writes there: replace it, or choose another destination",
+                         "job %s already has this destination or signing key: use another, or "
+                         "change that job with --replace",
                          other->name);
         }
     }

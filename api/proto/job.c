@@ -158,17 +158,16 @@ enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err)
 
 enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,
                                         const Lightcone__V1__JobSpec *spec, struct err *err) {
-    const bool moves =
-        (1U << spec->kind & STORES) != 0 && strcmp(old->destination, spec->destination) != 0;
-    if (old->kind == spec->kind && (old->keyspace[0] == '\0') == (spec->keyspace[0] == '\0') &&
-        !moves && strcmp(old->topic, spec->topic) == 0 && old->scan == spec->scan &&
-        slice_equal(key_of(old->start), key_of(spec->start)) &&
+    const bool moves = spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP &&
+                       strcmp(old->destination, spec->destination) != 0;
+    if (old->kind == spec->kind && !moves && strcmp(old->topic, spec->topic) == 0 &&
+        old->scan == spec->scan && slice_equal(key_of(old->start), key_of(spec->start)) &&
         slice_equal(key_of(old->end), key_of(spec->end))) {
         return STATUS_OK;
     }
     return err_set(err, STATUS_FAILED_PRECONDITION,
-                   "a job keeps its kind, topic, range, --all and --scan, and a backup or a "
-                   "ledger also its destination; create a new job, and then delete this one");
+                   "a job keeps its kind, topic, range and --scan, and a backup also its "
+                   "destination; create a new job, and then delete this one");
 }
 
 static struct slice place_of(const Lightcone__V1__JobSpec *spec) {
@@ -180,8 +179,12 @@ static struct slice place_of(const Lightcone__V1__JobSpec *spec) {
 }
 
 bool proto_job_overlaps(const Lightcone__V1__JobSpec *a, const Lightcone__V1__JobSpec *b) {
-    return a->kind == b->kind && (1U << a->kind & STORES) != 0 &&
-           slice_equal(place_of(a), place_of(b)) && strcmp(a->s3_config, b->s3_config) == 0 &&
-           (a->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER || a->keyspace[0] == '\0' ||
-            b->keyspace[0] == '\0' || strcmp(a->keyspace, b->keyspace) == 0);
+    if (a->kind != b->kind || (1U << a->kind & STORES) == 0) { return false; }
+    const bool shares_place =
+        slice_equal(place_of(a), place_of(b)) && strcmp(a->s3_config, b->s3_config) == 0;
+    if (a->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER) {
+        return shares_place || strcmp(a->signing_key, b->signing_key) == 0;
+    }
+    return shares_place && (a->keyspace[0] == '\0' || b->keyspace[0] == '\0' ||
+                            strcmp(a->keyspace, b->keyspace) == 0);
 }

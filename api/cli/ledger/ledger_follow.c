@@ -243,7 +243,7 @@ static enum status check_current(struct follower *self, bool is_unpinned, struct
     } else if (self->writer.head.count == 0 && retry_job_has_position()) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
                      "the job's ledger is not at its destination, and a second one would fork it: "
-                     "put it back, or create a new job with a new key");
+                     "copy it there, or create a new job with a new key");
     } else if (is_unpinned && !self->is_current && !is_original && self->writer.head.count > 0) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
                      "the ledger's pin is gone, so this may be an old copy, which would fork: "

@@ -71,6 +71,13 @@ class KeepTest(KeepCase):
         wait(lambda: (self.attempt_increment(), not first.exists())[1], 60, "the removal of the first base")
         follower.stop()
 
+    def test_the_last_parent_is_never_in_an_older_chain(self):
+        self.create("a")
+        for since in None, None, 0, "last":
+            self.cli("backup", "create", "a", "--to", self.saved, *(() if since is None else ("--since", since or self.backups()[0])))
+        _, full, _, last = self.ask("backup", "list", self.saved)["backups"]
+        self.assertEqual(last["parent"], full["id"])
+
     def attempt_increment(self):
         cli("backup", "create", "a", "--to", self.saved, "--since", "last", address=self.node.rpc, check=False)  # its parent may be pruned
 

@@ -101,6 +101,7 @@ class CommandsTest(JobCase):
         self.runner()
         self.cli(create)
         self.catch_up("ledger")
+        self.assertIn("signing key", self.cli("job create ledger twin --keyspace shop --to /elsewhere --signing-key shop.key", 1))
         self.cli("job pause ledger")
         ledger.rename(self.folder / "moved")
         (pin,) = self.json("pin list shop")["pins"]
@@ -108,8 +109,9 @@ class CommandsTest(JobCase):
         self.cli("job resume ledger")
         wait(lambda: "a second one would fork" in (self.jobs()["ledger"]["problem"] or ""), 60)
         self.cli("job pause ledger")
-        shutil.rmtree(ledger)
-        (self.folder / "moved").rename(ledger)
+        ledger = self.folder / "moved"
+        create = create.replace("/ledger ", "/moved ")
+        self.cli(create)
         self.cli("job resume ledger")
         wait(lambda: "--since" in (self.jobs()["ledger"]["problem"] or ""), 60)
         shutil.copy(ledger / "checkpoint", self.folder / "published")
@@ -138,9 +140,10 @@ class CommandsTest(JobCase):
         (self.folder / "second").symlink_to("first")
         for name in "first", "second":
             self.cli(f"job create backup {name} --keyspace shop --to {self.folder / name} --interval 1s")
-            self.assertIn(f"job {name} already writes", self.cli(f"job create backup all --all --to {self.folder / name}/", 1))
+            self.assertIn(f"job {name} already has", self.cli(f"job create backup all --all --to {self.folder / name}/", 1))
             self.catch_up(name)
             self.cli(f"job pause {name}")
+        self.cli(f"job create backup first --replace --all --to {self.folder}/first")
         for name, left in ("second", 1), ("first", 0):
             self.cli(f"job delete {name}")
             self.assertEqual(len(self.json("pin list shop")["pins"]), left)

@@ -66,12 +66,26 @@ static const struct backup_manifest *latest(const struct creating *self, bool fi
     return NULL;
 }
 
+// The last backup continues an old chain if it began during a full one. That chain must end, or it
+// could never be pruned.
+static const struct backup_manifest *last_parent(const struct creating *self) {
+    const struct backup_inventory *inventory = self->spec->inventory;
+    const struct backup_manifest *last = latest(self, true);
+    if (last == NULL || backup_chain_length(inventory, last) == 0) { return last; }
+    const struct backup_manifest *full = backup_inventory_last_full(inventory, last);
+    const struct backup_manifest *it = last;
+    for (uint32_t i = 0; i < BACKUP_CHAIN_MAX && it != NULL && it > full; i++) {
+        it = backup_inventory_find(inventory, it->parent);
+    }
+    return it == full ? last : full;
+}
+
 static enum status choose_parent(struct creating *self) {
     const char *since = self->spec->since;
     if (since == NULL) { return STATUS_OK; }
     const bool last = strcmp(since, "last") == 0;
     const struct backup_manifest *parent =
-        last ? latest(self, true) : backup_inventory_find(self->spec->inventory, since);
+        last ? last_parent(self) : backup_inventory_find(self->spec->inventory, since);
     if (parent == NULL && !last) {
         return err_set(self->err, STATUS_NOT_FOUND, "--since: the directory has no backup %.100s",
                        since);

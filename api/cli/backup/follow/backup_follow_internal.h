@@ -127,7 +127,7 @@ NODISCARD enum status backup_follow_create(struct cli *cli, struct backup_create
 
 struct backup_follower {
     struct backup_follow follow;
-    atomic_bool backing_up;  // it is taking a base backup, or waiting for its turn
+    atomic_bool backing_up;  // it is taking or comparing a backup, or waiting for its turn
     // Set by the caller.
     bool started;         // unless it is set, an error before the log is claimed ends the follower
     uint64_t deleted_at;  // if set, it only completes the log of a keyspace that was deleted then

@@ -285,7 +285,12 @@ static enum status check_later_backup(struct backup_follower *self,
         backup->timestamp <= self->follow.saved) {
         return st;
     }
+    self->backing_up = true;
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
     st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
+    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    self->follow.advanced_ns = progress_now_ns();
+    self->backing_up = false;
     return st == STATUS_CORRUPT ? STATUS_WRONG_CLUSTER : st;
 }
 

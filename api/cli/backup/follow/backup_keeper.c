@@ -96,20 +96,11 @@ static enum status verify(struct round *self, const struct backup_manifest *base
     return backup_folder_set_verified(base, err);
 }
 
-// An incremental backup does not start a chain, since its parents cannot be pruned.
-static uint64_t next_chain_at(const struct round *self, const struct backup_manifest *newest) {
-    const struct backup_manifest *full = newest;
-    for (uint32_t i = backup_chain_length(&self->inventory, newest); i > 1; i--) {
-        const struct backup_manifest *parent =
-            backup_inventory_find(&self->inventory, full->parent);
-        if (parent != NULL) { full = parent; }
-    }
-    return hlc_add_us((struct hlc_ts){full->timestamp}, self->keeper->keep_us / CHAINS_PER_WINDOW)
-        .v;
-}
-
+// `newest` is the last full backup, since an incremental one lets none of its parents be pruned.
 static enum status maintain(struct round *self, const struct backup_manifest *newest,
                             const json_t *log, struct err *err) {
+    const uint64_t due =
+        hlc_add_us((struct hlc_ts){newest->timestamp}, self->keeper->keep_us / CHAINS_PER_WINDOW).v;
     bool is_verified = false;
     bool is_damaged = false;
     enum status st = backup_folder_is_verified(newest, &is_verified, err);
@@ -117,7 +108,7 @@ static enum status maintain(struct round *self, const struct backup_manifest *ne
     // A file that stays unreadable must not keep the next chain from starting.
     if (st != STATUS_OK) { note_failure(self, newest->keyspace, err); }
     st = STATUS_OK;
-    if (is_damaged || backup_json_number(log, "saved") >= next_chain_at(self, newest)) {
+    if (is_damaged || backup_json_number(log, "saved") >= due) {
         (void)pthread_mutex_lock(&self->keeper->shared->client_lock);
         st = start_chain(self, newest, backup_json_number(log, "pin"), err);
         (void)pthread_mutex_unlock(&self->keeper->shared->client_lock);
@@ -145,6 +136,7 @@ static void run_round(struct round *self, const json_t *logs) {
         const json_t *log = json_array_get(logs, i);
         const struct backup_manifest *newest = backup_inventory_newest(
             &self->inventory, cluster_id, (uint32_t)backup_json_number(log, "id"), UINT64_MAX);
+        if (newest != NULL) { newest = backup_inventory_last_full(&self->inventory, newest); }
         if (newest != NULL && maintain(self, newest, log, &err) != STATUS_OK) {
             note_failure(self, newest->keyspace, &err);
         }

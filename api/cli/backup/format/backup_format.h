@@ -241,6 +241,9 @@ NODISCARD enum status backup_source_open(const struct backup_inventory *inventor
 // Reads all rows for their digest, and closes the source.
 NODISCARD enum status backup_source_drain(struct cli *cli, struct backup_source *source,
                                           struct digest *out, struct err *err);
+// Returns the last full backup of the keyspace up to this one of the inventory, or else this one.
+const struct backup_manifest *backup_inventory_last_full(const struct backup_inventory *self,
+                                                         const struct backup_manifest *backup);
 // Returns how many backups that reads, up to one more than BACKUP_CHAIN_MAX; 0 = one is missing.
 uint32_t backup_chain_length(const struct backup_inventory *inventory,
                              const struct backup_manifest *backup);

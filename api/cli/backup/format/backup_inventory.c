@@ -152,6 +152,15 @@ const struct backup_manifest *backup_inventory_find(const struct backup_inventor
     return NULL;
 }
 
+const struct backup_manifest *backup_inventory_last_full(const struct backup_inventory *self,
+                                                         const struct backup_manifest *backup) {
+    for (size_t i = (size_t)(backup - self->items) + 1; i > 0; i--) {
+        const struct backup_manifest *it = &self->items[i - 1];
+        if (it->finished && it->parent[0] == '\0' && backup_shares_log(it, backup)) { return it; }
+    }
+    return backup;
+}
+
 const struct backup_manifest *backup_inventory_newest(const struct backup_inventory *self,
                                                       const char *cluster_id, uint32_t keyspace_id,
                                                       uint64_t at) {
