@@ -103,7 +103,8 @@ static void set_epochs(const struct world *world, uint64_t first, uint64_t secon
 static void test_an_epoch_is_checked_against_the_history(void **state) {
     struct world *world = *state;
     struct err err;
-    assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_UNAVAILABLE);
+    const uint64_t later = UINT64_C(1) << CATALOG_EPOCH_RANDOM_BITS;  // by a millisecond
+    assert_int_equal(lc_client_check_epoch(world->client, later, &err), STATUS_UNAVAILABLE);
     set_epochs(world, 10, 20);
     (void)world_put(world->client, "k", "v");
     assert_int_equal(lc_client_epoch(world->client), 20);
@@ -111,7 +112,8 @@ static void test_an_epoch_is_checked_against_the_history(void **state) {
     assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_OK);
     assert_int_equal(lc_client_check_epoch(world->client, 15, &err), STATUS_WRONG_CLUSTER);
     assert_non_null(strstr(err.message, "reset"));
-    assert_int_equal(lc_client_check_epoch(world->client, 25, &err), STATUS_UNAVAILABLE);
+    assert_int_equal(lc_client_check_epoch(world->client, 25, &err), STATUS_WRONG_CLUSTER);
+    assert_int_equal(lc_client_check_epoch(world->client, later, &err), STATUS_UNAVAILABLE);
     // The client's own epoch is undone. Checking an older one must not carry it across the reset.
     set_epochs(world, 10, 30);
     assert_int_equal(lc_client_check_epoch(world->client, 10, &err), STATUS_OK);
