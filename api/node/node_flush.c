@@ -123,6 +123,7 @@ void node__support_on_time(struct node *self, uint64_t now_ns) {
 
 void node__flush_on_time(struct node *self, uint64_t now_ns) {
     if (self->core == NULL || self->flush_job.running) { return; }
+    self->schedule.is_corrupt = self->repair.is_corrupt;
     if (!node_schedule_wants_flush(&self->schedule, self->core, now_ns)) { return; }
     node_schedule_note_flush(&self->schedule, self->core, now_ns);
     if (!node_core_flush_begin(self->core)) { return; }

@@ -107,7 +107,11 @@ bool node_schedule_wants_flush(struct node_schedule *self, struct node_core *cor
     if (debt.slows) { return growth > THROTTLED_LOG_FACTOR * self->log_size; }
     self->backoff = (struct node_flush_backoff){0};
     const bool is_urgent = is_full || catalog_is_leaderless(core);
-    return growth > self->log_size || catalog_version(core->catalog) != self->catalog_version ||
+    // A corrupt node hands over the catalog, which adds an epoch. A flush could then start a
+    // compaction of the bad block, and stop the node while others need its vote.
+    const bool has_new_catalog =
+        catalog_version(core->catalog) != self->catalog_version && !self->is_corrupt;
+    return growth > self->log_size || has_new_catalog ||
            now_ns >= self->flushed_ns + self->period_ns / (is_urgent ? URGENT_PERIOD_DIVISOR : 1);
 }
 

@@ -26,6 +26,7 @@ struct node_schedule {
     uint64_t memtable_size;
     uint64_t log_size;   // growth of the Raft log that is worth a flush
     uint64_t period_ns;  // between flushes under a light load
+    bool is_corrupt;     // the store is known to have a bad block
     // Private; zero at first.
     uint64_t flushed_ns;   // when the last flush began
     uint64_t logged_size;  // bytes written to the log by then

@@ -151,6 +151,18 @@ static void test_a_log_that_is_low_on_ballast_gets_a_flush(void **state) {
     assert_int_equal(flushes_in(MINUTE), 1);
 }
 
+static void test_a_corrupt_store_is_not_flushed_for_a_catalog_change(void **state) {
+    (void)state;
+    replica_table_set_room(node_core_table(core), REPLICA_ROOM_ENOUGH, "");
+    set_debt(0);
+    (void)flushes_in(2);
+    change_catalog();
+    schedule.is_corrupt = true;
+    assert_int_equal(flushes_in(5), 0);
+    schedule.is_corrupt = false;
+    assert_int_equal(flushes_in(5), 1);
+}
+
 #define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
 
 int main(void) {
@@ -160,6 +172,7 @@ int main(void) {
         TEST(test_an_erase_gets_a_flush_after_a_long_wait),
         TEST(test_futile_gc_backs_off_until_the_catalog_changes),
         TEST(test_a_log_that_is_low_on_ballast_gets_a_flush),
+        TEST(test_a_corrupt_store_is_not_flushed_for_a_catalog_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
