@@ -276,12 +276,13 @@ static enum status claim_log(struct backup_follower *self) {
 }
 
 // If the files were copied from running nodes, a reset keeps the epoch of a backup that it undid.
+// A backup without an epoch may be from an older CLI, whose checksum covers less.
 static enum status check_later_backup(struct backup_follower *self,
                                       const struct backup_manifest *backup) {
     struct lc_client *client = self->session.client;
     const uint64_t epoch = backup_json_number(backup->definition, "epoch");
     enum status st = lc_client_check_epoch(client, epoch, &self->err);
-    if (st != STATUS_OK || epoch == lc_client_epoch(client) ||
+    if (st != STATUS_OK || epoch == 0 || epoch == lc_client_epoch(client) ||
         backup->timestamp <= self->follow.saved) {
         return st;
     }
