@@ -130,7 +130,10 @@ class ClientTest(Case):
 
     def test_mistakes_change_nothing(self) -> None:
         pki, root, before = self.cluster.pki, self.cluster.root, self.ask("cert revoked")
+        both = self.cluster.path / "both.pem"
+        both.write_bytes(b"".join((pki.client(user) / "client.crt").read_bytes() for user in ("billing", "shipping")))
         for words, text in (
+                (str(both), "several certificates"),
                 (f"{root}/client.key", "no certificate"), (f"{root}/ca.crt", "is a CA"), (f"{root}/none", "No such file"),
                 (str(root), "such as certs/alice/client.crt"), (f"--force {root}/client.crt", "that you are using"),
                 (f"--older-than {pki.client('root', days=(0, 9))}/client.crt", "that you are using"),

@@ -117,6 +117,14 @@ enum status cert_read_chain(const char *path, struct bytes **out_pem, struct err
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%.150s: is a CA; replace a CA with `lightcone cert ca --renew`", path);
     }
+    for (int i = 1; i < sk_X509_num(all); i++) {
+        if (X509_check_ca(sk_X509_value(all, i)) != 0) { continue; }
+        cert__free_all(all);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%.150s: contains several certificates of users or nodes; put each in its "
+                       "own file",
+                       path);
+    }
     BIO *pem = BIO_new(BIO_s_mem());
     for (int i = 0; i < sk_X509_num(all); i++) {
         (void)PEM_write_bio_X509(pem, sk_X509_value(all, i));
