@@ -30,13 +30,31 @@ static struct buf *scratch(size_t size_max) {
     return arena_own(text, release_buf);
 }
 
+// Keys, checkpoints and proofs pass through email and editors, which change their line endings.
+static enum status read_saved(const char *path, struct buf *out, struct err *err) {
+    const enum status st = ledger_file_read(AT_FDCWD, path, out, err);
+    if (st != STATUS_OK) { return st; }
+    size_t size = 0;
+    for (size_t i = 0; i < out->size; i++) {
+        const bool is_crlf = out->data[i] == '\r' && i + 1 < out->size && out->data[i + 1] == '\n';
+        if (!is_crlf) { out->data[size++] = out->data[i]; }
+    }
+    while (size > 0 && out->data[size - 1] == '\n') {
+        size--;
+    }
+    buf_reset(out);
+    buf_filled(out, size);
+    (void)!buf_append(out, SLICE_LITERAL("\n"));  // a file of the maximum size is invalid anyway
+    return STATUS_OK;
+}
+
 static enum cli_exit read_key(struct cli *cli, bool signing, struct ledger_key *out) {
     const char *option = signing ? "signing-key" : "public-key";
     const char *path = args_text(&cli->args, option);
     struct buf *text = scratch(LEDGER_NOTE_SIZE_MAX);
     struct err err = {0};
     if (path == NULL) { return cli_usage(cli, "specify the key with --%s FILE", option); }
-    enum status st = ledger_file_read(AT_FDCWD, path, text, &err);
+    enum status st = read_saved(path, text, &err);
     if (st == STATUS_OK) {
         st = ledger_file_blame(path, ledger_key_parse(buf_slice(text), signing, out, &err), &err);
     }
@@ -66,7 +84,7 @@ static enum status read_since(struct cli *cli, const struct ledger_key *key,
     const char *path = args_text(&cli->args, "since");
     if (path == NULL) { return STATUS_OK; }
     struct buf *text = scratch(LEDGER_NOTE_SIZE_MAX);
-    const enum status st = ledger_file_read(AT_FDCWD, path, text, err);
+    const enum status st = read_saved(path, text, err);
     if (st != STATUS_OK) { return st; }
     return ledger_file_blame(path, ledger_checkpoint_parse(buf_slice(text), key, out, err), err);
 }
@@ -162,7 +180,7 @@ static enum cli_exit verify_proof(struct cli *cli, const char *path, const struc
     if (args_has(&cli->args, "since") || args_has(&cli->args, "live")) {
         return cli_usage(cli, "--since and --live need a ledger, not a proof");
     }
-    enum status st = ledger_file_read(AT_FDCWD, path, text, &err);
+    enum status st = read_saved(path, text, &err);
     if (st == STATUS_OK) {
         st = ledger_file_blame(path, ledger_proof_check(buf_slice(text), key, &proof, &err), &err);
     }

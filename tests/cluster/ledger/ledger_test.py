@@ -147,6 +147,16 @@ class LedgerTest(LedgerCase):
         self.refused("misspelled", "ledger", "erase", self.book, "B", *self.signed, "--reason", "request")
         self.assertEqual((self.ask("ledger", "verify", self.book, *self.public)["erased"], self.keys("row")), (1, ["b"]))
 
+    def test_saved_files_may_have_other_line_endings(self) -> None:
+        self.commit(put(b"a"))
+        self.once()
+        saved, proof = self.folder / "saved", self.cli("ledger", "prove", self.book, "a").stdout
+        for change in lambda text: text.replace("\n", "\r\n"), str.rstrip, lambda text: text + "\n":
+            saved.write_bytes(change((self.book / "checkpoint").read_text()).encode())
+            self.cli("ledger", "verify", self.book, *self.public, "--since", saved)
+            saved.write_bytes(change(proof).encode())
+            self.cli("ledger", "verify", saved, *self.public)
+
     def test_prove_does_not_skip_a_blanked_record(self) -> None:
         for value in b"earlier", b"latest":
             self.commit(put(b"a", value))
