@@ -39,7 +39,7 @@ static enum status read_saved(const char *path, struct buf *out, struct err *err
         const bool is_crlf = out->data[i] == '\r' && i + 1 < out->size && out->data[i + 1] == '\n';
         if (!is_crlf) { out->data[size++] = out->data[i]; }
     }
-    while (size > 0 && out->data[size - 1] == '\n') {
+    while (size > 0 && (out->data[size - 1] == '\n' || out->data[size - 1] == '\r')) {
         size--;
     }
     buf_reset(out);

@@ -151,7 +151,7 @@ class LedgerTest(LedgerCase):
         self.commit(put(b"a"))
         self.once()
         saved, proof = self.folder / "saved", self.cli("ledger", "prove", self.book, "a").stdout
-        for change in lambda text: text.replace("\n", "\r\n"), str.rstrip, lambda text: text + "\n":
+        for change in lambda text: text.replace("\n", "\r\n"), str.rstrip, lambda text: text + "\n", lambda text: text[:-1] + "\r":
             saved.write_bytes(change((self.book / "checkpoint").read_text()).encode())
             self.cli("ledger", "verify", self.book, *self.public, "--since", saved)
             saved.write_bytes(change(proof).encode())

@@ -118,7 +118,8 @@ enum status cert_read_chain(const char *path, struct bytes **out_pem, struct err
                        "%.150s: is a CA; replace a CA with `lightcone cert ca --renew`", path);
     }
     for (int i = 1; i < sk_X509_num(all); i++) {
-        if (X509_check_ca(sk_X509_value(all, i)) != 0) { continue; }
+        X509 *it = sk_X509_value(all, i);
+        if (X509_check_ca(it) != 0 || X509_cmp(it, sk_X509_value(all, 0)) == 0) { continue; }
         cert__free_all(all);
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "%.150s: contains several certificates of users or nodes; put each in its "
