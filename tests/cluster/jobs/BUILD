@@ -2,7 +2,7 @@
 load("//tests/harness:suite.bzl", "cluster_suite")
 
 cluster_suite(
-    data = ["job_case.py"],
+    data = ["runner_case.py"],
     slow = {
         "job_commands_test": [
             "CommandsTest.test_a_feed_follows_a_rename_only_when_told",

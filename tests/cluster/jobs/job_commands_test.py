@@ -6,7 +6,7 @@ import subprocess
 
 import grpc
 from cluster import LIGHTCONE, wait
-from job_case import JobCase, children, is_alive
+from runner_case import JobCase, children, is_alive
 from scrape import series
 from stubs import pb
 

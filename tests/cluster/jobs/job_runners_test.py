@@ -6,7 +6,7 @@ import signal
 
 import s3_mock
 from cluster import Cluster, wait
-from job_case import JobCase, children, is_alive
+from runner_case import JobCase, children, is_alive
 
 NAMES = ("backup", "ledger", "mail", "feed")
 
