@@ -32,6 +32,10 @@ cluster_suite(
             "//:docs/how-to/watch.md",
             "//:docs/reference/tuples.md",
         ],
+        "throwaway_test": [
+            "//:docs/how-to/test-applications.md",
+            "//tests/clients/conformance:go",
+        ],
     },
     full = [
         "go_test",
@@ -43,6 +47,7 @@ cluster_suite(
         "restore_test",
         "ruby_test",
         "secure_test",
+        "throwaway_test",
         "traceparent_test",
     ],
     shards = {

@@ -34,7 +34,7 @@ class GoTest(unittest.TestCase):
 
     def test_the_sources_pass_gofmt_and_vet(self):
         self.assertEqual(self.run_go("gofmt", "-d", "src"), "")
-        self.run_go("go", "vet", "-race", "lightcone", "idioms", "example", "driver")
+        self.run_go("go", "vet", "-race", "lightcone", "lightcone/lightconetest", "idioms", "example", "driver")
 
     def test_the_idioms(self):
         secure = self.enterContext(SecureCluster(1)).found()

@@ -2,6 +2,8 @@
 // Uses that tsc must take, and some that it must refuse. It is never run.
 import { absent, add, connect, consume, delete as remove, emit, put, ConditionFailed, PermissionDenied, UnknownOutcome, type Transaction } from 'lightcone-db';
 import { deletePrefix, pack, setCounter, unpack, versionEquals, putJson, Subspace } from 'lightcone-db';
+import { temporaryDatabase } from 'lightcone-db/testing';
+import { test } from 'node:test';
 
 const db = await connect(undefined, { timeoutMs: 1000, certs: 'certs/app', token: process.env.TOKEN });
 const buy = async (txn: Transaction): Promise<'taken' | 'yours'> => (await txn.get('seat') ? 'taken' : 'yours');
@@ -60,3 +62,4 @@ await db.commit([absent('a')]);
 await db.get('a', { at: 5 });
 for await (const { writers } of db.history('a', { before: new Date() })) await db.put('a', 'b', { note: writers[0]?.user });
 for await (const { writers } of db.watch('a', { writers: true, oldest: true })) await db.transact(() => {}, { note: writers[0]?.note });
+test('a', async (t) => { await (await temporaryDatabase(t)).db.put('a', 'b'); });

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Waiting that an AbortSignal can interrupt.
 'use strict';
+const { clearTimeout, setTimeout } = require('./clock.js');
 
 const subscribers = new WeakMap(); // by signal
 

@@ -4,6 +4,7 @@
 const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
 const { newItem } = require('./batch_stream.js');
+const { performance } = require('./clock.js');
 const { fromDetail } = require('./errors.js');
 const { waiting } = require('./wire.js');
 

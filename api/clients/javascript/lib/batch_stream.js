@@ -2,11 +2,11 @@
 // One Batch stream. It sends the items of an event loop turn as one message, matches replies to them, and times them out with one timer.
 // The queues of `throttle` bound what it holds.
 'use strict';
-const { setImmediate } = require('node:timers'); // An application's tests may replace the global one.
 const { status } = require('@grpc/grpc-js');
 const liveness = require('./liveness.js');
 const wire = require('./wire.js');
 const { onAbort } = require('./abort.js');
+const { clearTimeout, performance, setImmediate, setTimeout } = require('./clock.js');
 const { codecOf } = require('./codec.js');
 const { Cancelled, ResourceExhausted, Unavailable, onSameNode } = require('./errors.js');
 

@@ -8,6 +8,7 @@ const { sleep } = require('./abort.js');
 const {
   DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome, actionOf, wantsFailover, withMessage,
 } = require('./errors.js');
+const { performance, runFakeTicks } = require('./clock.js');
 const { greet } = require('./greeting.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
@@ -50,6 +51,7 @@ class Call {
   #deadline;
 
   constructor({ nodes, keyspace, timeoutMs, traceparent, signal, noBareName, isStrict, isUrgent }) {
+    runFakeTicks();
     this.nodes = nodes;
     this.keyspace = keyspace;
     this.timeoutMs = timeoutMs;

@@ -3,10 +3,17 @@
 'use strict';
 const { lookup } = require('node:dns/promises');
 const { isIP } = require('node:net');
+const { performance } = require('./clock.js');
 
 const LOOKUP_INTERVAL_MS = 1000;
 
 const split = (address) => /^\[?(.*?)\]?:(\d+)$/.exec(address).slice(1);
+
+// gRPC's DNS resolver also takes an IP address, but then waits for `setImmediate`, which tests may have mocked.
+function targetOf(address) {
+  const family = isIP(split(address)[0]);
+  return family ? `ipv${family}:${address}` : `dns:///${address}`;
+}
 
 // Returns the name itself if it has at most one address per family: that is one host, and gRPC picks the family.
 async function lookUp(name) {
@@ -92,4 +99,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster, split };
+module.exports = { Cluster, targetOf, split };

@@ -6,6 +6,7 @@ const fs = require('node:fs');
 const path = require('node:path');
 const tls = require('node:tls');
 const { getSystemErrorMap } = require('node:util');
+const { performance } = require('./clock.js');
 const { InvalidArgument } = require('./errors.js');
 
 const HOST = 'node.lightcone'; // Every node's certificate has this name, whatever its address.

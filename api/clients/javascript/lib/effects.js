@@ -3,6 +3,7 @@
 'use strict';
 const { inspect, types } = require('node:util');
 const { Notifier, onAbort } = require('./abort.js');
+const { performance } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
 const { DeadlineExceeded, InvalidArgument, ResourceExhausted } = require('./errors.js');
 const { serializable } = require('./json.js');

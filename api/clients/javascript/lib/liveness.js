@@ -3,6 +3,7 @@
 'use strict';
 const { setTimeout: sleep } = require('node:timers/promises');
 const grpc = require('@grpc/grpc-js');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { accepts } = require('./probe.js');
 
 const REQUEST = Buffer.from('\n\x11lightcone.v1.Data'); // a health check of the service that needs a quorum

@@ -8,6 +8,7 @@ const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
 const { sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
 const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, UnknownOutcome } = require('./errors.js');
 const { toMs } = require('./expiry.js');

@@ -3,6 +3,7 @@
 'use strict';
 const { Notifier, onAbort, sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
+const { performance } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
 const { Cancelled, DeadlineExceeded, LightconeError, NotFound, SnapshotTooOld } = require('./errors.js');
 const { checkType, optionsOf } = require('./options.js');

@@ -6,6 +6,8 @@ const liveness = require('./liveness.js');
 const probe = require('./probe.js');
 const spreading = require('./spreading.js');
 const { Batcher } = require('./batching.js');
+const { performance } = require('./clock.js');
+const { targetOf } = require('./cluster.js');
 const { HOST } = require('./credentials.js');
 const { Cancelled } = require('./errors.js');
 const { Failback } = require('./failback.js');
@@ -24,7 +26,7 @@ const OPTIONS = {
 function makeLink(address, files, token, batchMode) {
   const sockets = new Set();
   const shown = channelCredentials(files?.context, (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
-  const client = new grpc.Client(`dns:///${address}`, shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
+  const client = new grpc.Client(targetOf(address), shown, files ? { ...OPTIONS, 'grpc.ssl_target_name_override': HOST } : OPTIONS);
   const state = {
     calls: new Set(),
     batcher: new Batcher(batchMode),

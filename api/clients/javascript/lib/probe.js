@@ -4,6 +4,7 @@
 const { once } = require('node:events');
 const net = require('node:net');
 const tls = require('node:tls');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { split } = require('./cluster.js');
 const { HOST } = require('./credentials.js');
 

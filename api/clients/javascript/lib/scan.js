@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rows of a range at one snapshot, whichever nodes fail.
 'use strict';
+const { performance } = require('./clock.js');
 const { Missing } = require('./partial.js');
 const { pairOf } = require('./row.js');
 

@@ -3,6 +3,7 @@
 'use strict';
 const { randomInt } = require('node:crypto');
 const wire = require('./wire.js');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { accepts } = require('./probe.js');
 
 const CANDIDATES_MAX = 8;

@@ -4,6 +4,7 @@
 const { setImmediate: nextTurn } = require('node:timers/promises');
 const { Notifier } = require('./abort.js');
 const { HEARTBEAT_MS, mayRepeat } = require('./call.js');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { Unavailable } = require('./errors.js');
 const { Leases } = require('./leases.js');
 const { checkType, toInteger } = require('./options.js');

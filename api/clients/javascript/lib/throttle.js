@@ -3,6 +3,7 @@
 // A request that is stalled, as behind a lock or an unavailable shard, gives up its place, so that it does not hold up the others.
 'use strict';
 const { Notifier } = require('./abort.js');
+const { clearInterval, performance, setInterval } = require('./clock.js');
 
 const CALLS_MAX = 256;
 const WITH_STALLED_MAX = 2048; // A node allows 4,096 calls per connection.

@@ -7,6 +7,7 @@ const outcome = require('./outcome.js');
 const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
+const { performance, runFakeTicks } = require('./clock.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail, retryOf } = require('./errors.js');
 const { optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
@@ -22,7 +23,10 @@ const UNFINISHED = 'the transaction was rolled back, because its function return
   + 'and use Promise.all instead of forEach with an async function';
 
 // The next tick comes after all pending promise callbacks.
-const nextTick = () => new Promise((resolve) => { process.nextTick(resolve); });
+const nextTick = () => new Promise((resolve) => {
+  runFakeTicks();
+  process.nextTick(resolve);
+});
 
 function sizeOf(mutation) {
   const { value, payload, end, element, headers } = Object.values(mutation)[0];

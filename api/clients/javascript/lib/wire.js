@@ -5,6 +5,7 @@ const grpc = require('@grpc/grpc-js');
 const liveness = require('./liveness.js');
 const warn = require('./warn.js');
 const { onAbort } = require('./abort.js');
+const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { SCHEMA, codecOf } = require('./codec.js');
 const { Cancelled, DeadlineExceeded, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, fromDetail } = require('./errors.js');
 
@@ -109,10 +110,12 @@ async function unary(nodes, link, method, request, options) {
       call = link.client.makeUnaryRequest(name, same, responseDeserialize, request, ...settings(nodes, link, options), (error, value) => (error ? reject(error) : resolve(value)));
       link.calls.add(call.on('metadata', nodes.cluster.onHeaders));
       unsubscribe = onAbort(options.signal, () => call.cancel());
-      disarm = options.deadline ? watchProgress(link, options, () => {
+      const giveUp = () => {
         isSilent = true;
         call.cancel();
-      }) : undefined;
+      };
+      if (options.deadline) disarm = watchProgress(link, options, giveUp);
+      else disarm = clearTimeout.bind(null, setTimeout(giveUp, options.timeoutMs + GRACE_MS)); // gRPC's own timer may be mocked.
     });
     link.hasAnswered = true;
     link.hasDelivered = true;

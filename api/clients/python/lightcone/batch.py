@@ -6,12 +6,12 @@ sets its outcome. Where two threads can race, each writes its own field before i
 """
 import itertools
 import math
-import time
 import weakref
 from typing import TYPE_CHECKING, Any
 
 from google.protobuf.message import DecodeError  # type: ignore[import]
 
+from . import clock
 from . import lightcone_pb2 as pb
 from .encoding import varint
 from .page import BatchReply, BatchResponse
@@ -48,7 +48,7 @@ class Batch:
         self._dropped: set[int] = set()  # tags whose replies are outstanding but unwanted
         self._parts = bytearray()
         self._sent = 0  # bytes
-        self._opened_at = self._used_at = time.monotonic()
+        self._opened_at = self._used_at = clock.now()
         self._timer_at = self._cancel_at = math.inf
         self.pipe = link.channel.pipe(metadata, self, is_solo)
 
@@ -69,7 +69,7 @@ class Batch:
     def retire(self) -> None:
         self.is_retired = True
         if not self._users and self._cancel_at == math.inf:
-            self._cancel_at = time.monotonic() + _CLOSE_WAIT
+            self._cancel_at = clock.now() + _CLOSE_WAIT
             if self._dropped:
                 self.pipe.cancel()
             else:
@@ -91,7 +91,7 @@ class Batch:
         """Returns an item to send. Its patience lasts at least `seconds_min`."""
         item = Item(next(self.numbers), patience)
         self._pending[item.tag] = item
-        self._used_at = time.monotonic()
+        self._used_at = clock.now()
         if self.status is not None:
             self._finish(item.tag, self.status)
         elif self._used_at + seconds_min < self._timer_at:
@@ -114,7 +114,7 @@ class Batch:
             self.pipe.wake(item)
 
     def _add_part(self, reply: pb.BatchReply) -> None:
-        self.link.progress_at = time.monotonic()
+        self.link.progress_at = clock.now()
         self.link.answers += 1
         if len(self._parts) > _REPLY_MAX:
             raise DecodeError
@@ -135,7 +135,7 @@ class Batch:
             self.pipe.cancel()
 
     def on_timer(self) -> float:
-        now, pause = time.monotonic(), IDLE / 2
+        now, pause = clock.now(), IDLE / 2
         self._timer_at = now + pause
         for item in self._pending.copy().values():
             if (left := item.patience()) > 0:

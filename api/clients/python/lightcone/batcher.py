@@ -3,10 +3,9 @@
 import os
 import sys
 import threading
-import time
 from typing import TYPE_CHECKING
 
-from . import collector
+from . import clock, collector
 from .batch import IDLE, Batch
 from .errors import InvalidArgument
 from .pipe import CLOSED
@@ -52,7 +51,7 @@ class Batcher:
         return self._join(nodes, link, user, _SHARED)
 
     def _is_busy(self) -> bool:
-        now = time.monotonic()
+        now = clock.now()
         self._streak = self._streak + 1 if now - self._called_at < (_BUSY_GAP if self._streak < _BUSY_CALLS else IDLE) else 1
         self._called_at = now
         return self._streak >= _BUSY_CALLS
@@ -84,13 +83,13 @@ class Batcher:
 
     async def finish(self, waits_for_calls: bool) -> None:
         """Gives the streams a moment to end in order. The node counts a canceled stream as an error."""
-        self.is_off, deadline = True, time.monotonic() + _FINISH_WAIT
+        self.is_off, deadline = True, clock.now() + _FINISH_WAIT
         batches = [] if sys.is_finalizing() else self._opened
         for batch in batches:
             batch.retire()
         for batch in batches:
             if waits_for_calls or not batch.is_in_use:
-                await batch.ended.wait(max(0, deadline - time.monotonic()))
+                await batch.ended.wait(max(0, deadline - clock.now()))
 
     def close(self) -> None:
         batches, self._opened, self._current = self._opened, [], {}

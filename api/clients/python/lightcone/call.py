@@ -3,11 +3,10 @@
 import functools
 import random
 import re
-import time
 from collections.abc import Callable
 from typing import Any
 
-from . import batched, collector, encoding, fork, greeting, homes, wire
+from . import batched, clock, collector, encoding, fork, greeting, homes, wire
 from . import lightcone_pb2 as pb
 from .errors import DeadlineExceeded, InvalidArgument, LightconeError, NotSupported, ResourceExhausted, Unauthenticated, Unavailable, UnknownOutcome
 from .expiry import Duration, to_seconds
@@ -72,7 +71,7 @@ class Call:
 
     def renew(self) -> None:
         """Starts the timeout anew: a stream has made progress."""
-        self._deadline = time.monotonic() + self.timeout
+        self._deadline = clock.now() + self.timeout
         self._reasons.clear()
 
     def sequel(self, timeout: float | None = None) -> "Call":
@@ -100,7 +99,7 @@ class Call:
         self._patience = min(self.timeout, _DAY)
 
     def left(self) -> float:
-        return self._deadline - time.monotonic()
+        return self._deadline - clock.now()
 
     def patience(self) -> float:
         return _clamp(self._patience, 0.001, self.left())
@@ -129,7 +128,7 @@ class Call:
         link = self._link = self.nodes.take()
         if not link.is_greeted:
             await self._greet(link)
-        began, batch = time.monotonic(), None
+        began, batch = clock.now(), None
         left = self._deadline - began
         alone = _clamp(self._patience + self.server_wait + len(request) / _BYTES_PER_SECOND, 0.001, left)
         calls, limit = self.nodes.throttles.calls, _clamp(left / 2, alone, _PATIENCE_MAX)
@@ -160,7 +159,7 @@ class Call:
 
     async def _queue(self, slot: Slot) -> None:
         self.nodes.runtime.check()
-        began = time.monotonic()
+        began = clock.now()
         if not await slot.throttle.wait(slot, self.left(), self.is_strict, self.goes_first):
             self._link = None
             raise DeadlineExceeded("the call timed out in the client's queue, behind earlier calls")

@@ -5,8 +5,8 @@ import ipaddress
 import math
 import socket
 import threading
-import time
 
+from . import clock
 from .runtime import Headers, Metadata, Runtime
 
 _LOOKUP_INTERVAL = 1.0  # seconds
@@ -86,7 +86,7 @@ class Cluster:
     def refresh(self) -> None:
         """Resolves the names in the background, so that a slow resolver delays no call. Until then, gRPC picks one address of a name."""
         for name, due in self._next_lookup.items():
-            if time.monotonic() >= due:
+            if clock.now() >= due:
                 self._next_lookup[name] = math.inf
                 self._runtime.spawn(functools.partial(self._resolve, name), "resolver")
 
@@ -99,4 +99,4 @@ class Cluster:
         except (OSError, UnicodeError):  # The last answer stands. If there is none, gRPC reports why.
             pass
         finally:
-            self._next_lookup[name] = time.monotonic() + _LOOKUP_INTERVAL
+            self._next_lookup[name] = clock.now() + _LOOKUP_INTERVAL

@@ -8,6 +8,7 @@ import re
 import ssl
 import time
 
+from . import clock
 from .errors import InvalidArgument
 
 HOST = "node.lightcone"  # Every node's certificate has this name, whatever its address.
@@ -106,12 +107,12 @@ class Credentials:
         self.token = token
         folder = pathlib.Path(certs.removeprefix("prefer:")).absolute()  # Links stay: swapping one exchanges all files at once.
         self._files = Files(folder, _read(folder, bool(token)))
-        self._looked = time.monotonic()
+        self._looked = clock.now()
 
     def files(self, at_once: bool) -> Files:
         """Returns the latest good files. Others, and a certificate that has vanished, are taken for an exchange under way."""
-        if at_once or time.monotonic() - self._looked >= _LOOK_EVERY:
-            self._looked, old = time.monotonic(), self._files
+        if at_once or clock.now() - self._looked >= _LOOK_EVERY:
+            self._looked, old = clock.now(), self._files
             with contextlib.suppress(InvalidArgument):
                 contents = _read(old.folder, bool(self.token))
                 if contents != old.contents and len(contents) >= len(old.contents):

@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The core's iterators. They are not async generators, which a running event loop would adopt even in the blocking client."""
 import abc
-import time
 from collections.abc import Sequence
 from typing import Any, Protocol, TypeVar
 
-from . import wire
+from . import clock, wire
 from .call import Call
 from .errors import LightconeError
 
@@ -40,7 +39,7 @@ class Resumable(abc.ABC):
         """Returns the next response, or None once closed."""
         self._call.renew()
         while not self._is_closed:
-            stream, slow_at = self._stream, time.monotonic() + _SLOW_RESPONSE
+            stream, slow_at = self._stream, clock.now() + _SLOW_RESPONSE
             try:
                 if stream is not None:
                     return await stream.receive(self._call.patience() + self._heartbeat, 0 if self._heartbeat else self._call.limit())
@@ -48,7 +47,7 @@ class Resumable(abc.ABC):
             except LightconeError as error:
                 self._disconnect()
                 # The meter can miss a response, so only a new timeout requires its evidence.
-                if stream is not None and time.monotonic() > slow_at and self._shrink():
+                if stream is not None and clock.now() > slow_at and self._shrink():
                     if stream.link.meter.receiving_at > slow_at and not stream.link.meter.watches:
                         self._call.renew()
                 if not self._is_closed:

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 import grpc
 
+from . import clock
 from .errors import FailedPrecondition
 
 T = TypeVar("T")
@@ -95,10 +96,10 @@ def has_used_asyncio() -> bool:
 def wait_for_shutdown() -> None:
     """gRPC shuts down in the background after its last channel closes. A child that is forked before then hangs."""
     global _may_be_running, _wait
-    deadline, _wait = time.monotonic() + _wait, 0
+    deadline, _wait = clock.now() + _wait, 0
     while _may_be_running:
         _may_be_running = not _has_shut_down()
-        if time.monotonic() >= deadline:
+        if clock.now() >= deadline:
             return
         time.sleep(0.01)
 

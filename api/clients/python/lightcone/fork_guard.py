@@ -12,7 +12,7 @@ import time
 import weakref
 from typing import Protocol
 
-from . import fork
+from . import clock, fork
 from .errors import FailedPrecondition
 
 _NEVER_MS = 2**31 - 1
@@ -54,13 +54,13 @@ def channel_options() -> list[tuple[str, int]]:
 
 def wait() -> None:
     """Blocks while another thread is forking."""
-    while _pauses and any(thread != threading.get_ident() and time.monotonic() < deadline for thread, deadline in _pauses.copy().items()):
+    while _pauses and any(thread != threading.get_ident() and clock.now() < deadline for thread, deadline in _pauses.copy().items()):
         time.sleep(_POLL)
 
 
 def note_channel_change() -> None:
     global _changed_at
-    _changed_at = time.monotonic()
+    _changed_at = clock.now()
 
 
 def _resume() -> None:
@@ -68,9 +68,9 @@ def _resume() -> None:
 
 
 def _disconnect() -> None:
-    deadline = time.monotonic() + _DRAIN
+    deadline = clock.now() + _DRAIN
     while fork.has_used_asyncio() or not all(database.disconnect_if_idle() for ref in _databases.copy() if (database := ref())):
-        if fork.has_used_asyncio() or time.monotonic() >= deadline:
+        if fork.has_used_asyncio() or clock.now() >= deadline:
             raise FailedPrecondition("with GRPC_ENABLE_FORK_SUPPORT=1, fork can hang during a call or stream, or after using lightcone.aio: "
                                      "unset the variable, close watches, mirrors and consumers first, or use the 'spawn' start method")
         time.sleep(_POLL)
@@ -78,20 +78,20 @@ def _disconnect() -> None:
 
 
 def _quiesce() -> None:
-    _pauses[threading.get_ident()] = time.monotonic() + _PAUSE_MAX
+    _pauses[threading.get_ident()] = clock.now() + _PAUSE_MAX
     try:
         if fork.has_python_handlers():
             _disconnect()
-        deadline = time.monotonic() + _DRAIN
-        while time.monotonic() < min(_changed_at + _SETTLE, deadline):
+        deadline = clock.now() + _DRAIN
+        while clock.now() < min(_changed_at + _SETTLE, deadline):
             time.sleep(_POLL)
-        deadline = time.monotonic() + _BUSY_MAX
-        while fork.has_busy_threads() and time.monotonic() < deadline:
+        deadline = clock.now() + _BUSY_MAX
+        while fork.has_busy_threads() and clock.now() < deadline:
             time.sleep(_POLL)
     except BaseException:
         _resume()
         raise
-    _pauses[threading.get_ident()] = time.monotonic() + _FORK_TIME
+    _pauses[threading.get_ident()] = clock.now() + _FORK_TIME
 
 
 def _audit(event: str, _: object) -> None:

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds out that a node is frozen or not serving, while another one would do better."""
 import contextlib
-import time
 from typing import TYPE_CHECKING
 
+from . import clock
 from .errors import Cancelled
 from .runtime import NOT_SERVING, HealthCheck
 
@@ -29,7 +29,7 @@ CLOSED = (ValueError, ConnectionAbortedError, RuntimeError, Cancelled)  # The ch
 def _sample(nodes: "Nodes", link: "Link") -> None:
     if link.has_answered and link.meter.sample():
         link.answers += 1
-        nodes.narrow_until = time.monotonic() + _NARROW
+        nodes.narrow_until = clock.now() + _NARROW
 
 
 async def _ends_within(nodes: "Nodes", link: "Link", probe: HealthCheck, ticks: int) -> bool:
@@ -76,12 +76,12 @@ async def _check(nodes: "Nodes", link: "Link") -> None:
     doubled = min(2 * round_trip + _TICK, _ROUND_TRIP_MAX)
     distance_ticks = int(_ROUND_TRIPS * round_trip / _TICK)
     is_connected = link.answers > 0  # Otherwise the probe also measures the handshake.
-    began, probe = time.monotonic(), link.channel.check_health(REQUEST, nodes.cluster.metadata)
+    began, probe = clock.now(), link.channel.check_health(REQUEST, nodes.cluster.metadata)
     while not await _ends_within(nodes, link, probe, _SUSPECT_TICKS + distance_ticks):
         if not nodes.is_in_use(link):
             probe.cancel()
             return
-        if time.monotonic() - link.meter.receiving_at < _SUSPECT_TICKS * _TICK:
+        if clock.now() - link.meter.receiving_at < _SUSPECT_TICKS * _TICK:
             continue
         answers = link.answers  # The probe may be queued behind other calls.
         witness = await _find_witness(nodes, link, probe)
@@ -90,7 +90,7 @@ async def _check(nodes: "Nodes", link: "Link") -> None:
             nodes.abandon(link, witness, "the node is not responding")
             return
     if is_connected and probe.response() is not None:
-        nodes.round_trips[link.address] = min((round_trip + time.monotonic() - began) / 2, doubled)
+        nodes.round_trips[link.address] = min((round_trip + clock.now() - began) / 2, doubled)
     if probe.response() == NOT_SERVING:
         if successor := await find_serving(nodes, link, nodes.cluster.alternatives(link.address)):
             nodes.abandon(link, successor, "the node is not serving")
@@ -112,8 +112,8 @@ async def monitor(nodes: "Nodes", link: "Link") -> None:
         with contextlib.suppress(*CLOSED):
             if nodes.cluster.may_have_several:
                 await _check(nodes, link)
-            elif time.monotonic() > link.refreshed_at + _REFRESH:
-                link.refreshed_at = time.monotonic()
+            elif clock.now() > link.refreshed_at + _REFRESH:
+                link.refreshed_at = clock.now()
                 probe = link.channel.check_health(REQUEST, nodes.cluster.metadata)
                 await _ends_within(nodes, link, probe, _SEARCH_TICKS)
                 if probe.response() is None:

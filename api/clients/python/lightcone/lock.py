@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from . import fork, holder, mutations, outcome
+from . import clock, fork, holder, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
 from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported
@@ -28,7 +28,7 @@ _MARK = "10cc10cc10cc"  # tells a restore that the value is a lock
 
 def _now() -> float:
     """Reads a clock that is never set and, on Linux, runs on while the machine sleeps."""
-    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
+    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else clock.now()
 
 
 class BaseLock:

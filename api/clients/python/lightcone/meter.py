@@ -10,8 +10,9 @@ import itertools
 import os
 import socket
 import sys
-import time
 from collections.abc import Callable
+
+from . import clock
 
 _NOISE_BYTES = 1024  # per sample; more than health checks and pings need
 _USER_TIMEOUT_MS = 925000  # about when Linux gives up anyway
@@ -60,5 +61,5 @@ class Meter:
         before, self._bytes = self._bytes, self._count_bytes() if sys.platform == "linux" else 0
         is_receiving, self.has_delivered = self._bytes - before > _NOISE_BYTES and not self.has_delivered, False
         if is_receiving:
-            self.receiving_at = time.monotonic()
+            self.receiving_at = clock.now()
         return is_receiving

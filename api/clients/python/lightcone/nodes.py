@@ -4,13 +4,12 @@ import contextlib
 import functools
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 import grpc
 
-from . import fork, fork_guard, liveness, probe, spread
+from . import clock, fork, fork_guard, liveness, probe, spread
 from . import lightcone_pb2 as pb
 from .batcher import Batcher
 from .cluster import Cluster
@@ -50,7 +49,7 @@ class Link:
         self.calls = 0  # so far
         self.has_answered = False
         self.answers = 0  # messages received
-        self.refreshed_at = time.monotonic()  # when the node was last asked for its epoch
+        self.refreshed_at = clock.now()  # when the node was last asked for its epoch
         self.progress_at = 0.0  # when the last response to a request arrived; heartbeats do not count
         self.monitor = runtime.monitor()  # guards the greeting
         self.is_greeting = False
@@ -129,7 +128,7 @@ class Nodes:
                 link = self._dial(files)
             self._users[link] += 1
             was_monitored, link.is_monitored = link.is_monitored, True
-            earlier = self.cluster.earlier(link.address) if self._failback.starts_probe(time.monotonic()) else []
+            earlier = self.cluster.earlier(link.address) if self._failback.starts_probe(clock.now()) else []
             link.calls += 1
             spreads = link.calls % spread.AFTER_CALLS == 0 and self._starts_spreading(link)
         if (earlier or spreads or not was_monitored) and not sys.is_finalizing():
@@ -174,7 +173,7 @@ class Nodes:
     async def _fail_back(self, link: Link, earlier: list[str]) -> None:
         serving = await liveness.find_serving(self, link, earlier)
         with self._lock:
-            if link is not self._present or not self._failback.on_probe(serving is not None, time.monotonic()):
+            if link is not self._present or not self._failback.on_probe(serving is not None, clock.now()):
                 return
             self._present, self._address = None, serving or link.address
         await self._release(link)
@@ -266,7 +265,7 @@ class Nodes:
             if link is not self._present:
                 return
             self._present, self._address = None, successor or [*self.cluster.others(link.address), link.address][0]
-            self._failback.on_failover(time.monotonic())
+            self._failback.on_failover(clock.now())
         self.give_back(link)
 
     def abandon(self, link: Link, successor: str, reason: str) -> None:

@@ -3,9 +3,9 @@
 import contextlib
 import socket
 import ssl
-import time
 from typing import NamedTuple
 
+from . import clock
 from .credentials import HOST, Files
 
 _HINT_PATIENCE = 1.0  # Seconds that a client without TLS spends on a node that may be dead.
@@ -21,7 +21,7 @@ class Finding(NamedTuple):
 def _is_greeted(address: str, context: ssl.SSLContext | None, deadline: float) -> bool:
     """Tells whether the node begins HTTP/2. With TLS 1.3 only this shows that it has accepted the client."""
     def left() -> float:
-        return max(0.001, deadline - time.monotonic())
+        return max(0.001, deadline - clock.now())
     host, _, port = address.rpartition(":")
     try:
         with contextlib.ExitStack() as stack:
@@ -40,12 +40,12 @@ def _is_greeted(address: str, context: ssl.SSLContext | None, deadline: float) -
 
 
 def examine(address: str, files: Files | None, timeout: float) -> Finding:
-    deadline = time.monotonic() + timeout
+    deadline = clock.now() + timeout
     if files is None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.set_alpn_protocols(["h2"])
-        if _is_greeted(address, context, min(deadline, time.monotonic() + _HINT_PATIENCE)):
+        if _is_greeted(address, context, min(deadline, clock.now() + _HINT_PATIENCE)):
             return Finding("the node requires TLS: specify a certificate directory with ?tls=DIR or LIGHTCONE_CERTS")
         return Finding()
     try:
@@ -53,7 +53,7 @@ def examine(address: str, files: Files | None, timeout: float) -> Finding:
             return Finding()
         if files.pair and _is_greeted(address, files.anonymous, deadline):
             # The node may have come up between the two, so the certificate gets a second chance.
-            if _is_greeted(address, files.context, deadline) or time.monotonic() >= deadline:
+            if _is_greeted(address, files.context, deadline) or clock.now() >= deadline:
                 return Finding()
             return Finding(f"the node rejected the certificate in {files.folder}: it has expired, or the node does not trust its CA; "
                            "see `lightcone cert show`")

@@ -7,15 +7,16 @@ Each call is therefore awaited in a task of its own, so that CancelledError in t
 import asyncio
 import collections
 import contextlib
+import functools
 import inspect
 import math
-import time
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 
 import grpc.aio
 
-from . import fork
+from . import clock, fork
 from .errors import FailedPrecondition
 from .pipe import CLOSED, FINISHED, PATH, Listener, Status, Ticket, status_of, take_message
 from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
@@ -74,10 +75,37 @@ def _result(task: asyncio.Future[T]) -> T:
     return task.result()
 
 
+class _RealTimer:
+    """Replaces `loop.call_later` while the loop's clock is mocked."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, delay: float, function: Callable[[], object]) -> None:
+        self._is_canceled = False
+        self._thread = threading.Timer(min(delay, threading.TIMEOUT_MAX), _on_loop, (loop, lambda: self._is_canceled or function()))
+        self._thread.daemon = True
+        self._thread.start()
+
+    def cancel(self) -> None:
+        self._is_canceled = True
+        self._thread.cancel()
+
+
+async def _wait(future: asyncio.Future[Any], timeout: float) -> None:
+    """Like `asyncio.wait`, but also times out under a mocked clock."""
+    if timeout == math.inf or not clock.is_mocked():
+        await asyncio.wait([future], timeout=None if timeout == math.inf else timeout)
+        return
+    alarm = future.get_loop().create_future()
+    timer = _RealTimer(future.get_loop(), timeout, lambda: _resolve(alarm))
+    try:
+        await asyncio.wait([future, alarm], return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        timer.cancel()
+
+
 async def _outlasts(task: asyncio.Future[Any], patience: Patience) -> bool:
-    await asyncio.wait([task], timeout=patience())
+    await _wait(task, patience())
     while not task.done() and (left := patience()) > 0:
-        await asyncio.wait([task], timeout=left)
+        await _wait(task, left)
     return not task.done()
 
 
@@ -92,17 +120,17 @@ class _Monitor(Monitor):
             _on_loop(waiter.get_loop(), waiter.set_result, None)
 
     async def until(self, predicate: Callable[[], object], timeout: float = math.inf) -> bool:
-        deadline = time.monotonic() + timeout
+        deadline = clock.now() + timeout
         while True:
             with self:
                 if predicate():
                     return True
-                if (left := deadline - time.monotonic()) <= 0:
+                if (left := deadline - clock.now()) <= 0:
                     return False
                 waiter = asyncio.get_running_loop().create_future()
                 self._waiters.add(waiter)
             try:
-                await asyncio.wait([waiter], timeout=None if left == math.inf else left)
+                await _wait(waiter, left)
             finally:
                 with self._mutex:
                     self._waiters.discard(waiter)
@@ -152,7 +180,7 @@ class _Pipe:
         self._loop = asyncio.get_running_loop()
         self._queued: collections.deque[bytes] = collections.deque()
         self._has_more: asyncio.Future[None] | None = None  # set while the writer is idle
-        self._timer: asyncio.TimerHandle | None = None  # None after the end
+        self._timer: asyncio.TimerHandle | _RealTimer | None = None  # None after the end
         self._answered: list[asyncio.Future[None] | None] = []  # by the current message
         self._is_closing = False
 
@@ -191,11 +219,15 @@ class _Pipe:
         _on_loop(self._loop, self._call.cancel)
 
     def _set_timer(self, pause: float) -> None:
-        self._timer = self._loop.call_later(pause, self._tick, self._loop.time() + pause + _LATE)
+        self._tick_after(pause, clock.now() + pause + _LATE)
+
+    def _tick_after(self, pause: float, late_at: float) -> None:
+        tick = functools.partial(self._tick, late_at)
+        self._timer = _RealTimer(self._loop, pause, tick) if clock.is_mocked() else self._loop.call_later(pause, tick)
 
     def _tick(self, late_at: float) -> None:
-        if self._loop.time() > late_at:
-            self._timer = self._loop.call_later(_GRACE, self._tick, math.inf)
+        if clock.now() > late_at:
+            self._tick_after(_GRACE, math.inf)
         else:
             self._set_timer(self._listener.on_timer())
 
@@ -242,7 +274,7 @@ class _Pipe:
             self._end(status_of(error))
         except asyncio.CancelledError:
             self._end(CLOSED)
-            await asyncio.sleep(_CANCEL_WAIT)
+            await _wait(asyncio.Future(), _CANCEL_WAIT)
             raise
 
 
@@ -251,7 +283,7 @@ class _HealthCheck:
         self._call, self._task = call, _isolate(_response(call, on_headers))
 
     async def wait(self, timeout: float) -> bool:
-        await asyncio.wait([self._task], timeout=timeout)
+        await _wait(self._task, timeout)
         return self._task.done()
 
     def response(self) -> Any:
@@ -278,7 +310,7 @@ class _Channel:
         return call
 
     async def unary(self, path: str, request: bytes, decode: Decoder, timeout: float, metadata: Metadata, patience: Patience | None) -> Any:
-        call = self._start(self._channel.unary_unary, path, request, decode, timeout=timeout, metadata=metadata)
+        call = self._start(self._channel.unary_unary, path, request, decode, timeout=clock.for_grpc(timeout), metadata=metadata)
         task = _isolate(_response(call, self._on_headers))
         try:
             if patience is None:
@@ -297,7 +329,7 @@ class _Channel:
             while (item := await requests.get()) is not None:
                 yield item
         shape = self._channel.stream_stream if request is None else self._channel.unary_stream
-        call = self._start(shape, path, queued() if request is None else request, decode, timeout=timeout, metadata=metadata)
+        call = self._start(shape, path, queued() if request is None else request, decode, timeout=clock.for_grpc(timeout), metadata=metadata)
         return _Stream(call, requests, self._on_headers)
 
     def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> _Pipe:
@@ -317,7 +349,7 @@ class _Channel:
         for call in list(self._calls):
             call.cancel()
         await self._channel.close()
-        await asyncio.sleep(_CANCEL_WAIT)
+        await _wait(asyncio.Future(), _CANCEL_WAIT)
 
 
 class Asyncio:
@@ -365,7 +397,7 @@ class Asyncio:
 
     async def drain(self) -> None:
         if others := [task for task in self._background if task is not asyncio.current_task()]:
-            await asyncio.wait(others, timeout=_EXIT_WAIT)
+            await _wait(asyncio.gather(*others, return_exceptions=True), _EXIT_WAIT)
         while self._cleanups:
             await asyncio.wait(self._cleanups)
 

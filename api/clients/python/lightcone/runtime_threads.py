@@ -10,14 +10,13 @@ import operator
 import queue
 import sys
 import threading
-import time
 from collections.abc import Callable, Coroutine
 from typing import Any
 
 import grpc
 import grpc.experimental.gevent
 
-from . import fork, pipe_threads
+from . import clock, fork, pipe_threads
 from .pipe import Listener, Pipe
 from .runtime import HEALTH_CHECK, Decoder, Job, Metadata, Monitor, OnHeaders, Patience, ReadTimeout, T
 from .values import check_callable
@@ -96,7 +95,7 @@ class _Watchdog:
 
     def arm(self, stream: "_Stream") -> None:
         with self._condition:
-            deadline = self._deadlines[stream] = time.monotonic() + stream.patience()
+            deadline = self._deadlines[stream] = clock.now() + stream.patience()
             if self._wake_at is None:
                 if not sys.is_finalizing():
                     threading.Thread(target=self._run, name="lightcone-watchdog", daemon=True).start()
@@ -115,10 +114,10 @@ class _Watchdog:
 
     def _expire(self) -> None:
         for stream, deadline in list(self._deadlines.items()):
-            if deadline > time.monotonic():
+            if deadline > clock.now():
                 continue
             if (left := stream.patience()) > 0:
-                self._deadlines[stream] = time.monotonic() + left
+                self._deadlines[stream] = clock.now() + left
             else:
                 del self._deadlines[stream]
                 stream.has_timed_out = True
@@ -128,7 +127,7 @@ class _Watchdog:
         with self._condition:
             while self._deadlines:
                 self._wake_at = min(self._deadlines.values())
-                self._condition.wait(self._wake_at - time.monotonic())
+                self._condition.wait(self._wake_at - clock.now())
                 self._expire()
             self._wake_at = None
 
@@ -196,10 +195,10 @@ class _Channel:
         if path not in self._methods:
             self._methods[path] = self._channel.unary_unary(path, response_deserializer=decode)
         if patience is None or sys.is_finalizing():  # A future needs a thread.
-            response, call = self._methods[path].with_call(request, timeout=timeout, metadata=metadata)
+            response, call = self._methods[path].with_call(request, timeout=clock.for_grpc(timeout), metadata=metadata)
             self._on_headers(call.initial_metadata())
             return response
-        future = fork.protect(self._methods[path].future(request, timeout=timeout, metadata=metadata))
+        future = fork.protect(self._methods[path].future(request, timeout=clock.for_grpc(timeout), metadata=metadata))
         try:
             # Waiting in `result` wakes the thread ten times a second. Hundreds of them starve the one thread that receives responses.
             pending = threading.Lock()
@@ -220,7 +219,7 @@ class _Channel:
     def stream(self, path: str, request: bytes | None, decode: Decoder, timeout: float | None, metadata: Metadata) -> _Stream:
         requests: queue.SimpleQueue[bytes | None] = queue.SimpleQueue()
         method = (self._channel.stream_stream if request is None else self._channel.unary_stream)(path, response_deserializer=decode)
-        call = method(iter(requests.get, None) if request is None else request, timeout=timeout, metadata=metadata)
+        call = method(iter(requests.get, None) if request is None else request, timeout=clock.for_grpc(timeout), metadata=metadata)
         return _Stream(call, requests, self._watchdog, self._on_headers)
 
     def pipe(self, metadata: Metadata, listener: Listener, is_solo: bool) -> Pipe:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Range scans at a single snapshot, with failover."""
-import time
 from typing import Any
 
+from . import clock
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Resumable
@@ -56,16 +56,16 @@ class Pages(Resumable):
     def _shrink(self) -> bool:
         rows = self._request.page_rows
         self._request.page_rows = 1 if rows else _SMALL_PAGE_ROWS
-        self._small_pages, self._counted_since = 0, time.monotonic()
+        self._small_pages, self._counted_since = 0, clock.now()
         return rows != 1
 
     def _grow_if_fast(self) -> None:
         self._small_pages += 1
         if self._small_pages == _SMALL_PAGE_ROWS:
-            if time.monotonic() - self._counted_since < _GROW_WITHIN:
+            if clock.now() - self._counted_since < _GROW_WITHIN:
                 self._request.page_rows = _SMALL_PAGE_ROWS if self._request.page_rows == 1 else 0
                 self._disconnect()
-            self._small_pages, self._counted_since = 0, time.monotonic()
+            self._small_pages, self._counted_since = 0, clock.now()
 
     async def _next_page(self) -> Page | None:
         page: Page | None = None if self._remainder.is_empty else await self._receive()

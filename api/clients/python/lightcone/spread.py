@@ -3,11 +3,11 @@
 import contextlib
 import math
 import random
-import time
 from typing import TYPE_CHECKING
 
 import grpc
 
+from . import clock
 from . import lightcone_pb2 as pb
 from .liveness import CLOSED
 
@@ -24,9 +24,9 @@ async def _measure(nodes: "Nodes", link: "Link") -> tuple[pb.HelloResponse, floa
     """Returns the node's greeting and the shortest round trip."""
     shortest, metadata = math.inf, link.metadata + nodes.cluster.metadata
     for _ in range(_SAMPLES):
-        began = time.monotonic()
+        began = clock.now()
         hello = await link.channel.unary("/lightcone.v1.Data/Hello", b"", pb.HelloResponse.FromString, _TIMEOUT, metadata, None)
-        shortest = min(shortest, time.monotonic() - began)
+        shortest = min(shortest, clock.now() - began)
     return hello, shortest
 
 

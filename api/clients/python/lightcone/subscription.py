@@ -3,10 +3,9 @@
 import asyncio
 import contextlib
 import math
-import time
 from collections.abc import Callable
 
-from . import fork, wire
+from . import clock, fork, wire
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call, may_repeat
 from .effects import Effect
@@ -54,7 +53,7 @@ class Subscription:
                 if self._is_paused or not may_start():
                     return None
                 if self._leases.prefetched:
-                    return self._leases.take(time.monotonic())
+                    return self._leases.take(clock.now())
             await self._monitor.until(lambda: self._leases.prefetched or self._is_paused or has_failed())
 
     async def next(self) -> Effect | None:
@@ -76,13 +75,13 @@ class Subscription:
         if (current := self._current) and not fork.is_unsafe:
             with self._monitor:
                 self._current = None
-                self._leases.abandon(current[0], time.monotonic())
+                self._leases.abandon(current[0], clock.now())
                 if self._is_paused:
                     self.leave()
 
     def _answer(self, message: Effect, answer: pb.Answer) -> None:
         with self._monitor:
-            self._leases.answer(message, answer, time.monotonic())
+            self._leases.answer(message, answer, clock.now())
             if self._is_paused and self._current and not self._leases.is_running(self._current[0]):
                 self.leave()
             self._flush()
@@ -103,7 +102,7 @@ class Subscription:
         with self._monitor:
             if not self._is_leaving:
                 self._is_leaving, self._error = True, None
-                self._leave_by = time.monotonic() + min(self._call.timeout, _FLUSH_WAIT)
+                self._leave_by = clock.now() + min(self._call.timeout, _FLUSH_WAIT)
                 self.pause()
                 self._flush()
 
@@ -112,8 +111,8 @@ class Subscription:
         if fork.is_unsafe:
             return
         self.leave()
-        if not await self._monitor.until(lambda: not self._is_reading, min(_LEAVE_WAIT, self._leave_by - time.monotonic())):
-            await self._monitor.until(lambda: not (self._is_reading and self._leases.unconfirmed()), self._leave_by - time.monotonic())
+        if not await self._monitor.until(lambda: not self._is_reading, min(_LEAVE_WAIT, self._leave_by - clock.now())):
+            await self._monitor.until(lambda: not (self._is_reading and self._leases.unconfirmed()), self._leave_by - clock.now())
 
     async def close(self) -> None:
         """Stops the loop. If another thread or task is processing a message, that message stays alive until it is finished."""
@@ -141,7 +140,7 @@ class Subscription:
             self._leases.release_all()
         if (stream := self._stream) is None:
             return
-        while answers := self._leases.outgoing(time.monotonic(), _ANSWERS_MAX):
+        while answers := self._leases.outgoing(clock.now(), _ANSWERS_MAX):
             stream.send(pb.SubscribeRequest(answers=answers))
         if self._is_leaving:
             stream.send(pb.SubscribeRequest(received=self._leases.received))
@@ -150,18 +149,18 @@ class Subscription:
 
     def renew(self) -> None:
         with self._monitor:
-            self._leases.renew(time.monotonic())
+            self._leases.renew(clock.now())
             self._flush()
 
     async def _keep_alive(self) -> None:
-        renewed_at = time.monotonic()
+        renewed_at = clock.now()
         while not self._is_leaving:
             visibility = self._leases.visibility
-            left = min(renewed_at + visibility / 3 - time.monotonic(), _HEARTBEAT_MS / 2000)
+            left = min(renewed_at + visibility / 3 - clock.now(), _HEARTBEAT_MS / 2000)
             has_changed = await self._monitor.until(lambda: self._is_leaving or self._leases.visibility != visibility, left)
             with self._monitor:
-                if has_changed or time.monotonic() >= renewed_at + visibility / 3:
-                    renewed_at = time.monotonic()
+                if has_changed or clock.now() >= renewed_at + visibility / 3:
+                    renewed_at = clock.now()
                     self.renew()
                 if self._stream is not None:
                     self._stream.send(pb.SubscribeRequest())
@@ -176,7 +175,7 @@ class Subscription:
 
     async def _send_late_answers(self) -> None:
         """Uses a connection of its own, because the database may be closed."""
-        self._leave_by = time.monotonic() + min(self._call.timeout, _FLUSH_WAIT)
+        self._leave_by = clock.now() + min(self._call.timeout, _FLUSH_WAIT)
         with contextlib.closing(self._call.nodes.clone()) as nodes:
             await self._read(Call(nodes, self._call.keyspace, self._call.timeout, None))
 
@@ -209,7 +208,7 @@ class Subscription:
         call.renew()
         while True:
             with self._monitor:
-                if self._is_leaving and (not self._leases.unconfirmed() or time.monotonic() >= self._leave_by):
+                if self._is_leaving and (not self._leases.unconfirmed() or clock.now() >= self._leave_by):
                     return self._give_up(None)
             try:
                 await self._subscribe(call)
@@ -236,8 +235,8 @@ class Subscription:
         with contextlib.closing(await call.open("Subscribe")) as stream:
             try:
                 with self._monitor:
-                    self._leases.on_connect(time.monotonic())
-                    answers = self._leases.outgoing(time.monotonic(), _ANSWERS_MAX)
+                    self._leases.on_connect(clock.now())
+                    answers = self._leases.outgoing(clock.now(), _ANSWERS_MAX)
                     stream.send(call.addressed(pb.SubscribeRequest(keyspace=call.keyspace, topic=self._topic, confirm=True, answers=answers,
                                                                    room=1 if self._is_leaving else self._room, heartbeat_ms=_HEARTBEAT_MS)))
                     self._stream = stream
@@ -254,9 +253,9 @@ class Subscription:
     def _on_response(self, response: pb.SubscribeResponse) -> None:
         with self._monitor:
             self._has_connected, self._error = True, None
-            self._leases.on_response(response, time.monotonic())
+            self._leases.on_response(response, clock.now())
             if not self._is_leaving:  # Otherwise the node takes them back.
                 for delivery in response.effects:
-                    self._leases.on_delivery(Effect(self._topic, delivery, self._answer), time.monotonic())
+                    self._leases.on_delivery(Effect(self._topic, delivery, self._answer), clock.now())
                 self._flush()
             self._monitor.notify()

@@ -8,10 +8,10 @@ gives up its place.
 """
 import collections
 import threading
-import time
 import weakref
 from typing import Any
 
+from . import clock
 from .runtime import Flag, Runtime
 
 CALLS_MAX = 256
@@ -67,7 +67,7 @@ class Throttle:
         return not calls or (len(self._moving) < moving_max and calls < WITH_STALLED_MAX and self.bytes + size <= BYTES_MAX)
 
     def _admit(self, entry: _Entry) -> None:
-        entry.began = time.monotonic()
+        entry.began = clock.now()
         if entry not in self._moving and entry not in self._stalled:
             self._moving[entry] = None
             self.calls += 1
@@ -79,7 +79,7 @@ class Throttle:
             self.lost.discard(entry)
 
     def _wake(self, silent_step: int = 0) -> None:
-        now = time.monotonic()
+        now = clock.now()
         age, count = (STALL, silent_step) if now - self.progress_at > STALL else (max(STALL, _STALL_FACTOR * self._latency), len(self._moving))
         while count > 0 and self._moving and now - (entry := next(iter(self._moving))).began > age:
             del self._moving[entry]
@@ -127,13 +127,13 @@ class Throttle:
         while left > 0:
             if await turn.wait(left):
                 return True
-            left = 0 if is_strict else self.progress_at + timeout - time.monotonic()
+            left = 0 if is_strict else self.progress_at + timeout - clock.now()
         return False
 
     def remove(self, entry: _Entry, has_succeeded: bool) -> None:
         with self._lock:
             if has_succeeded:
-                self.progress_at = time.monotonic()
+                self.progress_at = clock.now()
                 latest, usual = self.progress_at - entry.began, self._latency * _DECAY
                 self._latency = latest if latest > usual else usual
             if entry in (group := self._moving) or entry in (group := self._stalled):

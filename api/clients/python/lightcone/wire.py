@@ -3,13 +3,12 @@
 import math
 import sys
 import threading
-import time
 from collections.abc import Callable
 from typing import Any
 
 import grpc
 
-from . import batched, finalizing, fork, liveness, warn
+from . import batched, clock, finalizing, fork, liveness, warn
 from . import lightcone_pb2 as pb
 from .batch import Batch
 from .errors import Cancelled, DeadlineExceeded, FailedPrecondition, InvalidArgument, NotSupported, ResourceExhausted, Unavailable, from_detail
@@ -83,18 +82,18 @@ def _patience(link: Link, silence: Callable[[], float], limit: float, deadline: 
 
     Both start over while a large response is arriving. The deadline is fixed.
     """
-    began = time.monotonic()
+    began = clock.now()
 
     def left() -> float:
         since = max(began, link.meter.receiving_at)
-        return min(max(since, link.progress_at) + silence(), since + limit, deadline) - time.monotonic()
+        return min(max(since, link.progress_at) + silence(), since + limit, deadline) - clock.now()
     return left
 
 
 async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: float, metadata: Metadata = (),
                 silence: Callable[[], float] | None = None, limit: float = math.inf) -> Any:
     path, decode = _METHODS[method]
-    began, patience = time.monotonic(), _patience(link, silence, limit) if silence else None
+    began, patience = clock.now(), _patience(link, silence, limit) if silence else None
     try:
         answer = await link.channel.unary(path, request, decode, timeout, metadata + link.metadata + nodes.cluster.metadata, patience)
     except _FAILURES as error:
@@ -107,7 +106,7 @@ async def unary(nodes: Nodes, link: Link, method: str, request: bytes, timeout: 
 async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout: float, silence: Callable[[], float],
                bounds: tuple[float, float], deadline: float) -> Any:
     """Like `unary`, on a Batch stream. `timeout` is for the node. The client's patience lies within the bounds."""
-    link, began, (name, field) = batch.link, time.monotonic(), batched.UNARY[method]
+    link, began, (name, field) = batch.link, clock.now(), batched.UNARY[method]
     sent = batch.expect(_patience(link, silence, bounds[1], deadline), bounds[0])
     try:
         # The margin lets the node's verdict arrive in time.
@@ -123,7 +122,7 @@ async def item(nodes: Nodes, batch: Batch, method: str, request: bytes, timeout:
 
 
 def _accept(nodes: Nodes, link: Link, answer: Any, began: float) -> Any:
-    link.has_answered, link.progress_at = True, time.monotonic()
+    link.has_answered, link.progress_at = True, clock.now()
     liveness.answered(nodes, link, link.progress_at - began)
     if header := getattr(answer, "header", None):
         warn.from_node(header.warning)
@@ -141,7 +140,7 @@ class Stream:
         self._has_responded = False  # to the last `receive`
         self.has_finished = False  # the node responded to a half-close with OK
         self._nodes, self._method = nodes, method
-        self._deadline = math.inf if timeout is None else time.monotonic() + timeout
+        self._deadline = math.inf if timeout is None else clock.now() + timeout
         self._is_half_closed = False
         self.sent = 0  # bytes
         self._closing = threading.Lock()  # never released, so that only the first `close` has an effect
@@ -191,7 +190,7 @@ class Stream:
         if not slot and self._method == "Transact":  # A transaction that has begun goes ahead of new ones.
             slot = Slot(self._nodes.throttles.steps)
             slot.throttle.try_enter(slot, skips_queue=True)
-        deadline = time.monotonic() + limit if self._method == "Scan" and self.link.meter.watches else self._deadline
+        deadline = clock.now() + limit if self._method == "Scan" and self.link.meter.watches else self._deadline
         try:
             message = await self._call.receive(_patience(self.link, lambda: patience, max(patience, limit), deadline))
         except _FAILURES as error:
@@ -209,7 +208,7 @@ class Stream:
         self.has_finished = message is None
         self.link.answers += 1
         if limit:
-            self.link.progress_at = time.monotonic()
+            self.link.progress_at = clock.now()
         return message
 
     def close(self) -> None:

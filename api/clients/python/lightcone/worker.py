@@ -7,10 +7,10 @@ import functools
 import inspect
 import signal
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from . import clock
 from .effects import Effect
 from .errors import Cancelled, DeadlineExceeded, ResourceExhausted
 from .runtime import Event, Runtime, log
@@ -125,7 +125,7 @@ class Worker:
     async def _supervise(self, is_done: Callable[[], object]) -> None:
         while not await self._monitor.until(is_done, _POLL):
             with self._monitor:
-                now = time.monotonic()
+                now = clock.now()
                 for slot in [slot for slot in self._slots if slot.message and now >= slot.message._due]:
                     self._replace(slot)
 
