@@ -231,6 +231,11 @@ static void create(struct admin_call *call) {
     struct catalog_alter_keyspace taken = {0};
     if (st == STATUS_OK) { st = admin__take_options(request->options, &taken, &err); }
     command.options = taken.options;
+    if (request->etcd && (taken.sets & CATALOG_ALTER_COMPACTION) == 0) {
+        command.options.manual_compaction =
+            catalog_cluster_version(node_core_catalog(admin__core(call))) >=
+            CLUSTER_VERSION_MANUAL_COMPACTION;
+    }
     if (st == STATUS_OK && request->everywhere) {
         st = admin__take_homes(call, request->homes, command.homes, &err);
     }

@@ -20,9 +20,9 @@ Lightcone__V1__KeyspaceOptions *admin__options(struct admin_call *call,
 // Adds the options of a request, which may be NULL, to the command.
 NODISCARD enum status admin__take_options(const Lightcone__V1__KeyspaceOptions *given,
                                           struct catalog_alter_keyspace *out, struct err *err);
-// Adds a warning if the keyspace has used 80% of its quota.
-void admin__warn_of_quota(struct admin_call *call, const struct catalog_keyspace *keyspace,
-                          char ***warnings, size_t *count);
+// Adds warnings if the keyspace is mostly uncompacted history, or has used 80% of its quota.
+void admin__warn_of_size(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                         char ***warnings, size_t *count);
 
 // --- Fences, which reach every shard of a keyspace ---
 // Invariants: a call is not answered while its job runs.

@@ -97,8 +97,8 @@ void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusRespons
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     for (uint32_t i = 0; i < catalog_keyspace_count(catalog) && response->n_remarks < LINES_MAX;
          i++) {
-        admin__warn_of_quota(call, catalog_keyspace_at(catalog, i), &response->remarks,
-                             &response->n_remarks);
+        admin__warn_of_size(call, catalog_keyspace_at(catalog, i), &response->remarks,
+                            &response->n_remarks);
     }
 }
 

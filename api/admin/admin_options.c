@@ -14,6 +14,7 @@ Lightcone__V1__KeyspaceOptions *admin__options(struct admin_call *call,
     out->max_size = keyspace->options.max_size;
     out->max_ops = keyspace->options.max_ops;
     out->max_bandwidth = keyspace->options.max_bandwidth;
+    out->manual_compaction = keyspace->options.manual_compaction;
     if (out->max_size != 0) { out->used_size = node_quota_used(admin__core(call), keyspace->id); }
     return out;
 }
@@ -32,6 +33,8 @@ enum status admin__take_options(const Lightcone__V1__KeyspaceOptions *given,
         {"max_ops", CATALOG_ALTER_MAX_OPS, given->max_ops != 0, given->no_max_ops},
         {"max_bandwidth", CATALOG_ALTER_MAX_BANDWIDTH, given->max_bandwidth != 0,
          given->no_max_bandwidth},
+        {"manual_compaction", CATALOG_ALTER_COMPACTION, given->manual_compaction,
+         given->no_manual_compaction},
     };
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
         if (fields[i].sets && fields[i].removes) {
@@ -42,12 +45,26 @@ enum status admin__take_options(const Lightcone__V1__KeyspaceOptions *given,
         if (fields[i].sets || fields[i].removes) { out->sets |= fields[i].bit; }
     }
     out->options = (struct shard_options){given->provenance, given->max_size, given->max_ops,
-                                          given->max_bandwidth};
+                                          given->max_bandwidth, given->manual_compaction};
     return STATUS_OK;
 }
 
-void admin__warn_of_quota(struct admin_call *call, const struct catalog_keyspace *keyspace,
-                          char ***warnings, size_t *count) {
+static void warn_of_history(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                            char ***warnings, size_t *count) {
+    const uint64_t used = node_history_uncompacted_size(admin__core(call), keyspace->id);
+    if (used == 0 || !node_history_dominates(admin__core(call), keyspace->id)) { return; }
+    char size[UNITS_TEXT_SIZE];
+    char text[2 * ERR_MESSAGE_SIZE];
+    (void)snprintf(text, sizeof(text),
+                   "keyspace %s uses %s, mostly for history: run `etcdctl compact` regularly, or "
+                   "`lightcone keyspace alter %s --compaction auto`",
+                   keyspace->name, units_format_size(used, size), keyspace->name);
+    admin__add_warning(call, warnings, count, text);
+}
+
+void admin__warn_of_size(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                         char ***warnings, size_t *count) {
+    warn_of_history(call, keyspace, warnings, count);
     const uint64_t limit = keyspace->options.max_size;
     if (limit == 0 || catalog_keyspace_is_deleted(keyspace)) { return; }
     const uint64_t used = node_quota_used(admin__core(call), keyspace->id);

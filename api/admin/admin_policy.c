@@ -154,7 +154,7 @@ static void reply(struct admin_call *call) {
     } else if (request->policy != NULL) {
         response.warnings = admin__keyspace_warnings(call, keyspace, true, &response.n_warnings);
     }
-    admin__warn_of_quota(call, keyspace, &response.warnings, &response.n_warnings);
+    admin__warn_of_size(call, keyspace, &response.warnings, &response.n_warnings);
     admin__add_swap_warnings(call, &response);
     warn_of_nodes_behind(call, &response);
     admin__reply(call, &response.base);

@@ -127,7 +127,7 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(
             cli, "specify at least one of --voters, --survive, --regions, --leaders, --retention, "
                  "--read-regions, --max-read-age, --homes, --heir, --provenance, --max-size, "
-                 "--max-ops, --max-bandwidth, --ttl or --name");
+                 "--max-ops, --max-bandwidth, --compaction, --ttl or --name");
     }
     const struct lifetime ttl = lifetime_ttl(cli);
     request.ttl_ms = ttl.amount;
@@ -139,6 +139,11 @@ static enum cli_exit run(struct cli *cli) {
         if (exit != CLI_OK) { return exit; }
         if (cli->session->cluster_version < CLUSTER_VERSION_LIMITS) {
             return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW, NULL);
+        }
+        if (args_has(&cli->args, "compaction") &&
+            cli->session->cluster_version < CLUSTER_VERSION_MANUAL_COMPACTION) {
+            return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, KEYSPACE_COMPACTION_TOO_NEW,
+                                 NULL);
         }
     }
     return alter(cli, &request);

@@ -197,6 +197,10 @@ static enum status check_version(const struct session *session,
     if (request->options != NULL && session->cluster_version < CLUSTER_VERSION_LIMITS) {
         return err_set(err, STATUS_FAILED_PRECONDITION, KEYSPACE_OPTIONS_TOO_NEW);
     }
+    if (request->options != NULL && request->options->manual_compaction &&
+        session->cluster_version < CLUSTER_VERSION_MANUAL_COMPACTION) {
+        return err_set(err, STATUS_FAILED_PRECONDITION, KEYSPACE_COMPACTION_TOO_NEW);
+    }
     if (request->ttl_ms == 0 || session->cluster_version >= CLUSTER_VERSION_10) {
         return STATUS_OK;
     }

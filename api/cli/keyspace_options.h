@@ -7,7 +7,7 @@
 #include "api/cli/session/session.h"
 #include "dataplane/shard/shard_keyspace.h"
 
-// --- The provenance and limit options of `keyspace create` and `keyspace alter`.
+// --- The provenance, limit and compaction options of `keyspace create` and `keyspace alter`.
 // Invariants: an option that was not given is 0 or false in the message.
 // See:        docs/how-to/quotas.md; tests/cluster/admin/quota_test.py
 
@@ -21,15 +21,20 @@
     {.name = "max-ops", KEYSPACE_LIMIT, .placeholder = "N|none", .number_min = 1,                \
      .help = "keys read or written per second and node"},                                        \
     {.name = "max-bandwidth", KEYSPACE_LIMIT, .placeholder = "SIZE|none", .unit = UNITS_BYTES,   \
-     .number_min = 1, .per_second = true, .help = "bytes read or written per second and node"}
+     .number_min = 1, .per_second = true, .help = "bytes read or written per second and node"}, \
+    {.name = "compaction", .kind = ARGS_TEXT, .placeholder = "manual|auto",                      \
+     .help = "for etcd keyspaces: manual (the default) keeps history until a client compacts "   \
+             "it; auto discards it after the retention period"}
 // clang-format on
 
 #define KEYSPACE_OPTIONS_TOO_NEW \
     "provenance and limits require cluster version 12: run `lightcone cluster upgrade`"
+#define KEYSPACE_COMPACTION_TOO_NEW \
+    "--compaction requires cluster version 13: run `lightcone cluster upgrade`"
 
 enum { KEYSPACE_OPTIONS_TEXT_SIZE = 192 };
 
-// Reports a usage error unless --provenance is absent, on or off.
+// Reports a usage error if --provenance or --compaction has an unknown value.
 enum cli_exit keyspace_options_check(struct cli *cli);
 // Fills and returns `out`, or returns NULL if none of the options was given.
 Lightcone__V1__KeyspaceOptions *keyspace_options_parse(const struct cli *cli,

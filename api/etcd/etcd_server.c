@@ -11,6 +11,7 @@
 #include "api/rpc/admission.h"
 #include "api/rpc/setup.h"
 #include "controlplane/catalog/catalog_removal.h"
+#include "controlplane/node/node_limits.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
@@ -31,6 +32,23 @@ static bool is_in_use(void *core, uint32_t id) {
            !shard_is_staging(keyspace->name);
 }
 
+static uint32_t manual_keyspace_after(void *core, uint32_t id) {
+    const struct catalog *catalog = node_core_catalog(core);
+    for (uint32_t i = 0; i < catalog_keyspace_count(catalog); i++) {
+        const struct catalog_keyspace *it = catalog_keyspace_at(catalog, i);
+        if (it->id > id && it->options.manual_compaction && is_in_use(core, it->id)) {
+            return it->id;
+        }
+    }
+    return 0;
+}
+
+static uint64_t report_history(void *core, uint32_t id, struct hlc_ts compacted, bool has_leases,
+                               bool dominates) {
+    node_history_report(core, (struct node_history){id, compacted, has_leases, dominates});
+    return node_history_uncompacted_size(core, id);
+}
+
 static void start_services(struct etcd_server *self) {
     struct node *node = self->config.node;
     struct node_core *core = node_core_get(node);
@@ -46,7 +64,10 @@ static void start_services(struct etcd_server *self) {
         .map = catalog_shard_map(node_core_catalog(core)),
         .memory_size = rpc_pool_stats(self->config.rpc, RPC_POOL_TRANSACTIONS).capacity,
         .progress_ns = self->config.settings.progress_ms * MS_NS,
+        .txn_ops_max = self->config.settings.txn_ops_max,
         .is_in_use = is_in_use,
+        .manual_keyspace_after = manual_keyspace_after,
+        .report_history = report_history,
         .ctx = core,
     };
     self->etcd = etcd_create(&config);
@@ -113,6 +134,8 @@ void etcd_server_on_catalog(struct etcd_server *self) {
     etcd_set_keyspace(self->etcd, id);
     self->has_provenance = keyspace != NULL && keyspace->options.provenance;
     self->etcd->named_at = start;
+    self->etcd->is_original = keyspace != NULL && keyspace->previously_named_at.v == 0 &&
+                              hlc_equal(start, keyspace->named_at);
 }
 
 // The services count their memory on the loop, but it comes out of the pool of transactions. They

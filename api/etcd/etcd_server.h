@@ -22,6 +22,7 @@ struct etcd_settings {
     const char *keyspace;
     const char *version;
     uint64_t progress_ms;
+    uint64_t txn_ops_max;
     struct tls_keeper *tls;  // etcd.tls_dir; NULL = the node's certificates
 };
 

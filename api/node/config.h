@@ -52,6 +52,7 @@ struct node_config {
     char etcd_tls_dir[NODE_CONFIG_PATH_SIZE_MAX];
     char etcd_version[NODE_CONFIG_NAME_SIZE_MAX];
     uint64_t etcd_progress_ms;
+    uint64_t etcd_max_txn_ops;
     bool dev;
     uint64_t dev_max_cluster_version;
     uint64_t max_commit_bytes;

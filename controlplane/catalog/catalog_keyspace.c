@@ -262,6 +262,9 @@ enum status catalog_creation_check(const struct catalog *self,
     if (st == STATUS_OK && shard_has_options(&command->options)) {
         st = catalog__options_check(self, &command->options, err);
     }
+    if (st == STATUS_OK && command->options.manual_compaction) {
+        st = catalog__compaction_check(self, command->mode == SHARD_RECORD_TAG, err);
+    }
     if (st != STATUS_OK || !catalog__is_placed_creation(command)) { return st; }
     st = catalog__check_version(self, CLUSTER_VERSION_PLACED_CREATION,
                                 "creating a keyspace with a placement policy", err);

@@ -11,7 +11,9 @@ struct shard_options catalog__options_decode(struct codec_reader *r);
 // FAILED_PRECONDITION (version), INVALID_ARGUMENT.
 NODISCARD enum status catalog__options_check(const struct catalog *catalog,
                                              const struct shard_options *options, struct err *err);
+NODISCARD enum status catalog__compaction_check(const struct catalog *catalog, bool has_records,
+                                                struct err *err);
 // Fills the unset options from those of a keyspace that is being replaced.
-void catalog__options_inherit(struct shard_options *options, const struct shard_options *replaced);
+void catalog__options_inherit(struct shard_options *options, const struct catalog_keyspace *holder);
 void catalog__options_alter(struct shard_options *options,
                             const struct catalog_alter_keyspace *command);

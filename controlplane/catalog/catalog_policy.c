@@ -90,7 +90,7 @@ void catalog_alter_keyspace_encode(struct codec_writer *w,
 void catalog__alter_keyspace_decode(struct codec_reader *r, struct catalog_alter_keyspace *out) {
     *out = (struct catalog_alter_keyspace){.keyspace = codec_get_u32(r)};
     const uint64_t sets = codec_get_varint(r);
-    if (sets >= UINT64_C(2) * CATALOG_ALTER_MAX_BANDWIDTH) { codec_fail(r); }
+    if (sets >= UINT64_C(2) * CATALOG_ALTER_COMPACTION) { codec_fail(r); }
     out->sets = (uint16_t)sets;
     catalog__policy_decode(r, &out->policy);
     if ((out->sets & CATALOG_ALTER_RETENTION) != 0) { out->retention_ms = codec_get_varint(r); }
@@ -319,6 +319,10 @@ enum status catalog_alter_keyspace_check(const struct catalog *catalog,
     if (st == STATUS_OK && (self->sets & CATALOG_ALTER_OPTIONS) != 0) {
         st = catalog__options_check(catalog, &self->options, err);
     }
+    if (st == STATUS_OK &&
+        ((self->sets & CATALOG_ALTER_COMPACTION) != 0 || self->options.manual_compaction)) {
+        st = catalog__compaction_check(catalog, shard_has_records(self->keyspace), err);
+    }
     if (st != STATUS_OK) { return st; }
     const struct catalog_keyspace *held = catalog_keyspace_by_id(catalog, self->keyspace);
     if (held == NULL) { return err_set(err, STATUS_NOT_FOUND, "no such keyspace"); }
@@ -381,7 +385,7 @@ enum status catalog__apply_alter_keyspace(struct catalog *self,
     if ((command->sets & CATALOG_ALTER_TTL) != 0) { keyspace.ttl_ms = command->ttl_ms; }
     if ((command->sets & CATALOG_ALTER_NAME) != 0) {
         const struct catalog_keyspace *holder = name_holder(self, command);
-        if (holder != NULL) { catalog__options_inherit(&keyspace.options, &holder->options); }
+        if (holder != NULL) { catalog__options_inherit(&keyspace.options, holder); }
         free_name(self, command);
         memcpy(keyspace.name, command->name, sizeof(keyspace.name));
     }

@@ -40,6 +40,9 @@ struct node_retain {
     struct node_frontier *proposed;
     uint64_t jump_us;    // how far unconfirmed time has jumped forward in this boot
     uint64_t jumped_ns;  // when it last did
+    struct node_history *histories;
+    uint32_t history_count;
+    uint32_t history_capacity;
 };
 
 struct node_seal {
@@ -274,6 +277,9 @@ void node_core__seal_turn(struct node_core *self);
 
 // node_retention.c
 void node_core__retain_on_time(void *ctx);
+// Returns the key at which to split etcd's leases off a shard, or NULL. The caller owns it.
+struct bytes *node_core__lease_split_key(struct node_core *self,
+                                         const struct shard_descriptor *shard);
 
 // node_split.c
 void node_core__splits_create(struct node_core *self);

@@ -207,9 +207,10 @@ static const char *refusal(const struct node_core *self, struct slice key, size_
     (void)snprintf(quota->refusal, sizeof(quota->refusal),
                    "storage quota exceeded: the keyspace uses %s, and its --max-size is %s; "
                    "raise it, or delete data, which frees space after the retention period and "
-                   "any pins",
+                   "any pins%s",
                    units_format_size(quota->used, sizes[0]),
-                   units_format(keyspace->options.max_size, UNITS_BYTES, sizes[1]));
+                   units_format(keyspace->options.max_size, UNITS_BYTES, sizes[1]),
+                   keyspace->options.manual_compaction ? ", once you run `etcdctl compact`" : "");
     return quota->refusal;
 }
 

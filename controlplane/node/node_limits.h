@@ -31,6 +31,23 @@ void node_core__quotas_deinit(struct node_core *self);
 // As in participant_config.
 const char *node_core__quota_refusal(void *ctx, const struct replica *replica, size_t size);
 
+// --- Manual compaction
+// What the etcd services have last read from each keyspace with manual compaction.
+// Invariants: until a keyspace is reported, none of its history is collected.
+// See:        docs/internals/protocols/retention.md
+
+struct node_history {
+    uint32_t keyspace;
+    struct hlc_ts compacted;  // the oldest snapshot that must stay readable
+    bool has_leases;
+    bool dominates;  // at the last measurement, history made up most of the keyspace
+};
+void node_history_report(struct node_core *self, struct node_history history);
+// Returns the keyspace's size if it is large, and has not been compacted for a whole retention
+// period. Otherwise returns 0.
+uint64_t node_history_uncompacted_size(struct node_core *self, uint32_t keyspace);
+bool node_history_dominates(const struct node_core *self, uint32_t keyspace);
+
 // --- Fair sharing and rate limits
 // Gives the replica table its quantum, and the gateway its rate limits.
 // Invariants: the quantum affects only how long commits wait.

@@ -82,6 +82,7 @@ void node_core__operations_deinit(struct node_core *self) {
     if (self->operations == NULL) { return; }
     node_core__load_destroy(self);
     node_core__quotas_deinit(self);
+    mem_free(self->retain.histories);
     operations_destroy(self->operations->operations);
     buf_deinit(&self->operations->payload);
     mem_free(self->operations);

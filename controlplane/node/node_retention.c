@@ -3,6 +3,7 @@
 // what is forgotten, so a node whose time is unconfirmed proposes it only for homes.
 #include "controlplane/catalog/catalog_removal.h"
 #include "controlplane/node/node_core_internal.h"
+#include "controlplane/node/node_limits.h"
 #include "controlplane/node/node_readers.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
@@ -12,6 +13,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/shard/shard_recovery.h"
+#include "txn/command/command_meta.h"
 
 #include <utlist.h>
 
@@ -20,6 +22,7 @@ enum {
     CHECKS_MAX = 256,  // at shards, each time; and proposals in progress
     PAYLOAD_SIZE_MAX = 64,
     RENEWALS_PER_RETENTION = 4,
+    LARGE_SIZE = 256 << 20,  // of a keyspace whose history deserves a warning
 };
 
 struct node_frontier {
@@ -34,6 +37,74 @@ uint64_t node_core__retention_us(void *ctx, struct slice key) {
     const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, key);
     return keyspace != NULL ? keyspace->retention_ms * 1000 : 0;
 }
+
+// --- Manual compaction ---
+
+void node_history_report(struct node_core *self, struct node_history history) {
+    struct node_retain *retain = &self->retain;
+    for (uint32_t i = retain->history_count; i > 0; i--) {
+        const uint32_t id = retain->histories[i - 1].keyspace;
+        if (id == history.keyspace || catalog_keyspace_by_id(self->catalog, id) == NULL) {
+            retain->histories[i - 1] = retain->histories[--retain->history_count];
+        }
+    }
+    ARRAY_RESERVE(retain->histories, retain->history_count, retain->history_capacity, 1);
+    retain->histories[retain->history_count++] = history;
+}
+
+static struct node_history history_of(const struct node_core *self, uint32_t keyspace) {
+    for (uint32_t i = 0; i < self->retain.history_count; i++) {
+        if (self->retain.histories[i].keyspace == keyspace) { return self->retain.histories[i]; }
+    }
+    return (struct node_history){0};
+}
+
+// Whether the keyspace keeps history only because nobody has compacted it.
+static bool is_overdue(struct node_core *self, const struct catalog_keyspace *keyspace) {
+    if (keyspace == NULL || !keyspace->options.manual_compaction || keyspace->retention_ms == 0 ||
+        catalog_keyspace_is_deleted(keyspace)) {
+        return false;
+    }
+    const struct hlc_ts since =
+        hlc_larger(history_of(self, keyspace->id).compacted, keyspace->named_at);
+    return hlc_wall_us(since) + keyspace->retention_ms * 1000 < node_core_wall_us(self);
+}
+
+uint64_t node_history_uncompacted_size(struct node_core *self, uint32_t id) {
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_id(self->catalog, id);
+    if (!is_overdue(self, keyspace)) { return 0; }
+    const uint64_t size = node_quota_used(self, id);
+    const uint64_t quota = keyspace->options.max_size;
+    return size >= LARGE_SIZE || (quota != 0 && size >= quota / 2) ? size : 0;
+}
+
+bool node_history_dominates(const struct node_core *self, uint32_t keyspace) {
+    return history_of(self, keyspace).dominates;
+}
+
+// Leases write all the time, and nobody reads their history. In a shard of their own they need only
+// the retention period. That makes puts with a lease cross-shard, so it waits until needed.
+struct bytes *node_core__lease_split_key(struct node_core *self,
+                                         const struct shard_descriptor *shard) {
+    const struct slice start = bytes_slice(shard->start);
+    if (!shard_key_has_record(start) || command_key_is_reserved(start)) { return NULL; }
+    uint8_t room[COMMAND_RESERVED_SIZE];
+    const uint32_t id = shard_keyspace_of(start);
+    const struct slice key = command_reserved_start(id, room);
+    const bool is_due = shard_descriptor_contains(shard, key) && history_of(self, id).has_leases &&
+                        is_overdue(self, catalog_keyspace_by_id(self->catalog, id));
+    return is_due ? bytes_copy(key) : NULL;
+}
+
+// Returns how far compaction lets the GC threshold of the shard at `start` advance.
+static struct hlc_ts gc_limit(const struct node_core *self, struct slice start) {
+    const struct catalog_keyspace *keyspace = catalog_keyspace_by_key(self->catalog, start);
+    const bool is_kept =
+        keyspace != NULL && keyspace->options.manual_compaction && !command_key_is_reserved(start);
+    return is_kept ? history_of(self, keyspace->id).compacted : HLC_MAX;
+}
+
+// --- Proposals ---
 
 // Whatever became of it, the next check sees whether another one is due.
 static void on_done(struct replica_proposal *proposal,
@@ -159,12 +230,16 @@ static void check_replica(struct node_core *self, struct replica *replica, uint6
     if (self->gateway != NULL && apply_watermark_due(self->apply, shard->id, wall_us)) {
         gateway_raise_watermark(self->gateway, shard->id);
     }
-    if (apply_frontier_due(self->apply, shard->id, wall_us, retention_us, &want) &&
+    // A shard at its limit keeps everything, but its outcomes still expire.
+    const struct hlc_ts limit = gc_limit(self, bytes_slice(shard->start));
+    const bool may_advance = hlc_before(apply_gc(self->apply, shard->id), limit);
+    if (apply_frontier_due(self->apply, shard->id, wall_us, may_advance ? retention_us : 0,
+                           &want) &&
         may_propose(self, shard->id) && !is_held(self, recovered, bytes_slice(shard->start))) {
         // Neither writes nor expiries pull the GC threshold into the retention period.
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
-        propose(self, replica, want);
+        propose(self, replica, hlc_smaller(want, limit));
     } else if (needs_renewal(self, replica, wall_us, retention_us) &&
                may_propose(self, shard->id)) {
         propose(self, replica, HLC_ZERO);

@@ -262,6 +262,26 @@ static void on_quartiles(void *ctx, struct apply_quartiles keys) {
     }
 }
 
+// This bounds the growth of etcd's leases, so it ignores the setting for automatic splits.
+static bool split_off_leases(struct node_splits *self) {
+    struct node_core *core = self->core;
+    for (uint32_t i = 0; core->retain.history_count > 0 && i < replica_table_count(core->table);
+         i++) {
+        const struct replica *replica = replica_table_at(core->table, i);
+        struct err err;
+        if (!node_core__can_split(core, replica)) { continue; }
+        struct bytes *key = node_core__lease_split_key(core, replica_descriptor(replica));
+        if (key != NULL && replica_may_split(replica, &err) == STATUS_OK) {
+            self->shard = replica_shard(replica);
+            self->epoch = replica_descriptor(replica)->epoch;
+            halve(self, key);
+            return true;
+        }
+        bytes_unref(key);
+    }
+    return false;
+}
+
 // Looks at the shards in use, and at a share of the others: a flush changes their size, too.
 static void on_check(void *ctx) {
     struct node_splits *self = ctx;
@@ -275,8 +295,8 @@ static void on_check(void *ctx) {
         return;
     }
     if (self->halved != NULL || self->search != NULL || now_ns(self) < self->backoff_until_ns ||
-        !catalog_setting(core->catalog, CATALOG_KEY_SPLITS) ||
-        catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX) {
+        catalog_shard_count(core->catalog) >= CATALOG_SPLIT_SHARDS_MAX || split_off_leases(self) ||
+        !catalog_setting(core->catalog, CATALOG_KEY_SPLITS)) {
         return;
     }
     struct bytes *median = node_core__load_split_key(core, &self->shard, &self->right_leader);

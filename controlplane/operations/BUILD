@@ -18,6 +18,7 @@ lightcone_cc_library(
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/shard",
+        "//txn/command",
         "//txn/heat",
     ],
 )

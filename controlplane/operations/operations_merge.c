@@ -7,6 +7,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/shard/shard_keyspace.h"
+#include "txn/command/command_meta.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -133,6 +134,10 @@ static const char *obstacle(const struct operations_survey *survey,
     const struct catalog_keyspace *keyspace = operations__keyspace(self, right);
     if (catalog_keyspace_is_deleted(keyspace)) { return "the keyspace is deleted"; }
     if (shard_is_staging(keyspace->name)) { return "the keyspace is being restored"; }
+    if (keyspace->options.manual_compaction && command_key_is_reserved(bytes_slice(right->start)) &&
+        !command_key_is_reserved(bytes_slice(left->start))) {
+        return "etcd's leases need a shard of their own, unless the keyspace has --compaction auto";
+    }
     if (left->merge == SHARD_MERGE_CEDED || (next != NULL && next->merge == SHARD_MERGE_CEDED)) {
         return "an adjacent merge must finish first";
     }

@@ -123,4 +123,5 @@ enum cluster_version {
     CLUSTER_VERSION_AFFINITY = CLUSTER_VERSION_13,  // heartbeats say which shards commit together
     CLUSTER_VERSION_JOBS = CLUSTER_VERSION_13,      // the catalog holds jobs
     CLUSTER_VERSION_EPOCHS = CLUSTER_VERSION_13,    // each catalog leader adds a random epoch
+    CLUSTER_VERSION_MANUAL_COMPACTION = CLUSTER_VERSION_13,  // etcd history outlasts the retention
 };

@@ -66,10 +66,12 @@ struct shard_options {
     uint64_t max_size;       // bytes in one replica of every shard
     uint64_t max_ops;        // keys per second and node
     uint64_t max_bandwidth;  // bytes per second and node
+    bool manual_compaction;  // a record keyspace keeps its history until it is compacted
 };
 
 static inline bool shard_has_options(const struct shard_options *self) {
-    return self->provenance || (self->max_size | self->max_ops | self->max_bandwidth) != 0;
+    return self->provenance || self->manual_compaction ||
+           (self->max_size | self->max_ops | self->max_bandwidth) != 0;
 }
 
 // Returns NULL below 80% of the quota.

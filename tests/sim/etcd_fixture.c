@@ -37,6 +37,7 @@ static void serve(uint32_t node) {
         .map = catalog_shard_map(node_core_catalog(core)),
         .memory_size = 64 << 20,
         .progress_ns = 5000 * MS,
+        .txn_ops_max = 128,
     });
     etcd_set_keyspace(etcds[node], keyspace);
 }

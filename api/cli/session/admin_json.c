@@ -43,12 +43,13 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
 }
 
 json_t *admin_json_keyspace(const Lightcone__V1__Keyspace *keyspace) {
-    return json_of(keyspace,
-                   "id name replicas version retention_ms ttl_ms strict? etcd? "
-                   "options?{provenance? max_size? max_ops? max_bandwidth? used_size?} "
-                   "home?{keyspace region number detached initializing removed} "
-                   "deletion?{since:time by left_ms} "
-                   "policy?{voters survive regions leaders read_regions? max_read_age_ms?}");
+    return json_of(
+        keyspace,
+        "id name replicas version retention_ms ttl_ms strict? etcd? "
+        "options?{provenance? max_size? max_ops? max_bandwidth? used_size? manual_compaction?} "
+        "home?{keyspace region number detached initializing removed} "
+        "deletion?{since:time by left_ms} "
+        "policy?{voters survive regions leaders read_regions? max_read_age_ms?}");
 }
 
 json_t *admin_json_recovery(const Lightcone__V1__ShardRecovery *recovery) {

@@ -13,6 +13,7 @@ struct etcd *etcd_create(const struct etcd_config *config) {
     self->config = *config;
     self->memory.capacity = config->memory_size;
     etcd__keeper_create(self);
+    etcd__history_create(self);
     return self;
 }
 
@@ -20,6 +21,7 @@ void etcd_destroy(struct etcd *self) {
     if (self == NULL) { return; }
     if (self->destroy_contenders != NULL) { self->destroy_contenders(self); }
     etcd__keep_alives_destroy(self);
+    etcd__history_destroy(self);
     etcd__keeper_destroy(self);
     etcd_counts_clear(self);
     ASSERT(self->memory.used == 0);

@@ -155,9 +155,16 @@ struct etcd_config {
     struct shard_map *map;
     uint64_t memory_size;  // for rows, commits and responses in progress
     uint64_t progress_ns;  // the interval of progress_notify
+    uint64_t txn_ops_max;  // in each list of a Txn; at most 1,024
     // False for a keyspace that is deleted or still being filled: its leases do not expire. May be
     // NULL.
     bool (*is_in_use)(void *ctx, uint32_t keyspace);
+    // Returns the next keyspace in use that has manual compaction, or 0. May be NULL.
+    uint32_t (*manual_keyspace_after)(void *ctx, uint32_t keyspace);
+    // Reports on such a keyspace, as in node_history. Returns its size if history may deserve a
+    // warning, or else 0.
+    uint64_t (*report_history)(void *ctx, uint32_t keyspace, struct hlc_ts compacted,
+                               bool has_leases, bool dominates);
     void *ctx;
 };
 
@@ -168,6 +175,7 @@ struct etcd {
     // Set by the creator: when that keyspace got its name. Clients may hold older revisions from
     // another keyspace, so those count as compacted.
     struct hlc_ts named_at;
+    bool is_original;  // its history began then, so etcd's first revisions mean its beginning
     // Each of these is private to its module.
     uint64_t mark_fresh_until_ns;  // serializable reads need no floor until then
     uint64_t isolated_until_ns;    // and until then they assume that there is no quorum
@@ -176,6 +184,7 @@ struct etcd {
     struct etcd_watches *watch_state;
     struct etcd_leases *leases;
     struct etcd_keeper *keeper;
+    struct etcd_history *history;
     struct etcd_contender *contenders;
     void (*destroy_contenders)(struct etcd *self);  // set with the first one
 };
@@ -348,11 +357,13 @@ bool etcd_op_next_row(struct etcd_op *self, struct etcd_row *out);
 // Hands over the memory that the rows point into, no longer charged. etcd_op_next_row still works.
 struct buf etcd_op_steal_rows(struct etcd_op *self);
 
-// Reads the compacted revision as of `at`, a floor. etcd_op_compacted then returns it, or -1.
+// Reads the compacted revision as of `at`, a floor. etcd_op_compacted then returns the one that
+// applies to a request for `revision`, or -1.
 void etcd_op_read_compacted(struct etcd_op *self, struct hlc_ts at, etcd_op_fn done);
-int64_t etcd_op_compacted(struct etcd_op *self);
+int64_t etcd_op_compacted(struct etcd_op *self, int64_t revision);
 // The same for a caller that has read ETCD_KEY_COMPACTED itself.
-int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *row);
+int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *row,
+                             int64_t revision);
 
 // Commits, and retries while the outcome is unknown. A zero id gets a new one.
 // After ABORTED_RETRY, nothing was or will be applied, and the id is free for another commit.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Compact only raises the stored revision below which reads and watches are refused. The keyspace's
-// retention frees the space.
+// Compact only raises the stored revision below which reads and watches are refused. Garbage
+// collection frees the space later: see etcd_history.c.
 #include "api/etcd/core/etcd.h"
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/mem.h"
@@ -43,7 +43,7 @@ static void on_committed(struct etcd_op *op) {
 static void on_read(struct etcd_op *op) {
     struct compaction *self = op->ctx;
     if (!check(op)) { return; }
-    if (self->revision <= etcd_op_compacted(op)) {
+    if (self->revision <= etcd_op_compacted(op, self->revision)) {
         finish(self, NULL, &etcd_error_compacted);
         return;
     }

@@ -152,7 +152,7 @@ static bool check_revision(struct etcd_run *run) {
     }
     if (!etcd__fetch(run, run->snapshot, input_at)) { return false; }
     const struct etcd_row *row = &run->step->cell->state.row;
-    return revision >= etcd_op_compacted_by(&run->op, row) ||
+    return revision >= etcd_op_compacted_by(&run->op, row, revision) ||
            etcd__fail(run, &etcd_error_compacted);
 }
 

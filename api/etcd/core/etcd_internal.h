@@ -517,6 +517,9 @@ void etcd__repair_destroy(struct etcd_repair *self);
 
 void etcd__keeper_create(struct etcd *etcd);
 void etcd__keeper_destroy(struct etcd *etcd);
+bool etcd__is_keeper(const struct etcd *etcd, uint32_t keyspace);
+void etcd__history_create(struct etcd *etcd);
+void etcd__history_destroy(struct etcd *etcd);
 void etcd__keep_alives_destroy(struct etcd *etcd);
 
 // --- The KV requests behind locks and elections.

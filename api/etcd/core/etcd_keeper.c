@@ -335,6 +335,12 @@ static void on_survey(void *ctx) {
     duties_destroy(former);
 }
 
+bool etcd__is_keeper(const struct etcd *etcd, uint32_t keyspace) {
+    const struct duty *duty;
+    LL_SEARCH_SCALAR(etcd->keeper->duties, duty, round.keyspace, keyspace);
+    return duty != NULL;
+}
+
 void etcd__keeper_create(struct etcd *etcd) {
     etcd->keeper = mem_alloc(sizeof(*etcd->keeper));
     etcd->keeper->timer = (struct timer){.fire = on_survey, .ctx = etcd};

@@ -18,6 +18,10 @@ struct hlc_ts etcd_timestamp(int64_t revision) {
     return command_revision_ts(revision);
 }
 
+struct hlc_ts etcd_snapshot(int64_t revision) {
+    return (struct hlc_ts){revision > ETCD_FIRST_WRITE ? etcd_timestamp(revision + 1).v - 1 : 1};
+}
+
 struct slice etcd_number_encode(int64_t number, uint8_t out[ETCD_NUMBER_SIZE]) {
     const uint64_t big = htobe64((uint64_t)number);
     memcpy(out, &big, sizeof(big));

@@ -14,6 +14,7 @@
 enum {
     ETCD_KEY_SIZE_MAX = 4000,  // leaves room for the prefix of an index key
     ETCD_NUMBER_SIZE = 8,
+    ETCD_FIRST_WRITE = 2,  // its revision in etcd; no commit has one this low
     ETCD_RESERVED_KEY_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 3,
     ETCD_LEASE_KEY_SIZE = ETCD_RESERVED_KEY_SIZE + ETCD_NUMBER_SIZE,
     ETCD_BOUND_EXTRA = SHARD_KEYSPACE_PREFIX_SIZE + 2,
@@ -27,6 +28,7 @@ enum {
     // + lease: holds its TTL in seconds, as a number
     ETCD_KEY_LEASE = COMMAND_RESERVED_LEASE,
     ETCD_KEY_COMPACTED = 'c',  // holds the compacted revision, as a number
+    ETCD_KEY_HISTORY = 'h',    // holds the last measured size, negated unless it was mostly history
     ETCD_KEY_RENEWAL = 'n',    // + lease: holds its deadline on the lease clock
     ETCD_KEY_QUEUE = 'q',      // + deadline + lease: empty
     ETCD_KEY_REPAIRED = 'r',   // holds the time of the last recovery whose leases were repaired
@@ -38,6 +40,9 @@ enum {
 int64_t etcd_revision(struct hlc_ts ts);
 // Returns the timestamp of a revision, which is not negative. Saturates below HLC_MAX.
 struct hlc_ts etcd_timestamp(int64_t revision);
+// Returns the last timestamp of a revision. Up to ETCD_FIRST_WRITE it is 1, which shards accept as
+// the beginning of the keyspace, unlike other timestamps before its creation.
+struct hlc_ts etcd_snapshot(int64_t revision);
 
 // Numbers are big-endian, in keys and in values.
 struct slice etcd_number_encode(int64_t number, uint8_t out[ETCD_NUMBER_SIZE]);

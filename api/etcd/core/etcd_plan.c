@@ -7,14 +7,14 @@
 #include "dataplane/base/minmax.h"
 
 enum {
-    TXN_OPS_MAX = 128,
     NESTED_OPS_MAX = 1024,  // steps are compared in pairs
     WRITE_SIZE_MAX = 3 << 19,
 };
 
 static const struct etcd_error too_many_nested = {
     ETCD_CODE_INVALID_ARGUMENT,
-    "lightcone: nested transactions can have at most 1024 operations and comparisons in total"};
+    "lightcone: nested transactions can have at most 1024 operations and comparisons in total, "
+    "or three times etcd.max_txn_ops"};
 
 struct walk {
     uint32_t keyspace;
@@ -23,6 +23,7 @@ struct walk {
     size_t keys_size;
     size_t step_count;
     size_t op_count;
+    size_t ops_max;  // etcd.max_txn_ops
     struct etcd_step *parent;
     bool is_in_failure;
     bool may_write;
@@ -157,7 +158,7 @@ static const struct etcd_error *add_txn(struct walk *walk, const Etcdpb__TxnRequ
     const size_t widest = max_u64(txn->n_compare, max_u64(txn->n_success, txn->n_failure));
     if (widest > ops_max) { return &etcd_error_too_many_ops; }
     walk->op_count += txn->n_compare + txn->n_success + txn->n_failure;
-    if (walk->op_count > NESTED_OPS_MAX) { return &too_many_nested; }
+    if (walk->op_count > max_u64(NESTED_OPS_MAX, 3 * walk->ops_max)) { return &too_many_nested; }
     if (walk->step_count > 0) { walk->has_linearizable = true; }
     struct etcd_step *step = add_step(walk, ETCD_STEP_TXN, txn);
     const struct etcd_error *error = NULL;
@@ -186,7 +187,7 @@ static const struct etcd_error *add_request(struct walk *walk, enum etcd_step_ki
     if (kind == ETCD_STEP_RANGE) { return add_range(walk, request); }
     if (kind == ETCD_STEP_PUT) { return add_put(walk, request); }
     if (kind == ETCD_STEP_DELETE) { return add_delete(walk, request); }
-    return add_txn(walk, request, TXN_OPS_MAX);
+    return add_txn(walk, request, walk->ops_max);
 }
 
 // --- Checks of the whole plan ---
@@ -240,7 +241,7 @@ static const struct etcd_error *check_steps(const struct etcd_run *run) {
 
 const struct etcd_error *etcd__plan(struct etcd *etcd, struct etcd_call *call,
                                     enum etcd_step_kind kind, struct etcd_run **out_run) {
-    struct walk walk = {.keyspace = call->caller.keyspace};
+    struct walk walk = {.keyspace = call->caller.keyspace, .ops_max = etcd->config.txn_ops_max};
     const struct etcd_error *error = add_request(&walk, kind, call->request);
     if (error != NULL) { return error; }
     if (walk.may_write && protobuf_c_message_get_packed_size(call->request) > WRITE_SIZE_MAX) {
@@ -260,8 +261,10 @@ const struct etcd_error *etcd__plan(struct etcd *etcd, struct etcd_call *call,
     run->responses = (Etcdpb__ResponseOp **)(void *)(run->steps + count);
     run->may_write = walk.may_write;
     run->is_serializable = walk.has_serializable && !walk.has_linearizable && !walk.may_write;
-    walk = (struct walk){
-        .keyspace = walk.keyspace, .run = run, .keys = (uint8_t *)(run->responses + count)};
+    walk = (struct walk){.keyspace = walk.keyspace,
+                         .ops_max = walk.ops_max,
+                         .run = run,
+                         .keys = (uint8_t *)(run->responses + count)};
     error = add_request(&walk, kind, call->request);
     ASSERT(error == NULL && walk.step_count == count);
     error = check_steps(run);

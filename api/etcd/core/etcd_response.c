@@ -23,7 +23,7 @@ struct hlc_ts etcd__shown_at(const struct etcd_run *run, const struct etcd_step 
         // The latest timestamp of that revision, since a floor may be where the history begins.
         const int64_t revision = step->request.range->revision;
         if (revision >= etcd_revision(run->snapshot)) { return run->snapshot; }
-        return (struct hlc_ts){etcd_timestamp(revision + 1).v - 1};
+        return etcd_snapshot(revision);
     }
     const bool shows_keys = step->kind == ETCD_STEP_RANGE ||
                             (step->kind == ETCD_STEP_DELETE && step->state.writes) ||

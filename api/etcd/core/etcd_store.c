@@ -401,16 +401,18 @@ void etcd_op_read_compacted(struct etcd_op *self, struct hlc_ts at, etcd_op_fn d
     etcd_op_read(self, at, &key, 1, done);
 }
 
-int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *row) {
+int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *row,
+                             int64_t revision) {
     const int64_t stored = row->found ? etcd_number_decode(row->value) : -1;
+    if (revision <= ETCD_FIRST_WRITE && self->etcd->is_original) { return stored; }
     const int64_t named = named_at(self).v != 0 ? etcd_revision(named_at(self)) : -1;
     return stored > named ? stored : named;
 }
 
-int64_t etcd_op_compacted(struct etcd_op *self) {
+int64_t etcd_op_compacted(struct etcd_op *self, int64_t revision) {
     struct etcd_row row = {0};
     (void)etcd_op_next_row(self, &row);
-    return etcd_op_compacted_by(self, &row);
+    return etcd_op_compacted_by(self, &row, revision);
 }
 
 // --- Commits ---

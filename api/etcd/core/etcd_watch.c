@@ -341,7 +341,8 @@ static void on_prepared(struct etcd_op *op) {
 
 static void on_compacted(struct etcd_op *op) {
     struct watcher *watcher = ((struct session *)op->ctx)->pending.watcher;
-    const int64_t compacted = op->status == STATUS_OK ? etcd_op_compacted(op) : 0;
+    const int64_t compacted =
+        op->status == STATUS_OK ? etcd_op_compacted(op, watcher->start_revision) : 0;
     if (watcher->start_revision < compacted) { watcher->compacted = compacted; }
     on_prepared(op);
 }
@@ -439,7 +440,7 @@ static void add_watcher(struct session *self, struct watcher *watcher) {
         } while (find_watcher(self, watcher->id) != NULL);
     }
     HASH_ADD(hh, self->watchers, id, sizeof(watcher->id), watcher);
-    const struct hlc_ts before_start = {etcd_timestamp(watcher->start_revision).v - 1};
+    const struct hlc_ts before_start = etcd_snapshot(watcher->start_revision - 1);
     etcd_cursor_start(&watcher->cursor,
                       watcher->start_revision != 0 ? before_start : mark_of(self));
     etcd_cursor_demand(&watcher->cursor, self->progress.target);

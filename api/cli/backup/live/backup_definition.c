@@ -313,7 +313,14 @@ Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
                                                           const json_t *definition,
                                                           Lightcone__V1__KeyspaceOptions *out) {
     const json_t *saved = json_object_get(definition, "options");
-    if (saved == NULL) { return NULL; }
+    const bool is_manual = json_is_true(json_object_get(saved, "manual_compaction"));
+    const bool has_mode = shard_has_records(session->keyspace) &&
+                          backup_has_version(session, CLUSTER_VERSION_MANUAL_COMPACTION);
+    if (saved == NULL && !has_mode) { return NULL; }
+    if (is_manual && !has_mode) {
+        cli_warn_always(cli,
+                        "warning: --compaction manual is not restored below cluster version 13");
+    }
     if (!backup_has_version(session, CLUSTER_VERSION_LIMITS)) {
         cli_warn_always(cli,
                         "warning: provenance and limits are not restored below cluster version 12; "
@@ -325,6 +332,8 @@ Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
     out->max_size = backup_json_number(saved, "max_size");
     out->max_ops = backup_json_number(saved, "max_ops");
     out->max_bandwidth = backup_json_number(saved, "max_bandwidth");
+    out->manual_compaction = has_mode && is_manual;
+    out->no_manual_compaction = has_mode && !is_manual;
     return out;
 }
 

@@ -302,8 +302,8 @@ NODISCARD enum status backup_definition_create(struct cli *cli, const struct ses
                                                const json_t *definition,
                                                Lightcone__V1__KeyspaceCreateRequest request,
                                                struct err *err);
-// Fills and returns `out` with the saved provenance setting and limits, or returns NULL if there
-// are none. A restore sets them in its last step, so they cannot block it.
+// Fills and returns `out` with the saved options, or returns NULL if there is nothing to set.
+// A restore sets them in its last step, so they cannot block it.
 Lightcone__V1__KeyspaceOptions *backup_definition_options(struct cli *cli,
                                                           const struct session *session,
                                                           const json_t *definition,

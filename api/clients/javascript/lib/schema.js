@@ -693,6 +693,8 @@ message KeyspaceOptions {
   bool no_max_ops = 7;
   bool no_max_bandwidth = 8;
   uint64 used_size = 9;
+  bool manual_compaction = 10;
+  bool no_manual_compaction = 11;
 }
 message Home {
   string keyspace = 1;

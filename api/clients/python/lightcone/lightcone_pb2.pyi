@@ -1337,26 +1337,30 @@ class KeyspaceListResponse(_message.Message):
     def __init__(self, keyspaces: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceOptions(_message.Message):
-    __slots__ = ["max_bandwidth", "max_ops", "max_size", "no_max_bandwidth", "no_max_ops", "no_max_size", "no_provenance", "provenance", "used_size"]
+    __slots__ = ["manual_compaction", "max_bandwidth", "max_ops", "max_size", "no_manual_compaction", "no_max_bandwidth", "no_max_ops", "no_max_size", "no_provenance", "provenance", "used_size"]
+    MANUAL_COMPACTION_FIELD_NUMBER: _ClassVar[int]
     MAX_BANDWIDTH_FIELD_NUMBER: _ClassVar[int]
     MAX_OPS_FIELD_NUMBER: _ClassVar[int]
     MAX_SIZE_FIELD_NUMBER: _ClassVar[int]
+    NO_MANUAL_COMPACTION_FIELD_NUMBER: _ClassVar[int]
     NO_MAX_BANDWIDTH_FIELD_NUMBER: _ClassVar[int]
     NO_MAX_OPS_FIELD_NUMBER: _ClassVar[int]
     NO_MAX_SIZE_FIELD_NUMBER: _ClassVar[int]
     NO_PROVENANCE_FIELD_NUMBER: _ClassVar[int]
     PROVENANCE_FIELD_NUMBER: _ClassVar[int]
     USED_SIZE_FIELD_NUMBER: _ClassVar[int]
+    manual_compaction: bool
     max_bandwidth: int
     max_ops: int
     max_size: int
+    no_manual_compaction: bool
     no_max_bandwidth: bool
     no_max_ops: bool
     no_max_size: bool
     no_provenance: bool
     provenance: bool
     used_size: int
-    def __init__(self, provenance: bool = ..., max_size: _Optional[int] = ..., max_ops: _Optional[int] = ..., max_bandwidth: _Optional[int] = ..., no_provenance: bool = ..., no_max_size: bool = ..., no_max_ops: bool = ..., no_max_bandwidth: bool = ..., used_size: _Optional[int] = ...) -> None: ...
+    def __init__(self, provenance: bool = ..., max_size: _Optional[int] = ..., max_ops: _Optional[int] = ..., max_bandwidth: _Optional[int] = ..., no_provenance: bool = ..., no_max_size: bool = ..., no_max_ops: bool = ..., no_max_bandwidth: bool = ..., used_size: _Optional[int] = ..., manual_compaction: bool = ..., no_manual_compaction: bool = ...) -> None: ...
 
 class KeyspaceRemains(_message.Message):
     __slots__ = ["complete_until", "detached", "lost_shards", "name", "other_homes", "ranges", "restore_cut", "shard_count"]

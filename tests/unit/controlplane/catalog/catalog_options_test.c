@@ -10,7 +10,7 @@
 
 enum { MIB = 1 << 20 };
 
-static const struct shard_options ALL = {true, MIB, 20, 30};
+static const struct shard_options ALL = {true, MIB, 20, 30, false};
 static struct catalog *catalog;
 static struct buf encoded;
 
@@ -60,6 +60,7 @@ static void expect(const char *name, struct shard_options wanted) {
     assert_int_equal(found.max_size, wanted.max_size);
     assert_int_equal(found.max_ops, wanted.max_ops);
     assert_int_equal(found.max_bandwidth, wanted.max_bandwidth);
+    assert_int_equal(found.manual_compaction, wanted.manual_compaction);
 }
 
 static void test_options_need_the_version_and_valid_values(void **state) {
@@ -87,10 +88,11 @@ static void test_each_option_changes_alone(void **state) {
     assert_int_equal(ALTER(id, CATALOG_ALTER_NAME, .name = "u"), STATUS_OK);
     expect("u", ALL);
     assert_int_equal(ALTER(id, CATALOG_ALTER_MAX_OPS, .options.max_ops = 7), STATUS_OK);
-    expect("u", (struct shard_options){true, MIB, 7, 30});
+    expect("u", (struct shard_options){true, MIB, 7, 30, false});
     assert_int_equal(ALTER(id, .sets = CATALOG_ALTER_PROVENANCE), STATUS_OK);
-    expect("u", (struct shard_options){false, MIB, 7, 30});
-    assert_int_equal(ALTER(id, .sets = CATALOG_ALTER_OPTIONS), STATUS_OK);
+    expect("u", (struct shard_options){false, MIB, 7, 30, false});
+    assert_int_equal(ALTER(id, .sets = CATALOG_ALTER_OPTIONS & ~CATALOG_ALTER_COMPACTION),
+                     STATUS_OK);
     expect("u", (struct shard_options){0});
 }
 
@@ -102,7 +104,23 @@ static void test_a_replacement_inherits_the_options_that_it_lacks(void **state) 
     assert_int_equal(
         ALTER(2, CATALOG_ALTER_NAME | CATALOG_ALTER_MAX_BANDWIDTH, .name = "t", .replaced = 1),
         STATUS_OK);
-    expect("t", (struct shard_options){true, MIB, 7, 0});
+    expect("t", (struct shard_options){true, MIB, 7, 0, false});
+}
+
+static void test_manual_compaction_needs_the_version_and_records(void **state) {
+    (void)state;
+    upgrade();
+    const struct shard_options manual = {.manual_compaction = true};
+    struct catalog_create_keyspace command = kit_keyspace("t", 1);
+    command.mode = SHARD_RECORD_TAG;
+    const uint32_t id = (uint32_t)kit_create(catalog, &command).id;
+    assert_int_equal(ALTER(id, CATALOG_ALTER_COMPACTION, .options = manual),
+                     STATUS_FAILED_PRECONDITION);
+    assert_int_equal(kit_raise(catalog, CLUSTER_VERSION_13, 1).status, STATUS_OK);
+    expect("t", (struct shard_options){0});
+    assert_int_equal(ALTER(id, CATALOG_ALTER_COMPACTION, .options = manual), STATUS_OK);
+    expect("t", manual);
+    assert_int_equal(create("u", manual).status, STATUS_INVALID_ARGUMENT);
 }
 
 int main(void) {
@@ -112,6 +130,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_each_option_changes_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_replacement_inherits_the_options_that_it_lacks,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(test_manual_compaction_needs_the_version_and_records, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
