@@ -164,6 +164,60 @@ static void test_a_renewal_stops_an_expiry(void **state) {
     assert_non_null(get(1, "a"));
 }
 
+static void test_renewals_follow_each_other_without_a_pause(void **state) {
+    (void)state;
+    enum { COUNT = 10 };
+    for (int64_t id = 1; id <= COUNT; id++) {
+        grant(id, 60);
+    }
+    fleet_run(fleet, 2 * SECOND);
+    stop_keeper();
+    uint64_t first_ns = 0;
+    for (int64_t id = 1; id <= COUNT; id++) {
+        const uint64_t start_ns = fleet->now_ns;
+        assert_int_equal(keep_alive(3, id), 60);
+        if (id == 1) { first_ns = fleet->now_ns - start_ns; }
+        assert_true(fleet->now_ns - start_ns <= first_ns + FLEET_STEP_MS * MS);
+    }
+}
+
+static struct txn_id sent_txn;
+static uint32_t sent_copies;
+
+// Loses all responses from the first copy of a commit until the second.
+static bool forces_a_second_copy(enum peer_message_type type, struct slice body) {
+    struct command_request request;
+    if (type == PEER_REQUEST && command_request_decode(body, &request) == STATUS_OK &&
+        request.kind == COMMAND_COMMIT) {
+        sent_txn = command_commit_mutations(request.payload).txn;
+        sent_copies++;
+    }
+    return type == PEER_RESPONSE && sent_copies == 1;
+}
+
+static enum status stored_outcome(void) {
+    struct command_outcome outcome;
+    return apply_outcome(etcds[3]->config.apply, (struct shard_id){THIRD}, sent_txn, &outcome);
+}
+
+static void test_a_renewal_stores_no_outcome_and_may_be_resent(void **state) {
+    (void)state;
+    grant(1, 60);
+    fleet_run(fleet, 4 * SECOND);
+    stop_keeper();
+    fleet->drops = forces_a_second_copy;
+    assert_int_equal(keep_alive(2, 1), 60);
+    assert_true(sent_copies >= 2);
+    assert_int_equal(stored_outcome(), STATUS_NOT_FOUND);
+    assert_in_range(time_to_live(1)->ttl, 59, 60);
+    assert_int_equal(reserved_count(ETCD_KEY_QUEUE), 1);
+    // A second copy of a grant would report that the lease exists.
+    sent_copies = 0;
+    (void)request_succeeds(2, etcd_lease_grant, GRANT(2, 60));
+    assert_true(sent_copies >= 2);
+    assert_int_equal(stored_outcome(), STATUS_OK);
+}
+
 // --- Revocation ---
 
 // Leaves a revocation of lease 1 just before its first commit.
@@ -568,6 +622,8 @@ int main(void) {
         LEASE_TEST(test_an_unfinished_keyspace_keeps_its_leases),
         LEASE_TEST(test_a_delayed_renewal_keeps_the_later_deadline),
         LEASE_TEST(test_a_renewal_stops_an_expiry),
+        LEASE_TEST(test_renewals_follow_each_other_without_a_pause),
+        LEASE_TEST(test_a_renewal_stores_no_outcome_and_may_be_resent),
         LEASE_TEST(test_revocation_spares_a_detached_key),
         LEASE_TEST(test_revocation_overcomes_constant_puts),
         LEASE_TEST(test_the_keeper_finishes_a_revocation),

@@ -479,6 +479,21 @@ static enum command_txn_reason reason_of(enum status verdict) {
     return verdict == STATUS_OK ? COMMAND_REASON_NONE : COMMAND_REASON_TYPE;
 }
 
+// A lease renewal begins by validating and rewriting a deadline. A copy of it therefore fails
+// validation, and its sender then finds the lease renewed, so it needs no stored outcome.
+static bool is_renewal(struct command_commit_reader reader, struct slice commit) {
+    struct command_span read;
+    if (reader.read_count == 0 || command_commit_next_read(&reader, &read) != STATUS_OK ||
+        !command_key_is_reserved(read.start) || read.start.size == COMMAND_RESERVED_SIZE ||
+        read.start.data[COMMAND_RESERVED_SIZE] != COMMAND_RESERVED_RENEWAL) {
+        return false;
+    }
+    struct command_mutation first;
+    reader = command_commit_mutations(commit);
+    return command_commit_each(&reader, &first) && first.kind == COMMAND_PUT &&
+           slice_equal(first.key, read.start);
+}
+
 static void commit_at_once(struct apply *self, struct apply_shard *shard,
                            const struct log_entry *entry, struct apply_result *out) {
     struct one_phase request = {.entry = entry};
@@ -519,14 +534,14 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
     if (verdict.status == STATUS_OK) {
         apply__mutate(self, shard, request.commit, entry->timestamp, entry->timestamp);
     }
-    const bool named = request.name != 0;
     struct command_outcome outcome = {
         .status = verdict.status,
         .timestamp = entry->timestamp,
         .failed_condition = verdict.status == STATUS_FAILED_PRECONDITION ? verdict.rejection
                                                                          : verdict.failed_condition,
         .counters = verdict.counters,
-        .request_hash = named ? request.name : command_commit_sent_hash(request.commit)};
+        .request_hash =
+            request.name != 0 ? request.name : command_commit_sent_hash(request.commit)};
     const bool committed = verdict.status == STATUS_OK;
     trace_commit(self, shard, &reader.txn,
                  (struct trace_event){
@@ -534,8 +549,10 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
                      .reason = (uint8_t)reason_of(verdict.status),
                      .value = entry->timestamp.v,
                  });
-    apply__outcome_put(self, shard, reader.txn, &outcome, request.commit);
-    apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
+    if (!committed || !apply__use_receipts(self, shard) || !is_renewal(reader, request.commit)) {
+        apply__outcome_put(self, shard, reader.txn, &outcome, request.commit);
+        apply__journal_outcome(self, shard, reader.txn, &outcome, outcome.timestamp);
+    }
     if (verdict.cause != 0) { outcome.failed_condition = verdict.cause; }
     give_outcome(self, &outcome, verdict.key, out);
 }

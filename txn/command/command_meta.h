@@ -68,7 +68,8 @@ struct hlc_ts command_revision_ts(int64_t revision);
 
 #define COMMAND_RESERVED_PREFIX SLICE_LITERAL("\xFF\xFF")  // of user keys
 
-enum { COMMAND_RESERVED_LEASE = 'm' };  // follows the prefix in the key of a lease
+// These follow the prefix in the keys of a lease and of its deadline.
+enum { COMMAND_RESERVED_LEASE = 'm', COMMAND_RESERVED_RENEWAL = 'n' };
 
 // Takes a full key or bound.
 static inline bool command_key_is_reserved(struct slice key) {

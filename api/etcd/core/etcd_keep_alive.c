@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The keep-alives of all streams share one read and one commit at a time. A lease is rewritten only
-// if the stored clock has moved since its last renewal, so about once a second at most.
+// if the stored clock has moved since its last renewal, so about once a second at most. Shards
+// recognize these commits by their first read and mutation, and store no outcome for them.
 #include "api/etcd/core/etcd.h"
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
@@ -10,7 +11,6 @@
 
 #include <string.h>
 
-#define COMMIT_INTERVAL_NS (50 * ETCD_MS)  // each commit's outcome is kept for a day
 enum { STREAM_RENEWALS_MAX = 2 * ETCD_LEASE_BATCH_MAX, RESPONSE_SIZE_MAX = 80 };
 
 struct renewal {
@@ -38,24 +38,18 @@ struct etcd_leases {
     struct etcd *etcd;
     struct etcd_op op;
     struct timer timer;
-    uint64_t next_batch_ns;
     struct renewal *waiting;
     struct renewal *running;  // these arrived before the batch asked for its floor
-    uint32_t waiting_count;
-    uint32_t count;                                  // 0 = no batch runs
+    uint32_t count;           // 0 = no batch runs
     struct etcd_lease leases[ETCD_LEASE_BATCH_MAX];  // sorted by id
 };
 
 // --- Responses ---
 
 static void move_to(struct renewal *renewal, struct renewal **list) {
-    struct etcd_leases *self = renewal->client->etcd->leases;
-    ASSERT(self != NULL);
-    if (renewal->list == &self->waiting) { self->waiting_count--; }
     if (renewal->list != NULL) { DL_DELETE(*renewal->list, renewal); }
     renewal->list = list;
     if (list != NULL) { DL_APPEND(*list, renewal); }
-    if (list == &self->waiting) { self->waiting_count++; }
 }
 
 static void drop_first(struct client *client) {
@@ -111,9 +105,7 @@ static void on_floor(struct etcd_op *op);
 
 static void schedule(struct etcd_leases *self) {
     if (self->count > 0 || self->waiting == NULL) { return; }
-    const bool is_full = self->waiting_count >= ETCD_LEASE_BATCH_MAX;
-    timer_by(self->etcd->config.timers, &self->timer,
-             is_full ? TIMER_AT_ONCE : self->next_batch_ns);
+    timer_by(self->etcd->config.timers, &self->timer, TIMER_AT_ONCE);
 }
 
 static uint32_t position_of(const struct etcd_leases *self, int64_t id) {
@@ -172,7 +164,6 @@ static void on_read(struct etcd_op *op) {
                                                    writes + commit.mutation_count);
     }
     if (commit.mutation_count > 0) {
-        self->next_batch_ns = etcd_now(op->etcd) + COMMIT_INTERVAL_NS;
         op->floor = op->ts;
         etcd_op_commit(op, &commit, on_commit);
     } else {
