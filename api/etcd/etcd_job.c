@@ -323,6 +323,8 @@ struct rpc_method etcd__rpc_method(struct etcd_route *route) {
         .kind = kinds[kind],
         .may_be_recalled = kind >= ETCD_WAIT,
         .ignores_age = kind == ETCD_WAIT,
+        // A large delete must learn that its client has left, so that it spares later writes.
+        .watch_cancel = route->method->call == etcd_kv_delete_range,
         .state_size = sizeof(struct etcd_job),
         .handler = kind == ETCD_BIDI_STREAM ? &bidi : &single,
         .ctx = route,

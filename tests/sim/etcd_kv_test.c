@@ -417,6 +417,73 @@ static void test_only_serializable_reads_work_without_a_quorum(void **state) {
     assert_int_equal(list(3, range)->count, 1);
 }
 
+static Etcdpb__RangeRequest *serializable(const char *key, const char *end) {
+    Etcdpb__RangeRequest *range = op_range(key, end)->request_range;
+    range->serializable = true;
+    return range;
+}
+
+// Leaves the other shards idle, so that their replicas have not closed this write.
+static void put_after_a_pause(uint32_t node, const char *key) {
+    put(1, "j", "", 0);
+    put(1, "q", "", 0);
+    fleet_run(fleet, 10 * SECOND);
+    put(node, key, "", 0);
+}
+
+// The nodes are busy for longer than a floor may take.
+static Etcdpb__RangeResponse *list_slowly(uint32_t node, const Etcdpb__RangeRequest *range) {
+    struct request request;
+    request_start(&request, node, etcd_kv_range, &range->base);
+    fleet_run(fleet, FLEET_STEP_MS);
+    assert_false(request.has_ended);
+    fleet->now_ns += 600 * MS;
+    (void)request_wait(&request);
+    assert_string_equal(request.text, "");
+    return request.response;
+}
+
+static void test_a_slow_serializable_read_keeps_its_snapshot(void **state) {
+    (void)state;
+    fill('a', 10500);
+    put_after_a_pause(1, "b");
+    Etcdpb__RangeRequest *range = serializable("a", "z");
+    range->count_only = true;
+    assert_int_equal(list_slowly(1, range)->count, 10503);
+}
+
+static void test_an_acknowledged_revision_is_not_in_the_future(void **state) {
+    (void)state;
+    Etcdpb__RangeRequest *range = serializable("a", "z");
+    put_after_a_pause(2, "a");
+    fleet->nodes[2].deaf_to_shard = THIRD;
+    fleet_run(fleet, 3 * SECOND);
+    range->revision = put(2, "b", "", 0);
+    assert_int_equal(list_slowly(2, range)->count, 4);
+    assert_true(etcds[2]->isolated_until_ns > fleet->now_ns);
+    range->revision = INT64_MAX;
+    request_fails(2, etcd_kv_range, &range->base, &etcd_error_future_revision);
+}
+
+static void test_a_serializable_read_survives_losing_the_quorum_after_its_floor(void **state) {
+    (void)state;
+    struct request request;
+    put(1, "a", "", 0);
+    fleet_run(fleet, 3 * SECOND);
+    fleet->nodes[3].deaf_to_shard = LEFT;
+    put(1, "b", "", 0);
+    fleet->nodes[3].delay_ms = 100;
+    request_start(&request, 3, etcd_kv_range, &serializable("a", "")->base);
+    AWAIT(etcds[3]->mark_fresh_until_ns != 0)
+    stop_node(1);
+    stop_node(2);
+    const uint64_t lost_ns = fleet->now_ns;
+    const Etcdpb__RangeResponse *response = request_wait(&request);
+    assert_non_null(response);
+    assert_int_equal(response->count, 1);
+    assert_in_range((fleet->now_ns - lost_ns) / MS, 100, 4 * SECOND);
+}
+
 // --- Revisions ---
 
 static void test_compaction_only_advances(void **state) {
@@ -572,6 +639,97 @@ static void test_a_large_delete_runs_in_batches(void **state) {
     assert_int_equal(list(3, op_range("a", "zz")->request_range)->count, 1);
 }
 
+static int64_t count_keys(const char *key, const char *end) {
+    Etcdpb__RangeRequest *range = op_range(key, end)->request_range;
+    range->count_only = true;
+    return list(1, range)->count;
+}
+
+// Returns once node 2 has sent the first batch of a delete. Its messages are slow.
+static void begin_large_delete(struct request *request) {
+    fill('a', 15500);
+    fleet->nodes[2].delay_ms = 100;
+    const struct gateway *gateway = etcds[2]->config.gateway;
+    const uint64_t commits = gateway_stats(gateway).one_phase;
+    request_start(request, 2, etcd_kv_delete_range,
+                  &op_delete("a", "b")->request_delete_range->base);
+    AWAIT(gateway_stats(gateway).one_phase == commits + 2)
+}
+
+static void test_a_canceled_delete_finishes_and_spares_later_writes(void **state) {
+    (void)state;
+    struct request request;
+    begin_large_delete(&request);
+    request.call.cancel(&request.call);
+    assert_int_equal(request.code, ETCD_CODE_CANCELLED);
+    put(1, "az", "", 0);
+    // Some of these fall between the scan and the commit of their page.
+    int64_t rewritten = 0;
+    for (; etcds[2]->remainders != NULL; rewritten++) {
+        char key[12];
+        assert_true(rewritten < 2000);
+        (void)snprintf(key, sizeof(key), "a%05d", 5000 + (int)rewritten * 1009 % 10500);
+        put(1, key, "", 0);
+        fleet_run(fleet, rewritten < 40 ? 20 : SECOND);
+    }
+    assert_int_equal(count_keys("a", "b"), rewritten + 1);
+    assert_int_equal(etcds[2]->memory.used, 0);
+}
+
+static void test_a_late_delete_spares_writes_after_its_repeat(void **state) {
+    (void)state;
+    struct request request;
+    begin_large_delete(&request);
+    fleet_run(fleet, 50);
+    fleet->nodes[2].side = 1;
+    erase("a", "b");
+    put(1, "a15000", "", 0);
+    fill('a', 500);
+    assert_null(request_wait(&request));
+    assert_non_null(etcds[2]->remainders);
+    fleet->nodes[2].side = 0;
+    AWAIT(etcds[2]->remainders == NULL)
+    assert_int_equal(count_keys("a", "b"), 501);
+}
+
+static void test_a_delete_without_progress_is_given_up(void **state) {
+    (void)state;
+    struct request request;
+    begin_large_delete(&request);
+    fleet->nodes[2].side = 1;
+    assert_null(request_wait(&request));
+    fleet_run(fleet, 55 * SECOND);
+    assert_non_null(etcds[2]->remainders);
+    AWAIT(etcds[2]->remainders == NULL)
+    assert_int_equal(etcds[2]->memory.used, 0);
+}
+
+static void test_a_restore_stops_an_abandoned_delete(void **state) {
+    (void)state;
+    struct request request;
+    begin_large_delete(&request);
+    request.call.cancel(&request.call);
+    uint8_t key[16];
+    struct codec_writer w = fleet_writer(fleet);
+    command_fence_order_encode(
+        &w, &(struct command_fence_order){COMMAND_FENCE_RAISE, .restore = {.id = 99, .run = 1}});
+    assert_int_equal(
+        fleet_call(fleet, 1, COMMAND_RETAIN, shard_full_key(keyspace, SLICE_EMPTY, key)),
+        STATUS_OK);
+    AWAIT(etcds[2]->remainders == NULL)
+}
+
+static void test_a_delete_finishes_without_its_old_values(void **state) {
+    (void)state;
+    fill('a', 15500);
+    etcds[1]->memory.capacity = 600 << 10;
+    Etcdpb__DeleteRangeRequest *message = op_delete("a", "b")->request_delete_range;
+    message->prev_kv = true;
+    expect_refusal(etcd_kv_delete_range, &message->base, "are being deleted");
+    AWAIT(etcds[1]->remainders == NULL)
+    assert_int_equal(count_keys("a", "b"), 0);
+}
+
 static void test_responses_fit_in_memory(void **state) {
     (void)state;
     fill('a', 5000);
@@ -668,6 +826,9 @@ int main(void) {
         CASE(test_an_interrupted_commit_applies_once),
         CASE(test_cancellation_at_every_step),
         CASE(test_only_serializable_reads_work_without_a_quorum),
+        CASE(test_a_slow_serializable_read_keeps_its_snapshot),
+        CASE(test_an_acknowledged_revision_is_not_in_the_future),
+        CASE(test_a_serializable_read_survives_losing_the_quorum_after_its_floor),
         CASE(test_compaction_only_advances),
         CASE(test_a_rename_compacts),
         CASE(test_a_read_outlasts_a_restore),
@@ -675,6 +836,11 @@ int main(void) {
         CASE(test_a_long_scan_yields),
         CASE(test_a_long_sort_yields),
         CASE(test_a_large_delete_runs_in_batches),
+        CASE(test_a_canceled_delete_finishes_and_spares_later_writes),
+        CASE(test_a_late_delete_spares_writes_after_its_repeat),
+        CASE(test_a_delete_without_progress_is_given_up),
+        CASE(test_a_restore_stops_an_abandoned_delete),
+        CASE(test_a_delete_finishes_without_its_old_values),
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),
         CASE(test_large_lists_take_turns),

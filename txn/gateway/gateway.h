@@ -85,6 +85,9 @@ void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id t
 // Tells all shards of this shard's keyspace up to which timestamp every commit is resolved.
 void gateway_raise_watermark(struct gateway *self, struct shard_id shard);
 
+// Returns whether this node hears no quorum of the shard.
+bool gateway_is_partitioned(const struct gateway *self, struct shard_id shard);
+
 uint64_t gateway_deadline_ns(const struct gateway *self);
 void gateway_on_time(struct gateway *self);
 // Hands the router what gathered since: resolutions, one entry per shard. Called in each turn, so

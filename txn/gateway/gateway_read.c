@@ -430,9 +430,9 @@ static struct hlc_ts bounded_floor(const struct gateway_read *read) {
     return hlc_from_wall(wall_us > staleness_us ? wall_us - staleness_us : 0);
 }
 
-static bool is_partitioned(const struct gateway_read_part *part) {
-    const struct gateway_config *config = &part->read->gateway->config;
-    return config->is_partitioned != NULL && config->is_partitioned(config->ctx, part->shard);
+bool gateway_is_partitioned(const struct gateway *self, struct shard_id shard) {
+    return self->config.is_partitioned != NULL &&
+           self->config.is_partitioned(self->config.ctx, shard);
 }
 
 static struct command_snapshot part_snapshot(const struct gateway_read *read,
@@ -444,7 +444,7 @@ static struct command_snapshot part_snapshot(const struct gateway_read *read,
         if (out.consistency == COMMAND_BOUNDED) {
             out.at_least = hlc_larger(out.at_least, bounded_floor(read));
         }
-        if (read->floor.v != 0 && !is_partitioned(part)) {
+        if (read->floor.v != 0 && !gateway_is_partitioned(read->gateway, part->shard)) {
             out.at_least = hlc_larger(out.at_least, read->floor);
         }
         return out;
@@ -552,7 +552,7 @@ static bool reads_at_token(const struct gateway_read *read) {
     if (read->snapshot.at_least.v == 0) { return false; }
     const bool is_old = hlc_before(read->snapshot.at_least, read->floor);
     for (uint32_t i = 0; is_old && i < read->part_count; i++) {
-        if (is_partitioned(&read->parts[i])) { return false; }
+        if (gateway_is_partitioned(read->gateway, read->parts[i].shard)) { return false; }
     }
     return config->read_age == NULL || config->read_age(config->ctx, some_key(read)).max_us == 0;
 }

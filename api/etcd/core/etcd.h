@@ -181,6 +181,7 @@ struct etcd {
     uint64_t isolated_until_ns;    // and until then they assume that there is no quorum
     uint64_t waiting_size;         // of the plans of reads that wait for memory
     struct etcd_count *counts;
+    struct etcd_remainder *remainders;
     struct etcd_watches *watch_state;
     struct etcd_leases *leases;
     struct etcd_keeper *keeper;
@@ -302,6 +303,7 @@ struct etcd_op {
     bool is_unordered;    // commits take no floor, and are not published
     bool holds_claims;    // as in router_call
     bool is_required;     // a read waits for memory instead of failing
+    bool fails_at_fence;  // as in router_call
     struct hlc_ts begin;  // as in router_call
     struct hlc_ts floor;  // spares a commit its own; zero = none
     // The result.
@@ -366,7 +368,8 @@ int64_t etcd_op_compacted_by(const struct etcd_op *self, const struct etcd_row *
                              int64_t revision);
 
 // Commits, and retries while the outcome is unknown. A zero id gets a new one.
-// After ABORTED_RETRY, nothing was or will be applied, and the id is free for another commit.
+// After ABORTED_RETRY, nothing was or will be applied, and the id is free for another commit. Only
+// a lease renewal may have conflicted with its own earlier attempt.
 void etcd_op_commit(struct etcd_op *self, const struct command_commit *commit, etcd_op_fn done);
 struct txn_id etcd_txn_id(const struct etcd *etcd);
 

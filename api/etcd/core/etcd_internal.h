@@ -112,8 +112,9 @@ struct etcd_run {
     bool has_second_floor;
     bool may_write;
     bool is_serializable;
-    bool is_blind;        // this attempt commits conditions instead of reading
-    bool reads_few_keys;  // because their values are large
+    struct timer quorum_timer;  // checks whether a slow serializable read should fall back
+    bool is_blind;              // this attempt commits conditions instead of reading
+    bool reads_few_keys;        // because their values are large
     struct etcd_claims *claims;
     struct etcd_batches *batches;
     struct buf rows;  // of the latest point read
@@ -180,6 +181,9 @@ void etcd__drop_claims(struct etcd_run *run);
 
 // etcd_batches.c: runs a DeleteRange that is too large for one commit.
 void etcd__delete_in_batches(struct etcd_run *run);
+// Takes a run that has failed. If it may have deleted keys, deletes the rest in the background.
+void etcd__delete_remainder(const struct etcd_run *run);
+void etcd__remainders_destroy(struct etcd *etcd);
 
 // etcd_list.c
 // Sets state.found of the current step. Returns true, or later calls etcd__advance.

@@ -14,8 +14,8 @@
 
 // For serializable reads.
 #define MARK_FRESH_NS  UINT64_C(10000000)    // how long a floor serves later calls
-#define QUORUM_WAIT_NS UINT64_C(500000000)   // until a call settles for what the replicas have
-#define ISOLATED_NS    UINT64_C(2000000000)  // how long later calls then do so at once
+#define QUORUM_WAIT_NS UINT64_C(500000000)   // for a floor, and between checks of the leaders
+#define ISOLATED_NS    UINT64_C(2000000000)  // how long calls take no floor after one failed
 
 enum {
     READ_KEYS_MAX = 128,
@@ -27,8 +27,8 @@ static const struct etcd_error too_much_data = {
                                   "(limits.memory_mb); read the range in pages, with a limit"};
 static const struct etcd_error partly_deleted = {
     ETCD_CODE_UNKNOWN,
-    "lightcone: some keys were deleted, but their values are too large for this node's memory; "
-    "repeat the call without prev_kv"};
+    "lightcone: the keys are being deleted, but their values are too large for this node's memory; "
+    "repeat the call without prev_kv to wait for the end"};
 static const struct etcd_error applied_without_response = {
     ETCD_CODE_UNKNOWN,
     "lightcone: the write was applied, but its response is too large for this node's memory; "
@@ -60,7 +60,9 @@ static void stop_waiting(struct etcd_run *run) {
 
 static void finish(struct etcd_run *run, ProtobufCMessage *response,
                    const struct etcd_error *error) {
+    if (error != NULL && run->batches != NULL) { etcd__delete_remainder(run); }
     etcd__drop_claims(run);
+    timer_stop(run->op.etcd->config.timers, &run->quorum_timer);
     stop_waiting(run);
     unreserve(run, run->reserved);
     etcd__release(run, run->charged);
@@ -193,6 +195,25 @@ void etcd__on_snapshot(struct etcd_op *op) {
 
 // --- Serializable reads ---
 
+// Returns the highest revision that the call names, or 0.
+static int64_t named_revision(const struct etcd_run *run) {
+    int64_t revision = 0;
+    for (const struct etcd_step *step = run->steps; step < run->end; step++) {
+        if (etcd__is_historical(step) && step->request.range->revision > revision) {
+            revision = step->request.range->revision;
+        }
+    }
+    return revision;
+}
+
+// A revision that this node has seen is not in the future, even if nearby replicas lack it.
+static void on_pinned(struct etcd_op *op) {
+    const struct hlc_ts mark = gateway_mark(op->etcd->config.gateway, op->keyspace);
+    const int64_t revision = named_revision(op->ctx);
+    if (revision > etcd_revision(op->ts) && revision <= etcd_revision(mark)) { op->ts = mark; }
+    etcd__on_snapshot(op);
+}
+
 static void read_without_quorum(struct etcd_run *run) {
     struct command_span hull = {0};
     for (const struct etcd_step *step = run->steps; step < run->end; step++) {
@@ -212,10 +233,38 @@ static void read_without_quorum(struct etcd_run *run) {
         hull.end = etcd_range_end(run->op.keyspace, shard_user_key(hull.end), bound);
     }
     run->op.deadline_ns = run->call->deadline_ns;
-    etcd_op_pin(&run->op, hull, etcd__on_snapshot);
+    timer_stop(run->op.etcd->config.timers, &run->quorum_timer);
+    etcd_op_pin(&run->op, hull, on_pinned);
+}
+
+// Any shard counts, since a read can wait for a transaction that is prepared on another one.
+static bool lacks_leader(const struct etcd_config *config, uint32_t keyspace) {
+    for (const struct shard_descriptor *shard = shard_map_next_of(config->map, keyspace, NULL);
+         shard != NULL; shard = shard_map_next_of(config->map, keyspace, shard)) {
+        const struct replica *replica = replica_table_find(config->table, shard->id);
+        uint64_t term = 0;
+        if (gateway_is_partitioned(config->gateway, shard->id) ||
+            (replica != NULL && replica_leader(replica, &term).v == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void check_quorum(void *ctx) {
+    struct etcd_run *run = ctx;
+    const struct etcd *etcd = run->op.etcd;
+    const bool is_reading = run->snapshot.v != 0 && !run->is_waiting;
+    if (is_reading && lacks_leader(&etcd->config, run->op.keyspace)) {
+        etcd_op_deinit(&run->op);
+        read_without_quorum(run);
+    } else {
+        timer_by(etcd->config.timers, &run->quorum_timer, etcd_now(etcd) + QUORUM_WAIT_NS);
+    }
 }
 
 static void on_serializable_floor(struct etcd_op *op) {
+    op->deadline_ns = ((const struct etcd_run *)op->ctx)->call->deadline_ns;
     if (op->status == STATUS_OK) {
         op->etcd->mark_fresh_until_ns = etcd_now(op->etcd) + MARK_FRESH_NS;
     } else {
@@ -229,34 +278,26 @@ static void start_serializable(struct etcd_run *run) {
     const uint64_t now_ns = etcd_now(etcd);
     const uint64_t left_ns = max_u64(run->call->deadline_ns, now_ns) - now_ns;
     const struct hlc_ts mark = gateway_mark(etcd->config.gateway, run->op.keyspace);
-    bool is_covered = mark.v != 0;
-    for (const struct etcd_step *step = run->steps; step < run->end; step++) {
-        if (etcd__is_historical(step) && step->request.range->revision > etcd_revision(mark)) {
-            is_covered = false;
-        }
-    }
-    run->op.deadline_ns = now_ns + min_u64(QUORUM_WAIT_NS, left_ns / 2);
+    const bool is_covered = mark.v != 0 && named_revision(run) <= etcd_revision(mark);
+    const uint64_t wait_until_ns = now_ns + min_u64(QUORUM_WAIT_NS, left_ns / 2);
+    run->quorum_timer = (struct timer){.fire = check_quorum, .ctx = run};
+    timer_by(etcd->config.timers, &run->quorum_timer, wait_until_ns);
     if (now_ns < etcd->isolated_until_ns) {
         read_without_quorum(run);
     } else if (now_ns < etcd->mark_fresh_until_ns && is_covered) {
         attempt(run, mark);
     } else {
+        run->op.deadline_ns = wait_until_ns;
         etcd_op_floor(&run->op, on_serializable_floor);
     }
 }
 
 bool etcd__check(struct etcd_run *run) {
     struct etcd_op *op = &run->op;
-    const bool may_fall_back = run->is_serializable && !op->is_local;
-    if (op->status == STATUS_OK) {
-        if (may_fall_back) {
-            op->deadline_ns = min_u64(run->call->deadline_ns, etcd_now(op->etcd) + QUORUM_WAIT_NS);
-        }
-        return true;
-    }
+    if (op->status == STATUS_OK) { return true; }
     const bool is_unreachable = op->status == STATUS_DEADLINE_EXCEEDED ||
                                 op->status == STATUS_UNAVAILABLE || op->status == STATUS_NOT_LEADER;
-    if (may_fall_back && is_unreachable) {
+    if (run->is_serializable && !op->is_local && is_unreachable) {
         read_without_quorum(run);
         return false;
     }

@@ -213,7 +213,8 @@ static void send_call(void *ctx) {
 // etcd's clients do not retry after an overload, as native ones do.
 static bool retry(struct etcd_op *self, enum status st, const struct router_result *result) {
     const bool is_busy = st == STATUS_OVERLOADED && (result->status == st || self->is_required);
-    if (st != STATUS_UNKNOWN_OUTCOME && !is_busy) { return false; }
+    const bool is_fenced = self->fails_at_fence && result->barrier != COMMAND_BARRIER_NONE;
+    if ((st != STATUS_UNKNOWN_OUTCOME && !is_busy) || is_fenced) { return false; }
     self->is_in_doubt = st == STATUS_UNKNOWN_OUTCOME;
     const uint64_t backoff_ns =
         router_route_backoff_ns(self->attempts, env_random(self->etcd->config.env));
@@ -269,6 +270,7 @@ static void start(struct etcd_op *self, struct codec_writer *w, etcd_op_fn done)
     call->key_high.data = call->key.data + call->key.size;
     call->deadline_ns = self->deadline_ns;
     call->privileged = self->privileged;
+    call->fails_at_fence = self->fails_at_fence;
     call->done = on_result;
     if (call->kind == COMMAND_COMMIT) {
         const enum status st = command_commit_span(call->payload, &call->key, &call->key_high);

@@ -3,6 +3,7 @@
 """The etcd ports of a node: settings, startup and shutdown, members, limits and bad requests."""
 import re
 import socket
+import time
 import unittest
 from typing import Any
 
@@ -73,6 +74,24 @@ class RequestTest(unittest.TestCase):
                                   (b"\x10\1", "not a valid protobuf"), (bytes(3 << 20), "^RESOURCE_EXHAUSTED.*larger than max")):
             self.assertRegex(send(self.client, "KV/Txn", request), expected)
         self.assertRegex(send(self.client, "Watch/Watch", b"\xff"), "^INVALID_ARGUMENT")
+
+    def test_a_large_delete_outlives_its_client_and_spares_later_writes(self) -> None:
+        def count(**keys: bytes) -> int:
+            return int(self.client.Range(**keys, count_only=True).count)
+        for cancels in False, True:
+            for first in range(0, 100_000, 125):
+                self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=b"old/%05d" % n)) for n in range(first, first + 125)])
+            timeout = 0.02
+            while count(key=b"old/00000"):
+                call = self.client.future("DeleteRange", **prefix(b"old/"), timeout=DEADLINE if cancels else timeout)
+                while not call.done() and not (cancels and count(key=b"old/00000") == 0):
+                    time.sleep(0.005)
+                call.cancel()
+                timeout *= 1.5
+            for _ in range(10):  # until the node has noticed
+                self.client.Put(key=b"old/new")
+            wait(lambda: count(key=b"old/00000", range_end=b"old/a") == 0, 60, "the rest of the delete")
+            self.assertEqual(count(**prefix(b"old/")), 1)
 
     def test_a_slow_reader_gets_separate_messages_in_order(self) -> None:
         create = epb.WatchRequest(create_request={"key": b"s"}).SerializeToString()
