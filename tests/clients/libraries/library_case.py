@@ -38,7 +38,9 @@ def run(*words: Any, **more: Any) -> str:
 
 @functools.cache
 def shared_cluster() -> Cluster:
-    return _lasting.enter_context(Cluster()).found()
+    cluster = _lasting.enter_context(Cluster())
+    atexit.register(_lasting.close)  # Again, so that the nodes stop before their directory is removed.
+    return cluster.found()
 
 
 def install_packages(folder: pathlib.Path) -> None:
