@@ -28,6 +28,7 @@ const (
 	ErrClockAhead         Status = "CLOCK_AHEAD"
 	ErrConditionFailed    Status = "CONDITION_FAILED"
 	ErrDeadlineExceeded   Status = "DEADLINE_EXCEEDED"
+	ErrDuplicate          Status = "DUPLICATE" // in a unique index; also matches ErrConditionFailed
 	ErrFailedPrecondition Status = "FAILED_PRECONDITION"
 	ErrInvalidArgument    Status = "INVALID_ARGUMENT"
 	ErrLockBusy           Status = "LOCK_BUSY" // also matches ErrConditionFailed
@@ -52,7 +53,7 @@ type Error struct {
 	Reason  string // a stable name for the cause, such as WRONG_CLUSTER; may be empty
 	Message string // may change in any release
 	Address string // the node, if one was involved
-	Field   string // the invalid field
+	Field   string // the invalid field, or the index that a collection's error is about
 	Limit   uint64 // the limit that was exceeded
 
 	// Key is the key of a failed condition or a conflict. After ErrUnknownOutcome, pass it and
@@ -81,7 +82,7 @@ func (e *Error) Error() string {
 
 // Is reports whether target is the error's Status.
 func (e *Error) Is(target error) bool {
-	return target == e.Status || e.Status == ErrLockBusy && target == ErrConditionFailed
+	return target == e.Status || (e.Status == ErrLockBusy || e.Status == ErrDuplicate) && target == ErrConditionFailed
 }
 
 // Unwrap returns the cause outside this package, such as context.Canceled.

@@ -28,6 +28,8 @@ type Txn struct {
 	id   TxnID
 	idle *time.Timer // runs while the function is not waiting for a node
 
+	turn sync.Mutex // of the callers of exclusively, and taken before the other two
+
 	exchanging sync.Mutex // guards the next four fields, and is taken before mu
 	call       *call
 	roundTrip  roundTrip // nil until the first exchange
@@ -124,6 +126,21 @@ func (t *Txn) end() *Error {
 	t.idle.Stop()
 	t.ended = true
 	return t.failure
+}
+
+// exclusively runs one operation of several steps at a time. Two that interleave could both find a
+// unique value free.
+func (t *Txn) exclusively(fn func(*Txn) error) error {
+	count := func(change int) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.active += change
+	}
+	count(1)
+	defer count(-1)
+	t.turn.Lock()
+	defer t.turn.Unlock()
+	return fn(t)
 }
 
 // check needs mu.

@@ -262,6 +262,63 @@ export interface ConnectOptions {
 export function connect(url?: string, options?: ConnectOptions): Promise<Database>;
 
 /** A handle to a keyspace. Writes return their commit timestamp. */
+/** The primary key of a document. A tuple stands for its elements. */
+export type DocumentKey = Exclude<TupleElement, null>;
+/** Null also matches a missing field. A Date matches its JSON string. */
+export type FieldValue = string | number | boolean | Date | null;
+
+export interface FindOptions {
+  /** The lower bound, inclusive, of the field after those whose values are given. */
+  start?: FieldValue;
+  /** Its upper bound, exclusive. */
+  end?: FieldValue;
+  reverse?: boolean;
+  limit?: number;
+  /** The `cursor` of the previous page's last document. */
+  after?: string;
+}
+
+export interface Document<T = Record<string, unknown>> {
+  key: DocumentKey;
+  value: T;
+  cursor: string;
+}
+
+export interface Problem {
+  kind: 'invalid' | 'missing' | 'duplicate' | 'expiry' | 'stale';
+  /** Empty if the value is not a JSON object. */
+  indexName: string;
+  key: DocumentKey;
+}
+
+/** JSON documents of type T. Await every call, even within a transaction. */
+export interface Documents<T, Options = {}> {
+  get(key: DocumentKey, options?: Options): Promise<T | undefined>;
+  /** Creates or replaces a document. Throws Duplicate or InvalidArgument, and writes nothing, if an index rejects it. */
+  put(key: DocumentKey, document: T, options?: Options & Expiry): Promise<void>;
+  /** Returns whether the document existed. */
+  delete(key: DocumentKey, options?: Options): Promise<boolean>;
+  /** Returns the documents whose first indexed fields have these values, in index order. */
+  find(index: string, ...values: FieldValue[] | [...FieldValue[], Options & FindOptions]): Promise<Document<T>[]>;
+}
+
+export interface Collection<T = Record<string, unknown>> extends Documents<T, CallOptions> {
+  /** For scans, counts and watches. Raw writes bypass the indexes. */
+  readonly documents: Subspace<T>;
+  /** Returns the same collection as part of a transaction. */
+  within(txn: Transaction): Documents<T>;
+  /**
+   * Creates an index on fields such as `{ 'address.city': 'string' }`, and waits until it is complete. Returns false if it existed.
+   * After an interruption, call it again. If a document does not fit, the index is dropped again.
+   */
+  createIndex(name: string, fields: Record<string, 'string' | 'integer' | 'number' | 'boolean'>,
+    options?: CallOptions & { unique?: boolean }): Promise<boolean>;
+  /** Drops an index and deletes its entries. Returns false if there was none. After an interruption, call it again. */
+  dropIndex(name: string, options?: CallOptions): Promise<boolean>;
+  /** Compares all documents with the complete indexes, and returns up to 1000 problems. */
+  verify(options?: CallOptions): Promise<Problem[]>;
+}
+
 export interface Database extends Resource {
   /** Assigning it affects later calls only. */
   keyspace: string;
@@ -349,6 +406,8 @@ export interface Database extends Resource {
   createKeyspace(options: KeyspaceOptions): Promise<boolean>;
   /** Creates a topic, or returns false if it exists. Applies the given settings in either case. */
   createTopic(name: string, options?: TopicOptions): Promise<boolean>;
+  /** A collection needs no creation. Keep the handle, because it caches the index definitions. */
+  collection<T extends object = Record<string, unknown>>(name: string): Collection<T>;
   /**
    * Deletes a topic, or returns false if there is none. Without `force`, it fails if it finds messages.
    * Stop producers first: a message emitted during the call can be discarded either way.
@@ -568,6 +627,8 @@ export class ConditionFailed extends LightconeError {
 }
 /** Timed out waiting for another owner's lock. */
 export class LockBusy extends ConditionFailed {}
+/** Another document has the same value in a unique index. `field` is the name of the index. */
+export class Duplicate extends ConditionFailed {}
 /** Transaction conflicts persisted until the timeout. */
 export class AbortedRetry extends LightconeError {}
 /** No node could serve the call before the timeout. */

@@ -22,7 +22,7 @@ const { elements } = require('./lib/row.js');
 const { Subspace } = require('./lib/subspace.js');
 const { pack, unpack } = require('./lib/tuple.js');
 const {
-  LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
+  LightconeError, LockBusy, Duplicate, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 } = require('./lib/errors.js');
 
@@ -30,6 +30,6 @@ const {
 module.exports = {
   connect, put, delete: remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals, timeOf, pack, unpack,
   addElement, removeElement, elements, Missing, putJson, Subspace,
-  LightconeError, LockBusy, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
+  LightconeError, LockBusy, Duplicate, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 };

@@ -54,6 +54,16 @@ cluster_test(
 )
 
 cluster_test(
+    name = "collections_test",
+    data = FIXTURES,
+    slow = [
+        "AsyncioTest",
+        "GoTest",
+        "MixedTest",
+    ],
+)
+
+cluster_test(
     name = "reset_test",
     data = FIXTURES,
     slow = [
@@ -77,6 +87,7 @@ cluster_test(
         tags = ["full"],
     )
     for name, shards in [
+        ("collections_model_test", 1),
         ("connection_test", 3),
         ("faults_test", 5),
         ("narrow_test", 4),

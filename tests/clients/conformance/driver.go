@@ -38,6 +38,7 @@ type order struct {
 	Mutations, When, Items                                         []order
 	Count, Take                                                    int
 	Shards, Room                                                   uint32
+	Calls                                                          string
 	Limit                                                          *int
 	Reverse, Oldest, Writers                                       bool
 
@@ -229,6 +230,8 @@ func serve(o order) (_ answer, err error) {
 		return answer{"deleted": deleted}, err
 	case "pack":
 		return pack(o.Items)
+	case "collection":
+		return collection(o, nil)
 	case "transact":
 		if _, err = db.Transact(ctx, attempt); err == errRaised {
 			return answer{"raised": true}, nil
@@ -336,6 +339,8 @@ func attempt(txn *lightcone.Txn) (err error) {
 				taken = append(taken, pair(rows.Item()))
 			}
 			a, err = answer{"rows": taken}, rows.Err()
+		case "collection":
+			a, err = collection(o, txn)
 		case "write":
 			a, err = nil, txn.Write(ops(o)...)
 		case "return":
@@ -345,6 +350,109 @@ func attempt(txn *lightcone.Txn) (err error) {
 		}
 	}
 	return err
+}
+
+// collectionCall keeps JSON as text, so that the client decides how to read its numbers.
+type collectionCall struct {
+	Method     string
+	Arguments  []json.RawMessage
+	Start, End any
+	After      string
+	Limit      int
+	TTLMs      time.Duration `json:"ttl_ms"`
+
+	Unique, Reverse bool
+}
+
+var collections = map[string]*lightcone.Collection[json.RawMessage]{}
+
+func collection(o order, txn *lightcone.Txn) (_ answer, first error) {
+	if collections[o.Name] == nil {
+		collections[o.Name] = lightcone.NewCollection[json.RawMessage](db, o.Name)
+	}
+	target, calls := collections[o.Name], decode[[]collectionCall]([]byte(o.Calls))
+	if txn != nil {
+		target = target.Within(txn)
+	}
+	results, errs := make([]answer, len(calls)), make(chan error)
+	for i := range calls {
+		go func(i int) {
+			result, err := calls[i].run(target)
+			results[i] = answer{"result": result}
+			if e := new(lightcone.Error); errors.As(err, &e) && e.Address == "" && e.Reason != "" && e.Field != "" &&
+				errors.Is(err, lightcone.ErrDuplicate) == (e.Reason == "DUPLICATE") {
+				results[i], err = answer{"rejected": e.Reason, "index": e.Field, "message": e.Message}, nil
+			}
+			errs <- err
+		}(i)
+	}
+	for range calls {
+		if err := <-errs; first == nil {
+			first = err
+		}
+	}
+	text, _ := json.Marshal(results)
+	return answer{"results": string(text)}, first
+}
+
+func decode[T any](text []byte) (v T) {
+	if err := json.Unmarshal(text, &v); err != nil {
+		log.Fatal(err)
+	}
+	return v
+}
+
+func primaryKey(v any) any {
+	switch v := v.(type) {
+	case float64:
+		return int64(v)
+	case []any:
+		tuple := lightcone.Tuple{}
+		for _, element := range v {
+			tuple = append(tuple, primaryKey(element))
+		}
+		return tuple
+	}
+	return v
+}
+
+func (c collectionCall) run(target *lightcone.Collection[json.RawMessage]) (any, error) {
+	rows := [][]any{}
+	if c.Method == "verify" {
+		problems, err := target.Verify(ctx)
+		for _, it := range problems {
+			rows = append(rows, []any{it.Kind, it.Index, it.Key})
+		}
+		return rows, err
+	}
+	switch first := primaryKey(decode[any](c.Arguments[0])); c.Method {
+	case "get":
+		return target.Get(ctx, first)
+	case "put":
+		if c.TTLMs != 0 {
+			return nil, target.Put(ctx, first, c.Arguments[1], lightcone.TTL(c.TTLMs*time.Millisecond))
+		}
+		return nil, target.Put(ctx, first, c.Arguments[1])
+	case "delete":
+		return target.Delete(ctx, first)
+	case "drop_index":
+		return target.DropIndex(ctx, first.(string))
+	case "create_index":
+		index := lightcone.Index{Name: first.(string), Unique: c.Unique}
+		for _, field := range decode[[][2]string](c.Arguments[1]) {
+			index.Fields = append(index.Fields, lightcone.Field{Path: field[0], Type: lightcone.FieldType(field[1])})
+		}
+		return target.CreateIndex(ctx, index)
+	}
+	query := lightcone.Query{Start: c.Start, End: c.End, Reverse: c.Reverse, Limit: c.Limit, After: c.After}
+	for _, value := range c.Arguments[1:] {
+		query.Values = append(query.Values, value)
+	}
+	found, err := target.Find(ctx, decode[string](c.Arguments[0]), query)
+	for _, it := range found {
+		rows = append(rows, []any{it.Key, it.Value, it.Cursor})
+	}
+	return rows, err
 }
 
 func infallible(close func()) func() error { return func() error { close(); return nil } }

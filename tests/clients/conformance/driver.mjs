@@ -6,6 +6,7 @@ import * as lightcone from 'lightcone-db';
 const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const RAISED = new Error('raised by the driver');
 const objects = new Map();
+const collections = new Map();
 let db;
 
 const binary = (text) => (text === undefined ? undefined : Buffer.from(text, 'hex'));
@@ -49,6 +50,22 @@ function open(name, source, show) {
   objects.set(name, { items, show, close: () => (source.close ? source.close() : items.return()) });
 }
 
+async function collection({ name, calls }, txn) {
+  if (!collections.has(name)) collections.set(name, db.collection(name));
+  const target = txn ? collections.get(name).within(txn) : collections.get(name);
+  async function call({ method, arguments: list, ttl_ms: ttlMs, ...options }) {
+    if (method === 'create_index') list[1] = Object.fromEntries(list[1]);
+    try {
+      const result = await target[camel(method)](...list, ttlMs ? { ttlMs } : options) ?? null;
+      return { result: method === 'find' || method === 'verify' ? result.map(Object.values) : result };
+    } catch (error) {
+      if (error.fromNode || !error.reason || !error.field || error instanceof lightcone.Duplicate !== (error.reason === 'DUPLICATE')) throw error;
+      return { rejected: error.reason, index: error.field, message: error.message };
+    }
+  }
+  return { results: JSON.stringify(await Promise.all(JSON.parse(calls).map(call))) };
+}
+
 async function attempt(txn) {
   say({ attempt: true });
   for (let step = await readOrder(); step.op !== 'return'; step = await readOrder()) {
@@ -56,6 +73,8 @@ async function attempt(txn) {
       say(showGet(await txn.getRow(binary(step.key), { forUpdate: step.for_update })));
     } else if (step.op === 'scan') {
       say({ rows: (await take(txn.scan(binary(step.prefix)), step.take)).map(showRow) });
+    } else if (step.op === 'collection') {
+      say(await collection(step, txn));
     } else if (step.op === 'write') {
       for (const item of step.mutations) await mutate(txn, item);
       say({});
@@ -76,6 +95,7 @@ const calls = {
   },
   createKeyspace: async ({ shards }) => ({ created: await db.createKeyspace({ shards }) }),
   get: async ({ key, at }) => showGet(await db.getRow(binary(key), { at: big(at) })),
+  collection,
   count: async ({ prefix }) => ({ count: await db.count(binary(prefix)) }),
   async commit({ mutations, when = [], txn_id: id, note }) {
     return { timestamp: await db.commit(mutations.map((item) => mutate(lightcone, item)), { when: when.map(condition), txnId: binary(id), note }) };

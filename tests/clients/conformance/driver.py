@@ -95,7 +95,7 @@ def show_change(change, key=None):
 class Driver:
     def __init__(self):
         self.db = None
-        self.objects, self.streams, self.latest = {}, {}, {}
+        self.objects, self.streams, self.latest, self.collections = {}, {}, {}, {}
 
     def open(self, order, source, show):
         self.objects[order["name"]] = source
@@ -160,6 +160,25 @@ class Driver:
     async def cancel_messages(self, order):
         return {"canceled": await result(self.db.cancel_messages(order["topic"], binary(order["key"])))}
 
+    async def collection(self, order, txn=None):
+        async def call(method, arguments, ttl_ms=None, **options):
+            if method == "create_index":
+                arguments[1] = dict(arguments[1])
+            try:
+                value = await result(getattr(target, method)(*arguments, **options, **({"ttl": ttl_ms / 1000} if ttl_ms else {})))
+            except lightcone.LightconeError as error:
+                if error.from_node or not error.reason or not error.field:
+                    raise
+                assert isinstance(error, lightcone.Duplicate) == (error.reason == "DUPLICATE")
+                return {"rejected": error.reason, "index": error.field, "message": str(error)}
+            return {"result": value}
+        target = self.collections.setdefault(order["name"], self.db.collection(order["name"]))
+        target, calls = target.within(txn) if txn else target, [call(**it) for it in json.loads(order["calls"])]
+        if IS_ASYNC:
+            return {"results": json.dumps(await asyncio.gather(*calls))}
+        with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+            return {"results": json.dumps(list(pool.map(finish, calls)))}
+
     async def transact(self, order):
         async def attempt(txn):
             say({"attempt": True})
@@ -168,6 +187,8 @@ class Driver:
                     say(show_get(await result(txn.get_row(binary(step["key"]), **optional(step, for_update=bool)))))
                 elif step["op"] == "scan":
                     say({"rows": [show_row(row) for row in await take(txn.scan(binary(step["prefix"])), step["take"])]})
+                elif step["op"] == "collection":
+                    say(await self.collection(step, txn))
                 elif step["op"] == "write":
                     for item in step["mutations"]:
                         mutate(txn, item)

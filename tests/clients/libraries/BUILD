@@ -27,6 +27,7 @@ cluster_suite(
             "//dataplane/base:release_header",
         ],
         "recipes_test": [
+            "//:docs/how-to/collections.md",
             "//:docs/how-to/counters.md",
             "//:docs/how-to/outbox.md",
             "//:docs/how-to/watch.md",

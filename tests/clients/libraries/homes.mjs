@@ -52,6 +52,7 @@ const jobs = {
       await assert.rejects(call(used), /its own owner/);
       await assert.rejects(withNewClient(call, '@us'), /its own owner/);
     }
+    await assert.rejects(withNewClient((db) => db.collection('c').createIndex('i', { a: 'string' })), /cannot have indexes/);
     used.keyspace = await used.home();
     return String(await used.get('n', { atLeast: token }));
   },

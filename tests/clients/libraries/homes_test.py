@@ -111,6 +111,7 @@ class HomesTest(ActiveCase):
             call(named)
         for call, db in itertools.product(locks, (self.us, self.connect("us"), named)):
             self.assertRaisesRegex(lightcone.InvalidArgument, "its own owner", call, db)
+        self.assertRaisesRegex(lightcone.NotSupported, "cannot have indexes", self.connect("us").collection("c").create_index, "i", {"a": "string"})
         self.assertEqual(self.javascript("refusals"), "2")
 
     def test_a_failed_sale_has_the_stock_elsewhere(self) -> None:

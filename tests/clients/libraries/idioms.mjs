@@ -17,6 +17,7 @@ test('a function that returns with unfinished work rolls back', async () => {
   const mistakes = [
     (txn) => { credit(txn).catch(() => {}); },
     (txn) => { take(txn.scan('t/')).catch(() => {}); },
+    (txn) => { db.collection('users').within(txn).put(1, {}).catch(() => {}); },
     async (txn) => { // Its read has finished, but the write that depends on it has not been made.
       const read = txn.get('t/a');
       read.then(async () => {

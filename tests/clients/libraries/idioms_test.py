@@ -106,6 +106,9 @@ class UnfinishedTest(JobCase):
         async def forgets_await(txn):
             leftovers.append(txn.get("a"))
 
+        async def forgets_a_document(txn):
+            leftovers.append(collections[0].within(txn).put(1, {}))
+
         async def creates_a_task(txn):
             tasks.append(asyncio.create_task(credit(txn)))
 
@@ -123,15 +126,17 @@ class UnfinishedTest(JobCase):
         async def main():
             async with lightcone.aio.connect(self.url(), timeout=120) as db:
                 await db.transact(cancels_a_read)
-                for mistake in (forgets_await, creates_a_task, leaves_a_read, leaves_a_scan):
+                collections.append(db.collection("users"))
+                for mistake in (forgets_await, forgets_a_document, creates_a_task, leaves_a_read, leaves_a_scan):
                     with self.subTest(mistake.__name__), self.assertRaisesRegex(FailedPrecondition, "rolled back.*await"):
                         await db.transact(lambda txn: txn.put("debit", "") or mistake(txn))
                 await asyncio.gather(*tasks, return_exceptions=True)
                 self.assertEqual(await db.count(), 0)
                 await db.transact(lambda txn: asyncio.gather(credit(txn), txn.get_json("none")))
-        leftovers, tasks = [], []
+        leftovers, tasks, collections = [], [], []
         asyncio.run(main())
-        leftovers.pop().close()
+        for leftover in leftovers:
+            leftover.close()
         self.assertEqual(dict(self.db.scan()), {b"credit": b""})
 
     def test_a_thread_that_is_still_reading_rolls_back(self):

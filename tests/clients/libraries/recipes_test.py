@@ -22,7 +22,7 @@ SECTIONS = {
     "job-queue": ("how-to/outbox.md", "Build a job queue"),
     "pagination": ("reference/tuples.md", "Paginate a list"),
     "rate-limiter": ("how-to/counters.md", "Build a rate limiter"),
-    "secondary-indexes": ("reference/tuples.md", "Maintain a secondary index"),
+    "secondary-indexes": ("how-to/collections.md", "Declare and use indexes"),
 }
 
 
@@ -143,10 +143,9 @@ class FaultTest(unittest.TestCase):
             for recipe, name in zip(recipes, names):
                 recipe.begin("save", name, {"email": f"{number}@example.org", "city": choice(["Oslo", "Rome"])})
             self.assertCountEqual([recipe.result() for recipe in recipes], [True, False])
-            choice(recipes).call("save", choice("abcd"), None)
-            users = {lightcone.unpack(key)[1]: json.loads(value) for key, value in self.db.scan(("user",))}
-            self.assertEqual({lightcone.unpack(key)[1]: value.decode() for key, value in self.db.scan(("email",))},
-                             {user["email"]: name for name, user in users.items()})
+            choice(recipes).call("remove", choice("abcd"))
+            users = {lightcone.unpack(key)[2]: json.loads(value) for key, value in self.db.scan(("users", "doc"))}
+            self.assertEqual(self.db.collection("users").verify(), [])
             for recipe, city in zip(recipes, ["Oslo", "Rome"]):
                 self.assertEqual(recipe.call("in_city", city), [user for user in users.values() if user["city"] == city])
             yield
@@ -176,7 +175,7 @@ class FaultTest(unittest.TestCase):
         self.addCleanup(self.stop.set)
         runs = [pool.submit(drive, workload) for workload in counts]
         faults = [(node.kill, node.start) for node in self.cluster.nodes] + [(node.pause, node.resume) for node in self.cluster.nodes]
-        keys = [b"job/3", b"flag/3", lightcone.pack(("post", "ann", 4)), b"rate/2", lightcone.pack(("city", "Rome")), b"job/p"]
+        keys = [b"job/3", b"flag/3", lightcone.pack(("post", "ann", 4)), b"rate/2", lightcone.pack(("users", "index", 2, "Rome")), b"job/p"]
         for (harm, heal), key in zip(faults, keys, strict=True):
             progress()
             self.split(key)

@@ -17,6 +17,7 @@ const { batchMode } = require('./batching.js');
 const { Call, checkCallOptions } = require('./call.js');
 const { clear } = require('./clearing.js');
 const { Cluster } = require('./cluster.js');
+const { Collection } = require('./collection.js');
 const { SNAPSHOT, snapshotOf } = require('./consistency.js');
 const { DISPOSE } = require('./dispose.js');
 const { InvalidArgument } = require('./errors.js');
@@ -233,6 +234,11 @@ class Database {
   async transact(fn, ...rest) {
     const [call, { when, note }] = this.#call('transact', rest, ['when', 'note']);
     return transaction.run(call, checkCallback(fn, 'the transaction'), mutations.toConditions(when), toNote(note));
+  }
+
+  collection(name, ...rest) {
+    optionsOf('collection', rest);
+    return Collection.open(this, name);
   }
 
   async settle(txnId, key, ...rest) {

@@ -32,6 +32,7 @@ class ConditionFailed extends LightconeError {
   }
 }
 class LockBusy extends ConditionFailed {}
+class Duplicate extends ConditionFailed {}
 class AbortedRetry extends LightconeError { static status = 'ABORTED_RETRY'; }
 class Unavailable extends LightconeError { static status = 'UNAVAILABLE'; }
 class DeadlineExceeded extends LightconeError { static status = 'DEADLINE_EXCEEDED'; }
@@ -50,7 +51,7 @@ const CLASSES = {
   FailedPrecondition, NotSupported, Cancelled, UnknownOutcome, Unauthenticated, PermissionDenied, SnapshotTooOld,
 };
 // Minifiers rename classes.
-for (const [value, kind] of Object.entries({ LightconeError, LockBusy, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
+for (const [value, kind] of Object.entries({ LightconeError, LockBusy, Duplicate, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
 // Releases up to 0.3 send no action, and neither does gRPC.
@@ -98,4 +99,4 @@ function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, h
   return error;
 }
 
-module.exports = { LightconeError, LockBusy, ...CLASSES, actionOf, fromDetail, onSameNode, retryOf, wantsFailover, withMessage };
+module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, onSameNode, retryOf, wantsFailover, withMessage };

@@ -76,4 +76,4 @@ class Cursor {
   }
 }
 
-module.exports = { RANGE, SCAN, Cursor, isEmpty, keyAfter, rangeOf, rangeOfKey };
+module.exports = { KEY_MAX, RANGE, SCAN, Cursor, isEmpty, keyAfter, rangeOf, rangeOfKey };

@@ -9,7 +9,7 @@ const wire = require('./wire.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
 const { performance, runFakeTicks } = require('./clock.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail, retryOf } = require('./errors.js');
-const { optionsOf, toFlag } = require('./options.js');
+const { kindOf, optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf, valuesOf } = require('./row.js');
 const { toKey, toKeys } = require('./values.js');
@@ -49,6 +49,7 @@ class Attempt {
   #isUnfinished = false; // that mistake was made in time to roll back
   #isOver = false;
   #queue = Promise.resolve(); // Batches take turns.
+  #turn = Promise.resolve(); // So do the callers of `exclusively`.
   #batch; // the requests of the next round trip, and a promise of their responses
   #unsent = [];
   #unsentBytes = 0;
@@ -130,6 +131,19 @@ class Attempt {
     const offset = request.get.keys.length;
     for (const key of keys) request.get.keys.push(key);
     return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
+  }
+
+  // Runs one operation of several steps at a time. Two that interleave could both find a unique value free.
+  async exclusively(work) {
+    this.#checkOpen();
+    const result = this.#turn.then(work);
+    this.#turn = result.catch(() => {});
+    this.#readers += 1;
+    try {
+      return await result;
+    } finally {
+      this.#readers -= 1;
+    }
   }
 
   // Yields single rows, or with `byPage` arrays of [key, value].
@@ -225,6 +239,11 @@ class Transaction {
   constructor(attempt, id) {
     this.id = Buffer.from(id);
     this.#attempt = attempt;
+  }
+
+  static attemptOf(txn) {
+    if (!(txn instanceof Transaction)) throw new TypeError(`expected the argument of a transaction's function, not ${kindOf(txn)}`);
+    return txn.#attempt;
   }
 
   async #read(name, keys, rest, convert = valuesOf) {
@@ -355,4 +374,4 @@ async function run(call, fn, conditions, note) {
   }
 }
 
-module.exports = { run };
+module.exports = { attemptOf: Transaction.attemptOf, run };

@@ -2,11 +2,13 @@
 """Client for Lightcone, a sharded transactional key-value database. Start with `connect`, or `aio.connect` for asyncio."""
 from . import aio as aio  # noqa: F401
 from .backlog import Backlog, DeadLetter
-from .database import Consumer, Database, Mirror, connect
+from .collection import Problem
+from .database import Collection, Consumer, Database, Mirror, connect
+from .documents import Document
 from .effects import Effect
-from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument, LightconeError,
-                     LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated,
-                     Unavailable, UnknownOutcome)
+from .errors import (AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, Duplicate, FailedPrecondition, InvalidArgument,
+                     LightconeError, LockBusy, NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld,
+                     Unauthenticated, Unavailable, UnknownOutcome)
 from .expiry import time_of
 from .history import Version, Writer
 from .holder import Leader
@@ -27,7 +29,7 @@ __all__ = [
     "connect", "Database", "Transaction", "Consumer", "Effect", "Change", "Watch", "Mirror", "Row", "time_of", "Lock", "Leader", "LockBusy",
     "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "add_element", "remove_element", "emit", "consume",
     "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing", "Other", "elements",
-    "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter", "Version", "Writer",
+    "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter", "Version", "Writer", "Collection", "Document", "Problem", "Duplicate",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

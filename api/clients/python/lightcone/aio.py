@@ -11,6 +11,7 @@ from typing import Any, Concatenate, TypeVar, cast, overload
 from . import lightcone_pb2 as pb
 from .attempt import Attempt
 from .client import BaseDatabase, Client
+from .collection import BaseCollection, Indexer
 from .cursor import Cursor
 from .effects import Effect
 from .expiry import Duration
@@ -23,7 +24,7 @@ from .subscription import Subscription
 from .transaction import BaseTransaction
 from .watch import Batch, Change, Feed
 
-__all__ = ["connect", "Database", "Transaction", "Consumer", "Watch", "Mirror", "Lock", "Stream"]
+__all__ = ["connect", "Database", "Transaction", "Collection", "Consumer", "Watch", "Mirror", "Lock", "Stream"]
 
 _Self = TypeVar("_Self")
 
@@ -153,6 +154,18 @@ class Transaction(BaseTransaction):
     count = _read(Attempt.count)
 
 
+class Collection(BaseCollection):
+    __doc__ = BaseCollection.__doc__
+
+    get = _read(Indexer.get)
+    put = _read(Indexer.put)
+    delete = _read(Indexer.delete)
+    find = _read(Indexer.find)
+    create_index = awaitable(Indexer.create_index)
+    drop_index = awaitable(Indexer.drop_index)
+    verify = awaitable(Indexer.verify)
+
+
 class Consumer(_Closing, AsyncIterator[Effect]):
     """An async iterator over outbox messages. It unsubscribes when it is closed or no longer referenced."""
 
@@ -230,6 +243,10 @@ class Database(_Closing, BaseDatabase):
         The function is retried after a conflict or node failure, so it should have no side effects.
         """
         return await self._core.transact(Transaction, function, when, note, timeout, traceparent)
+
+    def collection(self, name: str) -> Collection:
+        """Like `lightcone.Database.collection`. Await all its calls, even the writes within a transaction."""
+        return Collection(Indexer(self._core, name, lambda coroutine: coroutine))
 
     close = awaitable(Client.close)
     home = awaitable(Client.home)

@@ -58,6 +58,7 @@ class Attempt:
         begin = pb.TransactBegin(keyspace=call.keyspace, txn_id=self.id, begin=history.begin, retry=history.retry)
         self._queue = [_Step(pb.TransactRequest(begin=begin))]
         self._is_busy = False  # a caller is exchanging messages on behalf of all
+        self._turn: object = None  # of the caller that is in `exclusively`
         self._is_over = False
 
     async def get(self, key: Key, *, for_update: bool = False) -> bytes | None:
@@ -111,15 +112,35 @@ class Attempt:
             count += sum(map(len, pages))
         return count
 
-    def write(self, mutation: pb.Mutation) -> None:
+    def write(self, *mutations: pb.Mutation) -> None:
         with self._monitor:
             self._check_open()
-            step = self._last("write")
-            if not step or step.size >= _WRITE_BYTES_MAX or len(step.request.write.mutations) >= _ITEMS_MAX:
-                step = self._enqueue(pb.TransactRequest())
-            step.request.write.mutations.append(mutation)
-            step.size += mutation.ByteSize()
-            self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
+            for mutation in mutations:
+                step = self._last("write")
+                if not step or step.size >= _WRITE_BYTES_MAX or len(step.request.write.mutations) >= _ITEMS_MAX:
+                    step = self._enqueue(pb.TransactRequest())
+                step.request.write.mutations.append(mutation)
+                step.size += mutation.ByteSize()
+                self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
+
+    async def exclusively(self, work: Callable[["Attempt"], Awaitable[T]]) -> T:
+        """Runs one operation of several steps at a time. Two that interleave could both find a unique value free."""
+        turn = object()
+
+        def claim() -> bool:
+            self._turn = self._turn or turn
+            return self._turn is turn
+        with self._monitor:
+            self._check_open()
+            self._readers += 1
+        try:
+            await self._monitor.until(claim)
+            return await work(self)
+        finally:
+            with self._monitor:
+                self._readers -= 1
+                self._turn = None if self._turn is turn else self._turn
+                self._monitor.notify()
 
     async def _read(self, step: _Step) -> pb.TransactRows:
         try:

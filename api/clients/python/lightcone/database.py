@@ -8,6 +8,7 @@ from typing import Any, Concatenate, cast
 
 from . import lightcone_pb2 as pb
 from .client import BaseDatabase, Client
+from .collection import BaseCollection, Indexer
 from .effects import Effect
 from .expiry import Duration
 from .facade import P, T, U, blocking, iterating, wrapped
@@ -89,6 +90,18 @@ class Mirror(BaseMirror):
         self.close()
 
 
+class Collection(BaseCollection):
+    __doc__ = BaseCollection.__doc__
+
+    get = blocking(Indexer.get)
+    put = blocking(Indexer.put)
+    delete = blocking(Indexer.delete)
+    find = blocking(Indexer.find)
+    create_index = blocking(Indexer.create_index)
+    drop_index = blocking(Indexer.drop_index)
+    verify = blocking(Indexer.verify)
+
+
 class Database(BaseDatabase):
     """A thread-safe handle to a keyspace. Each call accepts its own `timeout` and a W3C `traceparent`."""
 
@@ -106,6 +119,10 @@ class Database(BaseDatabase):
         """
         result: T = run(self._core.transact(Transaction, function, when, note, timeout, traceparent))
         return result
+
+    def collection(self, name: str) -> Collection:
+        """Returns a handle to the collection of that name, which needs no creation. Keep it, because it caches the index definitions."""
+        return Collection(Indexer(self._core, name, run))
 
     close = blocking(Client.close)
     home = blocking(Client.home)

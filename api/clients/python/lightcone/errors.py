@@ -57,6 +57,10 @@ class LockBusy(ConditionFailed):
     """Timed out waiting for another owner's lock."""
 
 
+class Duplicate(ConditionFailed):
+    """Another document has the same value in a unique index. `field` is the name of the index."""
+
+
 class AbortedRetry(LightconeError):
     """Transaction conflicts persisted until the timeout."""
     status = "ABORTED_RETRY"

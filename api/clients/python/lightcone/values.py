@@ -14,7 +14,7 @@ T = TypeVar("T")
 Data = str | bytes | bytearray | memoryview
 PlainKey = str | bytes | bytearray | memoryview | tuple[Any, ...]
 
-_KEY_SIZE_MAX = 4096
+KEY_SIZE_MAX = 4096
 
 
 class TypedKey(Generic[T]):
@@ -85,7 +85,7 @@ def _prefix_end(prefix: bytes) -> bytes:
 
 def key_after(key: bytes) -> bytes:
     """Returns the smallest greater key, or an empty one if there is none."""
-    return key + b"\0" if len(key) < _KEY_SIZE_MAX else _prefix_end(key)
+    return key + b"\0" if len(key) < KEY_SIZE_MAX else _prefix_end(key)
 
 
 def _check_bound(name: str, bound: bytes, is_lower: bool, low: bytes, high: bytes) -> None:
