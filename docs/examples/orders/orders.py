@@ -1,0 +1,79 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""An orders service on $LIGHTCONE_URL.
+
+usage: orders.py setup | join NAME EMAIL | place REQUEST EMAIL CENTS | history EMAIL | waiting | work
+"""
+import contextlib
+import json
+import sys
+import time
+import uuid
+from typing import Any
+
+import lightcone
+
+DAY = 86400
+
+
+class Shop:
+    def __init__(self, db: lightcone.Database) -> None:
+        self.db, self.customers, self.orders = db, db.collection("customers"), db.collection("orders")
+
+    def setup(self) -> None:
+        self.db.create_keyspace()
+        self.db.create_topic("shipments", deliveries_max=5)
+        self.customers.create_index("email", {"email": "string"}, unique=True)
+        self.orders.create_index("customer", {"customer": "string", "placed": "number"})
+        self.orders.create_index("status", {"status": "string", "placed": "number"})
+
+    def join(self, name: str, email: str) -> None:
+        """Raises Duplicate if the email is taken."""
+        self.customers.put(str(uuid.uuid4()), {"name": name, "email": email})
+
+    def place(self, request: str, email: str, cents: int | str) -> str:
+        """Returns the order's ID. A retry with the same `request` returns the same one."""
+        def place(txn: lightcone.Transaction) -> str:
+            if earlier := txn.get(("request", request)):
+                return earlier.decode()
+            if not (found := self.customers.within(txn).find("email", email)):
+                raise LookupError(f"no customer has the email {email}")
+            order = str(uuid.uuid4())
+            self.orders.within(txn).put(order, {"customer": found[0].key, "cents": int(cents), "status": "placed", "placed": time.time()})
+            txn.put(("request", request), order, ttl=DAY)
+            txn.emit("shipments", order)
+            return order
+        return self.db.transact(place)
+
+    def history(self, email: str) -> list[dict[str, Any]]:
+        """Returns a customer's latest orders, newest first."""
+        return [order.value for customer in self.customers.find("email", email)
+                for order in self.orders.find("customer", customer.key, reverse=True, limit=20)]
+
+    def waiting(self) -> list[str]:
+        """Returns the orders that have waited longest."""
+        return [order.key for order in self.orders.find("status", "placed", limit=20)]
+
+    def ship(self, message: lightcone.Effect) -> None:
+        """Consuming the message in the same commit counts the revenue exactly once."""
+        def ship(txn: lightcone.Transaction) -> None:
+            order = self.orders.within(txn).get(key := message.key.decode())
+            self.orders.within(txn).put(key, order | {"status": "shipped"})
+            txn.add("revenue", order["cents"])
+            txn.consume(message)
+        with contextlib.suppress(lightcone.ConditionFailed):  # Another worker has shipped it.
+            self.db.transact(ship)
+
+    def work(self) -> None:
+        self.db.work("shipments", self.ship, concurrency=4)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or f" {sys.argv[1]} " not in f" {__doc__.strip()} ":
+        sys.exit(__doc__)
+    with lightcone.connect() as database:
+        try:
+            if (result := getattr(Shop(database), sys.argv[1])(*sys.argv[2:])) is not None:
+                print(json.dumps(result))
+        except (lightcone.LightconeError, LookupError) as error:
+            sys.exit(str(error))
