@@ -179,7 +179,7 @@ class ClusterTest(unittest.TestCase):
         run(old, f"backup create --all --to {folder}")
         for options in ("", "--replace", "--replace --swap"):
             run(new, f"backup restore {folder} --all {options}")
-            self.assertRegex(run(new, "keyspace list").stdout, r"strict +1 +strict\n.* etcd +1 +etcd\n")
+            self.assertRegex(run(new, "keyspace list").stdout, r"strict +1 +strict +none\n.* etcd +1 +etcd +compaction manual\n")
             self.assertIn("kept", run(new, "kv get etcd a", "app").stdout)
             self.assertNotEqual(run(new, "kv get strict a", "app", check=False).returncode, 0)
 
