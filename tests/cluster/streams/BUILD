@@ -30,6 +30,7 @@ cluster_suite(
             "SendTest.test_bad_messages_do_not_stall_other_keys",
             "SendTest.test_kafka_has_every_effect_after_kills",
             "SendTest.test_senders_share_a_file_while_they_die",
+            "SendTest.test_statuses_decide",
         ],
         "subscribe_test": [
             "SubscribeTest.test_a_backlog_comes_in_order_and_is_gone_when_the_consumer_has_left",

@@ -28,6 +28,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers["content-length"]))
         self.server.posts.append((self.headers, body))
+        self.server.paths.append(self.path)
         self.send_response(self.server.judge(body))
         self.send_header("location", "/elsewhere")
         if body == b"429":
@@ -59,7 +60,7 @@ class SendTest(TopicCase):
         server.socket.listen(128)
         if tls:
             server.socket = tls.wrap_socket(server.socket, server_side=True)
-        server.posts, server.judge = [], judge
+        server.posts, server.paths, server.judge = [], [], judge
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}/hook?token=hidden"
@@ -109,15 +110,23 @@ class SendTest(TopicCase):
         self.assertEqual(headers["webhook-signature"].split()[1], signature(other, headers, body))
 
     def test_statuses_decide(self):
+        """A refusal counts once other messages succeed between its attempts."""
         self.alter(refusals_max=1)
         server = self.serve(int)
-        self.commit(*(emit(code, code) for code in b"200 307 400 408 425 429 500".split()))
         sender = self.hook()
-        wait(lambda: [body for _, body in server.posts].count(b"500") >= 2)
+        # As the last of several failures, its Retry-After would suspend the sender.
+        self.commit(emit(b"429", b"429"))
+        next(line for line in sender.stderr if "HTTP 429" in line)
+        self.commit(*(emit(code, code) for code in b"307 400 408 425 500".split()))
+
+        def count(code):
+            return [body for _, body in server.posts].count(code)
+        wait(lambda: self.commit(emit(b"200", b"200")) and len(self.show(dead=True)) >= 2 and
+             min(map(count, (b"408", b"425", b"500"))) >= 4, 120, "the dead letters")
+        wait(lambda: self.payloads() == b"408425429500", 60, "the other messages")
         self.stop(sender)
-        self.assertEqual(self.payloads(), b"408425429500")
         self.assertEqual([it.reason for it in self.show(dead=True)], ["HTTP 307: redirects are not followed", "HTTP 400"])
-        self.assertEqual(sorted(body for _, body in server.posts if body in (b"307", b"429")), [b"307", b"429"])
+        self.assertEqual((count(b"429"), set(server.paths)), (1, {"/hook?token=hidden"}))
 
     def test_a_slow_request_keeps_its_effect(self):
         self.alter(visibility_ms=2000)
