@@ -4,6 +4,7 @@
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/retry.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
@@ -196,6 +197,7 @@ static void serve(struct sender *self) {
                                                  self->cli->args.operands[1], self->concurrency, 0};
     self->subscription = lc_subscribe(self->cli->session->client, &options);
     while (may_send(self) || self->count > 0) {
+        runner_heartbeat();
         take(self, wait_ms_of(self));
         step_all(self);
         self->sink->work(self->sink);
@@ -235,7 +237,7 @@ static void *report_positions(void *sender) {
         const uint64_t age_us = tally->n_topics > 0 ? backlog_age_us(tally->topics[0]) : 0;
         position = max_u64(position, hlc_from_wall(now_us - min_u64(age_us, now_us)).v);
         retry_succeed(&retry);
-        retry_report_position(position);
+        runner_report_position(position);
         struct wait pause = wait_start(REPORT_MS, IDLE_MS);
         while (!self->has_ended && wait_again(&pause)) {}
     }
@@ -245,7 +247,7 @@ static void *report_positions(void *sender) {
 
 static void send_all(struct sender *self) {
     pthread_t reporter;
-    const bool reports = retry_has_runner();
+    const bool reports = runner_is_present();
     if (reports && pthread_create(&reporter, NULL, report_positions, self) != 0) {
         FATAL("cannot start a thread");
     }

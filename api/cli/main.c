@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The streams and the terminal; everything else is cli_run.
 #include "api/cli/base/cli.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/dispatch.h"
-#include "api/cli/job/job.h"
 #include "api/daemon/process.h"
 
 #include <stdlib.h>
@@ -23,7 +23,7 @@ static uint32_t terminal_width(void) {
 
 int main(int argc, char **argv) {
     process_ignore_write_signals();
-    job_watch_runner();
+    runner_attach();
     const char *no_colour = getenv("NO_COLOR");
     const char *terminal = getenv("TERM");
     struct cli cli = {

@@ -1,19 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// The runner's pipe carries lines: "position TIMESTAMP", "pin KEYSPACE ID" and "problem TEXT". An
-// empty problem means that there is none.
 #include "api/cli/base/retry.h"
 
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/wait.h"
 #include "dataplane/base/minmax.h"
 
-#include <inttypes.h>
 #include <pthread.h>
-#include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define REMIND_NS UINT64_C(60000000000)
 #define STALL_NS  UINT64_C(30000000000)
@@ -21,37 +16,6 @@ enum { DELAY_STEP_MS = 1000, DELAY_STEPS_MAX = 10, TICK_MS = 50 };
 
 static pthread_mutex_t failing_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct retry *failing;  // guarded by failing_lock, as are their causes; the oldest first
-
-bool retry_job_has_position(void) {
-    const char *position = getenv(RETRY_POSITION_VARIABLE);
-    return position != NULL && strcmp(position, "0") != 0;
-}
-
-bool retry_has_runner(void) {
-    return getenv(RETRY_PIPE_VARIABLE) != NULL;
-}
-
-// One write of less than PIPE_BUF, so that the lines of threads do not mix.
-__attribute__((format(printf, 1, 2))) static void report(const char *format, ...) {
-    const char *pipe = getenv(RETRY_PIPE_VARIABLE);
-    char line[2 * ERR_MESSAGE_SIZE];
-    if (pipe == NULL) { return; }
-    va_list values;
-    va_start(values, format);
-    (void)vsnprintf(line, sizeof(line), format, values);
-    va_end(values);
-    const size_t size = strcspn(line, "\n");
-    line[size] = '\n';
-    (void)!write((int)strtol(pipe, NULL, 10), line, size + 1);
-}
-
-void retry_report_position(uint64_t timestamp) {
-    report("position %" PRIu64, timestamp);
-}
-
-void retry_report_pin(uint32_t keyspace, uint64_t pin) {
-    report("pin %" PRIu32 " %" PRIu64, keyspace, pin);
-}
 
 // NULL = it has recovered.
 static void set_cause(struct retry *self, const char *cause) {
@@ -63,7 +27,7 @@ static void set_cause(struct retry *self, const char *cause) {
     (void)snprintf(self->cause, sizeof(self->cause), "%s", cause != NULL ? cause : "");
     *link = cause != NULL ? self : self->next;
     if (cause == NULL) { self->next = NULL; }
-    report("problem %s", failing != NULL ? failing->cause : "");
+    runner_report_problem(failing != NULL ? failing->cause : "");
     (void)pthread_mutex_unlock(&failing_lock);
 }
 
@@ -112,6 +76,7 @@ void retry_deinit(struct retry *self) {
 }
 
 void retry_expect_progress(struct retry *self, uint64_t progress, const char *cause) {
+    runner_heartbeat();
     if (self->progress_ns == 0) {
         self->progress_ns = progress_now_ns();
     } else if (progress != self->progress) {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// retry.h - the retry policy of long-running commands, and what they report to a job runner.
+// retry.h - the retry policy of long-running commands.
 // Invariants: a command that makes no progress says why, even with --quiet: at once, whenever the
 //             cause changes, and then once a minute.
 // Ownership:  the caller owns a retry, and ends it with retry_deinit.
-// Thread:     each retry has one at a time. Any may call the retry_report functions.
-// See:        api/cli/job/README.md; tests/unit/api/cli/retry_test.c
+// Thread:     each retry has one at a time.
+// See:        tests/unit/api/cli/retry_test.c
 #pragma once
 
 #include "api/cli/base/cli.h"
@@ -38,14 +38,3 @@ void retry_succeed(struct retry *self);
 // For a loop that can stall without an error, as a watch does. A change of `progress` counts as a
 // success, and 30 s without one as a failure with this cause.
 void retry_expect_progress(struct retry *self, uint64_t progress, const char *cause);
-
-// The runner passes a pipe in this variable. Without it, the reports do nothing.
-#define RETRY_PIPE_VARIABLE "LIGHTCONE_JOB_FD"
-bool retry_has_runner(void);
-// The runner passes the position that earlier commands of the job have reported, or 0.
-#define RETRY_POSITION_VARIABLE "LIGHTCONE_JOB_POSITION"
-bool retry_job_has_position(void);
-// All work up to this timestamp is durable at the destination.
-void retry_report_position(uint64_t timestamp);
-// The command holds this pin, which `job delete` must release.
-void retry_report_pin(uint32_t keyspace, uint64_t pin);

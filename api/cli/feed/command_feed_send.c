@@ -3,6 +3,7 @@
 // retries transient errors itself. A step returns false once the command has to end.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/retry.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/feed/feed_internal.h"
@@ -53,7 +54,7 @@ static void note_saved(struct feed *self) {
     self->next_save = wait_start(SAVE_MS, 0);
     if (self->position.phase != FEED_STREAMING) { return; }
     self->saved = self->position.at;
-    retry_report_position(self->saved);
+    runner_report_position(self->saved);
 }
 
 static bool claim(struct feed *self) {
@@ -68,7 +69,7 @@ static bool claim(struct feed *self) {
     if (st != STATUS_OK) { return false; }
     char time[TEXT_SIZE];
     retry_succeed(&self->cluster);
-    retry_report_pin(self->cli->session->keyspace, feed_pin_id(self->name));
+    runner_report_pin(self->cli->session->keyspace, feed_pin_id(self->name));
     note_saved(self);
     cli_warn(self->cli, "sending %s %s; press Ctrl-C to stop",
              self->position.phase == FEED_SCANNING ? "the rows and changes from"
@@ -112,6 +113,7 @@ static bool add(struct feed *self, struct slice key, json_t *event, uint32_t par
     if (self->fence != NULL) { cli_json_string(event, "fence", self->fence); }
     feed__batch_add(&self->batch, key, event, partition);
     self->progress++;
+    runner_heartbeat();
     retry_succeed(&self->cluster);
     return !feed__batch_is_full(&self->batch) || flush(self);
 }
@@ -245,7 +247,7 @@ static enum cli_exit report(struct feed *self) {
     (void)snprintf(hint, sizeof(hint),
                    "if `pin list` shows it: lightcone pin release %s %016" PRIx64,
                    self->cli->args.operands[0], feed_pin_id(self->name));
-    return cli_fail_err(self->cli, &lost, retry_has_runner() ? NULL : hint);
+    return cli_fail_err(self->cli, &lost, runner_is_present() ? NULL : hint);
 }
 
 static enum cli_exit read_options(struct feed *self) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pin's owner text ends in "NAME PHASE POSITION FENCE". The pin's own timestamp is not trusted,
 // because a merge with a shard that lacks the pin can raise it.
-#include "api/cli/base/retry.h"
 #include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/admin_json.h"
@@ -130,14 +129,11 @@ enum status feed__claim(const struct session *session, const char *name,
     if (!is_new) {
         position->phase = stored.position.phase;
         position->at = stored.position.at;
-    } else if (retry_job_has_position()) {
-        return err_set(err, STATUS_SNAPSHOT_TOO_OLD,
-                       "its pin expired or was released, or the keyspace was replaced");
     } else if (position->at == 0) {
         return err_set(err, STATUS_NOT_FOUND,
                        "feed %.40s has no position: it is new, or its pin expired or was released, "
-                       "or the keyspace was replaced; to start it, pass `--after now`, and --scan "
-                       "for the current rows",
+                       "or the keyspace was replaced; pass `--after now` or create a new job, with "
+                       "--scan for the current rows",
                        name);
     }
     stored.position = later(stored.position, *position);

@@ -98,10 +98,11 @@ const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_op
 
 static void print_job(struct cli *cli, const Lightcone__V1__Job *job) {
     static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
+    const uint64_t position = job->status != NULL ? job->status->position : 0;
     const char *command = "lightcone";
     char time[TEXT_SIZE];
     struct table table;
-    for (const char **word = job_command(job, "SECRETS"); *word != NULL; word++) {
+    for (const char **word = job_command(job, "SECRETS", position); *word != NULL; word++) {
         command = arena_format("%s %s", command, *word);
     }
     table_init(&table, columns, 2);
@@ -109,8 +110,7 @@ static void print_job(struct cli *cli, const Lightcone__V1__Job *job) {
     TABLE_FIELD(&table, "runs", "%s", command);
     TABLE_FIELD(&table, "state", "%s", state_of(job));
     if (problem_of(job)[0] != '\0') { TABLE_FIELD(&table, "problem", "%s", problem_of(job)); }
-    TABLE_FIELD(&table, "done up to", "%s",
-                text_format_timestamp(job->status != NULL ? job->status->position : 0, time));
+    TABLE_FIELD(&table, "done up to", "%s", text_format_timestamp(position, time));
     TABLE_FIELD(&table, "lag", "%s", lag_of(job));
     TABLE_FIELD(&table, "runner", "%s", job->runner[0] != '\0' ? job->runner : "-");
     TABLE_FIELD(&table, "created", "%s", text_format_timestamp(job->created, time));

@@ -225,6 +225,15 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "DIR",
      .help = "refuse local destinations outside this absolute path"},
+    {.name = "hang-timeout",
+     .kind = ARGS_NUMBER,
+     .placeholder = "DURATION",
+     .unit = UNITS_US,
+     .number_min = 2 * ARGS_SECOND_US,
+     .number_max = ARGS_DAY_US,
+     .help = "restart a command that is unresponsive for this long; each restart doubles it for "
+             "that job, until a day passes without one",
+     .fallback = "2m"},
 };
 
 const struct cli_command commands_job_run = {

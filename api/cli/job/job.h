@@ -54,8 +54,9 @@ const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_op
 // --- The command line of a job.
 // Ownership:  results belong to the arena.
 
-// Returns the words, terminated by NULL. `secrets` is a directory.
-const char **job_command(const Lightcone__V1__Job *job, const char *secrets);
+// Returns the words, terminated by NULL. `secrets` is a directory. Once the job has a position,
+// its command must fail rather than start over.
+const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uint64_t position);
 // Returns the NAME of `feed send`, which no other job has ever had.
 const char *job_feed_name(const Lightcone__V1__Job *job);
 
@@ -70,11 +71,10 @@ struct job_worker {
     const Lightcone__V1__Job *job;
     atomic_bool stopping;
     atomic_bool done;
+    uint32_t hang_count;  // private: since a day passed without one
+    uint64_t hang_ns;     // private: the time of the last
     // Results.
     bool advanced;   // the job's position
     struct err err;  // why the command has ended, unless it was stopped
 };
 void *job_worker_run(void *worker);
-
-// In a job's command, starts the thread that upholds that invariant. Elsewhere, does nothing.
-void job_watch_runner(void);

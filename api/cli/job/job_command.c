@@ -37,7 +37,7 @@ const char *job_feed_name(const Lightcone__V1__Job *job) {
     return arena_format("job-%" PRIu64, job->id);
 }
 
-const char **job_command(const Lightcone__V1__Job *job, const char *secrets) {
+const char **job_command(const Lightcone__V1__Job *job, const char *secrets, uint64_t position) {
     const Lightcone__V1__JobSpec *spec = job->spec;
     const bool is_feed = spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED;
     const bool sends = is_feed || spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_OUTBOX;
@@ -52,7 +52,10 @@ const char **job_command(const Lightcone__V1__Job *job, const char *secrets) {
         }
     }
     if (spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_BACKUP) { *next++ = "--compress"; }
-    if (is_feed) { *next++ = arena_format("--after=%" PRIu64, job->created); }
+    if (spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_LEDGER && position != 0) {
+        *next++ = "--no-create";
+    }
+    if (is_feed && position == 0) { *next++ = arena_format("--after=%" PRIu64, job->created); }
     if (spec->keyspace[0] == '\0') {
         *next = "--all";
         return words;

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// The child inherits two descriptors: the pipe of retry.h, and the timer that fires when the lock
-// is lost. It watches both, so it needs no help from a runner that is frozen or dead.
 #include "api/cli/base/progress.h"
-#include "api/cli/base/retry.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/job/job.h"
-#include "dataplane/base/assert.h"
+#include "dataplane/base/minmax.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,33 +15,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LOCK_VARIABLE "LIGHTCONE_JOB_LOCK_FD"
-#define SAVE_NS       UINT64_C(1000000000)
-#define GRACE_NS      UINT64_C(10000000000)  // from SIGTERM to SIGKILL
-#define SETTLE_NS     UINT64_C(30000000000)  // until an earlier child's problem counts as solved
+#define SAVE_NS   UINT64_C(1000000000)
+#define GRACE_NS  UINT64_C(10000000000)  // from SIGTERM to SIGKILL
+#define SETTLE_NS UINT64_C(30000000000)  // until an earlier child's problem counts as solved
+#define DAY_NS    (ARGS_DAY_US * 1000)
 enum { TICK_MS = 100, LINE_SIZE = 4096 };
-
-// --- In the child
-
-static int descriptor_in(const char *variable) {
-    const char *text = getenv(variable);
-    const int fd = text != NULL ? (int)strtol(text, NULL, 10) : -1;
-    return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? fd : -1;
-}
-
-static void *watch(void *ctx) {
-    while (poll(ctx, 2, -1) <= 0) {}
-    _exit(CLI_FAILED);
-}
-
-void job_watch_runner(void) {
-    static struct pollfd fds[2];
-    pthread_t thread;
-    if (!retry_has_runner()) { return; }
-    fds[0] = (struct pollfd){.fd = descriptor_in(LOCK_VARIABLE), .events = POLLIN};
-    fds[1] = (struct pollfd){.fd = descriptor_in(RETRY_PIPE_VARIABLE)};  // fails without a reader
-    if (pthread_create(&thread, NULL, watch, fds) != 0) { FATAL("cannot start a thread"); }
-}
 
 // --- What the child says
 
@@ -61,6 +37,8 @@ struct child {
     pid_t pid;
     struct pipe output;
     struct pipe reports;
+    uint64_t alive_ns;  // its oldest heartbeat
+    bool is_hung;
     bool has_problem;  // the claim's problem is this child's, not an earlier one's
     bool is_changed;   // since the last save
     char last_words[ERR_MESSAGE_SIZE];
@@ -85,6 +63,8 @@ static void take_report(struct child *self, const char *line) {
         set_problem(self, line + strlen("problem "));
     } else if (slice_has_prefix(text, SLICE_LITERAL("pin "))) {
         job_claim_add_pin(claim, (struct job_pin){(uint32_t)number, strtoull(rest, NULL, 10)});
+    } else if (slice_has_prefix(text, SLICE_LITERAL("alive "))) {
+        self->alive_ns = number;
     } else if (number != claim->position) {
         self->worker->advanced |= number > claim->position;
         if (number > claim->position && !self->has_problem) { set_problem(self, ""); }
@@ -167,20 +147,32 @@ static enum status start(struct child *self, struct err *err) {
     }
     const int lost = lc_lock_lost_fd(worker->claim.lock);
     const struct session_spawn spawn = {
-        .words = job_command(worker->job, args_text(args, "secrets")),
+        .words = job_command(worker->job, args_text(args, "secrets"), worker->claim.position),
         .variables =
             (const char *const[]){
                 arena_format("LIGHTCONE_FENCE=%" PRIu64, lc_lock_token(worker->claim.lock)),
-                arena_format(RETRY_PIPE_VARIABLE "=%d", self->reports.fds[1]),
-                arena_format(RETRY_POSITION_VARIABLE "=%" PRIu64, worker->claim.position),
-                arena_format(LOCK_VARIABLE "=%d", lost), NULL},
+                arena_format(RUNNER_PIPE_VARIABLE "=%d", self->reports.fds[1]),
+                arena_format(RUNNER_LOCK_VARIABLE "=%d", lost), NULL},
         .timeout_ms = worker->cli->timeout_ms,
         .outputs = {self->output.fds[1], self->output.fds[1]},
         .inherited = {self->reports.fds[1], lost}};
     return session_spawn(worker->cli->session->addresses, &spawn, &self->pid, err);
 }
 
-// Returns the child's wait status. A child that a signal has stopped is killed.
+// The doubling lets a slow step that has no heartbeats finish in the end.
+static bool has_hung(const struct child *self) {
+    struct job_worker *worker = self->worker;
+    const uint64_t now_ns = progress_now_ns();
+    const uint64_t timeout_ns = args_number(&worker->cli->args, "hang-timeout") * 1000;
+    if (now_ns > worker->hang_ns + DAY_NS) { worker->hang_count = 0; }
+    if (now_ns < self->alive_ns + (timeout_ns << worker->hang_count)) { return false; }
+    worker->hang_count++;
+    worker->hang_ns = now_ns;
+    return true;
+}
+
+// Returns the child's wait status. A child that is stopped or hung is killed. The kernel may delay
+// its end indefinitely, but lets it do nothing more, so it is then left behind.
 static int supervise(struct child *self) {
     struct job_worker *worker = self->worker;
     struct pollfd fds[] = {{.fd = self->output.fds[0], .events = POLLIN},
@@ -188,11 +180,12 @@ static int supervise(struct child *self) {
     const uint64_t settled_ns = progress_now_ns() + SETTLE_NS;
     uint64_t save_ns = 0;
     uint64_t kill_ns = UINT64_MAX;
+    self->alive_ns = progress_now_ns();
     for (;;) {
         int how = 0;
         const bool has_changed = waitpid(self->pid, &how, WNOHANG | WUNTRACED) != 0;
         const bool is_stopped = has_changed && WIFSTOPPED(how);
-        const bool was_idle = !drain(self, &self->output) && !drain(self, &self->reports);
+        const bool was_idle = !drain(self, &self->reports) && !drain(self, &self->output);
         if (has_changed && !is_stopped) { return how; }
         if (worker->claim.problem[0] != '\0' && !self->has_problem &&
             progress_now_ns() > settled_ns) {
@@ -202,8 +195,13 @@ static int supervise(struct child *self) {
             (void)kill(self->pid, SIGTERM);
             kill_ns = progress_now_ns() + GRACE_NS;
         }
-        if (is_stopped || progress_now_ns() >= kill_ns || !lc_lock_held(worker->claim.lock, NULL)) {
+        self->is_hung = self->is_hung || has_hung(self);
+        if (is_stopped || self->is_hung || !lc_lock_held(worker->claim.lock, NULL)) {
+            kill_ns = min_u64(kill_ns, progress_now_ns());
+        }
+        if (progress_now_ns() >= kill_ns) {
             (void)kill(self->pid, SIGKILL);
+            if (progress_now_ns() > kill_ns + GRACE_NS) { return W_EXITCODE(0, SIGKILL); }
         } else if ((self->is_changed || worker->claim.pins_changed) &&
                    progress_now_ns() >= save_ns) {
             self->is_changed = job_claim_save(&worker->claim, &(struct err){0}) != STATUS_OK;
@@ -219,6 +217,8 @@ static void note_end(struct child *self, int how) {
     if (worker->stopping) { return; }
     if (!lc_lock_held(worker->claim.lock, &worker->err)) {
         err_wrap(&worker->err, "the lock was lost");
+    } else if (self->is_hung) {
+        (void)err_set(&worker->err, STATUS_IO, "the command was unresponsive, and was killed");
     } else if (WIFSIGNALED(how)) {
         (void)err_set(&worker->err, STATUS_IO, "the command was terminated by signal %d",
                       WTERMSIG(how));

@@ -139,7 +139,8 @@ static enum cli_exit run_follow(struct cli *cli) {
                                    .key = &key,
                                    .interval_ms = args_number(args, "interval") / 1000,
                                    .once = args_flag(args, "once"),
-                                   .accepts_gap = args_flag(args, "accept-gap")};
+                                   .accepts_gap = args_flag(args, "accept-gap"),
+                                   .must_exist = args_flag(args, "no-create")};
     const struct session_options options = {
         .keyspace = follow.keyspace, .patient = !follow.once, .needs_full_name = true};
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a directory or bucket with --to"); }
@@ -394,6 +395,7 @@ static const struct args_option follow_options[] = {
      .help = "how often to seal changes, from 1s to 1h",
      .fallback = "1m"},
     {.name = "once", .kind = ARGS_FLAG, .help = "seal all commits acknowledged so far, and exit"},
+    {.name = "no-create", .kind = ARGS_FLAG, .help = "refuse to start a new ledger"},
     {.name = "accept-gap",
      .kind = ARGS_FLAG,
      .help = "if changes may be missing, record a gap and continue from a new snapshot"},

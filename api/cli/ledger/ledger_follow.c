@@ -3,6 +3,7 @@
 // after a crash and the return from an erasure all take the same path.
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/retry.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "api/cli/ledger/ledger_internal.h"
@@ -44,7 +45,7 @@ struct follower {
 static void report(const struct follower *self) {
     struct cli *cli = self->options->cli;
     char time[TEXT_SIZE];
-    retry_report_position(self->writer.sealed_until);
+    runner_report_position(self->writer.sealed_until);
     cli_note(cli, "%" PRIu64 " records, sealed up to %s", self->writer.head.count,
              text_format_timestamp(self->writer.sealed_until, time));
     if (cli->format != CLI_JSON) { return; }
@@ -98,6 +99,7 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
 // --- A snapshot
 
 static enum status add_row(void *writer, const struct lc_row *row, struct err *err) {
+    runner_heartbeat();
     json_t *members =
         ledger_cluster_members(&(struct lc_change){.row = *row}, (struct lc_writers){0});
     return ledger_writer_add(writer, (struct ledger_entry){LEDGER_ROW, row->version}, members, err);
@@ -240,10 +242,10 @@ static enum status check_current(struct follower *self, bool is_unpinned, struct
     if (options->since.count > 0) {
         st = ledger_tree_extends(self->writer.tree, &options->since, err);
         if (st != STATUS_OK) { err_wrap(err, "--since: continuing would fork the ledger"); }
-    } else if (self->writer.head.count == 0 && retry_job_has_position()) {
+    } else if (self->writer.head.count == 0 && options->must_exist) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "the job's ledger is not at its destination, and a second one would fork it: "
-                     "copy it there, or create a new job with a new key");
+                     "the ledger is not at its destination, and a second one would fork it: "
+                     "copy it there, or start a new ledger or job with a new key");
     } else if (is_unpinned && !self->is_current && !is_original && self->writer.head.count > 0) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
                      "the ledger's pin is gone, so this may be an old copy, which would fork: "
@@ -256,9 +258,9 @@ static enum status check_current(struct follower *self, bool is_unpinned, struct
 static void report_attempt(struct follower *self) {
     if (self->pinned_keyspace != self->session->keyspace) {
         self->pinned_keyspace = self->session->keyspace;
-        retry_report_pin(self->pinned_keyspace, ledger_pin_id(self->options->key));
+        runner_report_pin(self->pinned_keyspace, ledger_pin_id(self->options->key));
     }
-    if (self->writer.head.count > 0) { retry_report_position(self->writer.sealed_until); }
+    if (self->writer.head.count > 0) { runner_report_position(self->writer.sealed_until); }
 }
 
 // Nothing is removed before the pin is checked, because `checkpoint` alone may be an old copy.

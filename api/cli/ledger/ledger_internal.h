@@ -73,6 +73,7 @@ struct ledger_follow {
     uint64_t interval_ms;
     bool once;
     bool accepts_gap;
+    bool must_exist;
 };
 
 // Retries during outages. SNAPSHOT_TOO_OLD: the ledger cannot continue without a gap.

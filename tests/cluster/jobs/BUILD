@@ -10,11 +10,14 @@ cluster_suite(
             "CommandsTest.test_deleting_a_job_keeps_the_pin_that_another_shares",
         ],
         "job_runners_test": [
+            "RunnersTest.test_a_backup_with_one_hung_keyspace_is_restarted",
             "RunnersTest.test_a_cluster_backup_restores_the_jobs_paused",
             "RunnersTest.test_a_frozen_machine_is_replaced",
             "RunnersTest.test_a_frozen_runner_is_replaced",
             "RunnersTest.test_a_killed_runner_is_replaced",
             "RunnersTest.test_a_reset_of_all_nodes_ends_a_feed",
+            "RunnersTest.test_a_sender_that_hangs_is_restarted",
+            "RunnersTest.test_slow_work_and_outages_are_not_hangs",
         ],
     },
 )

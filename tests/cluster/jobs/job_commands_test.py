@@ -129,7 +129,7 @@ class CommandsTest(JobCase):
         wait(lambda: "job create --replace" in (self.jobs()["feed"]["problem"] or ""), 60)
         self.cli("keyspace create shop")
         self.cli("kv put shop stranger 1")
-        wait(lambda: "position is lost" in (self.jobs()["feed"]["problem"] or ""), 60)
+        wait(lambda: "has no position" in (self.jobs()["feed"]["problem"] or ""), 60)
         self.cli(f"job create feed feed --replace --keyspace store --to {self.receiver.url}/feed --secret-file hook.secret")
         wait(lambda: "missed" in self.keys(), 60)
         self.assertNotIn("stranger", self.keys())

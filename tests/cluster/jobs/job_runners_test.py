@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runners share the jobs, and take over from each other."""
 import os
+import select
 import shutil
 import signal
 
 import s3_mock
 from cluster import Cluster, wait
+from ports import free_ports
 from runner_case import JobCase, children, is_alive
 
 NAMES = ("backup", "ledger", "mail", "feed")
@@ -79,6 +81,48 @@ class RunnersTest(JobCase):
             self.order()
         self.catch_up("feed")
         self.assertEqual(self.keys(), self.orders)
+
+    def test_a_sender_that_hangs_is_restarted(self):
+        """Its write blocks on a full pipe, while another thread keeps reporting its position."""
+        path = self.folder / "mail"
+        self.cli(f"job create outbox mail --keyspace shop --topic mail --to {path}")
+        self.runner("--hang-timeout", "5s")
+        self.catch_up("mail")
+        path.unlink()
+        os.mkfifo(path)
+        pipe = self.enterContext(open(path, "r+b", buffering=0))
+        self.cli("txn run shop -", stdin=f"emit mail key {'x' * 200000}\n")
+        self.assertTrue(select.select([pipe], [], [], 60)[0])
+        path.unlink()
+        wait(lambda: path.exists() and path.stat().st_size > 200000, 120, "the message")
+
+    def test_a_backup_with_one_hung_keyspace_is_restarted(self):
+        self.runner("--hang-timeout", "2s")
+        self.cli(f"job create backup backup --all --to {self.folder}/saved --interval 1s")
+        self.catch_up("backup")
+        self.catch_up("backup")
+        self.cli("job pause backup")
+        segment = max(self.folder.glob("saved/log-*/*.log"))
+        aside = segment.rename(self.folder / "aside")
+        os.mkfifo(segment)
+        self.cli("job resume backup")
+        wait(lambda: "unresponsive" in str(self.jobs()["backup"]["problem"]), 60, "the restart")
+        aside.rename(segment)
+        self.catch_up("backup")
+
+    def test_slow_work_and_outages_are_not_hangs(self):
+        self.cli("txn run shop -", stdin="".join(f"put {number} {'x' * 1000}\n" for number in range(100)))
+        self.order()
+        self.cli(f"job create backup backup --keyspace shop --to {self.folder}/saved --rate 4KB")
+        self.cli(f"job create ledger ledger --keyspace shop --to {self.folder}/ledger --signing-key shop.key")
+        down = f"--keyspace shop --to http://127.0.0.1:{free_ports(1)[0]}/down --secret-file hook.secret"
+        self.cli(f"job create outbox mail --topic mail {down}")
+        self.cli(f"job create feed feed {down}")
+        runner = self.runner("--hang-timeout", "10s")
+        wait(lambda: len(children(runner.pid)) == 4, 60, "the commands")
+        commands = children(runner.pid)
+        self.catch_up("backup")
+        self.assertEqual(children(runner.pid), commands)
 
     def test_a_job_leaves_a_runner_that_lacks_its_secret(self):
         self.runner(secrets=self.folder / "missing")

@@ -6,6 +6,7 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/retain.h"
 #include "api/client/epoch.h"
@@ -150,12 +151,19 @@ enum status backup_follow_create(struct cli *cli, struct backup_create spec, str
     return st;
 }
 
+// Other keyspaces may take hours.
+static void await_turn(struct backup_follower *self) {
+    self->backing_up = true;
+    runner_monitor_thread(false);
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    runner_monitor_thread(true);
+}
+
 static enum status take_backup(struct backup_follower *self,
                                const struct backup_inventory *inventory, bool resume) {
     const struct backup_create spec = {&self->session, inventory, .resume = resume,
                                        .pin = self->log.pin, .timestamp = self->follow.base};
-    self->backing_up = true;
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    await_turn(self);
     const enum status st = backup_follow_create(self->follow.cli, spec, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     if (st == STATUS_OK) {
@@ -242,7 +250,7 @@ static enum status refuse_writer(const char *folder, struct err *err) {
 enum status backup_follow_lock(struct backup_store *store, const char *folder, struct err *err) {
     const enum status st = store->lock(store, folder, err);
     if (st != STATUS_FAILED_PRECONDITION) { return st; }
-    return retry_has_runner() && !store->advisory_locks ? STATUS_OK : refuse_writer(folder, err);
+    return runner_is_present() && !store->advisory_locks ? STATUS_OK : refuse_writer(folder, err);
 }
 
 static enum status claim_log(struct backup_follower *self) {
@@ -266,9 +274,9 @@ static enum status claim_log(struct backup_follower *self) {
     if (st != STATUS_OK) { return st; }
     if (self->pin != self->log.pin) {
         self->pin = self->log.pin;
-        retry_report_pin(self->session.keyspace, self->pin);
+        runner_report_pin(self->session.keyspace, self->pin);
         if (args_has(args, "keep")) {
-            retry_report_pin(self->session.keyspace, backup_keeper_pin(self->pin));
+            runner_report_pin(self->session.keyspace, backup_keeper_pin(self->pin));
         }
     }
     self->started = true;
@@ -286,8 +294,7 @@ static enum status check_later_backup(struct backup_follower *self,
         backup->timestamp <= self->follow.saved) {
         return st;
     }
-    self->backing_up = true;
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    await_turn(self);
     st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     self->follow.advanced_ns = progress_now_ns();

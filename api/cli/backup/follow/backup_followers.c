@@ -8,6 +8,7 @@
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/interrupt.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/base/wait.h"
 #include "dataplane/base/mem.h"
@@ -66,7 +67,9 @@ static void fail(struct followers *self, const struct err *err) {
 
 static void *work(void *ctx) {
     struct worker *self = ctx;
+    runner_monitor_thread(true);
     self->status = backup_follower_run(&self->follower);
+    runner_monitor_thread(false);
     self->done = true;
     return NULL;
 }
@@ -137,7 +140,7 @@ static void report_end(struct followers *self, const struct worker *worker) {
     } else if (follower->deleted) {
         cli_warn(cli, "keyspace %s was deleted; its backups remain", worker->name);
     } else if (worker->status == STATUS_OK) {
-        if (retry_has_runner()) { return; }  // `job delete` releases the pin
+        if (runner_is_present()) { return; }  // `job delete` releases the pin
         cli_warn(cli,
                  "%s is saved up to %s. To stop permanently: lightcone backup stop %s %016" PRIx64,
                  worker->name, text_format_timestamp(follower->follow.saved, time), worker->name,
@@ -189,7 +192,7 @@ static void report_progress(struct followers *self) {
                                                     "pin", backup_json_from_number(follower->pin),
                                                     "saved", backup_json_from_number(saved)));
     }
-    if (position > self->position) { retry_report_position(position); }
+    if (position > self->position) { runner_report_position(position); }
     self->position = max_u64(self->position, position);
     (void)!backup_keeper_update(&self->keeper, logs, &self->failure);
 }

@@ -8,6 +8,7 @@
 #include "api/cli/backup/prune/backup_prune.h"
 #include "api/cli/backup/staging/backup_staging.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/wait.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/system_time.h"
@@ -178,12 +179,14 @@ static uint64_t keep(struct backup_keeper *self, struct retry *retry) {
 static void *work(void *ctx) {
     struct backup_keeper *self = ctx;
     struct retry retry = {self->shared->cli, .prints_errors = true};
+    runner_monitor_thread(true);
     for (uint64_t due_ns = 0; !self->stopping; wait_pause(TICK_MS)) {
         if (atomic_exchange(&self->has_new_log, false) || progress_now_ns() >= due_ns) {
             const uint64_t pause_ns = keep(self, &retry);
             due_ns = progress_now_ns() + pause_ns;
         }
     }
+    runner_monitor_thread(false);
     retry_deinit(&retry);
     self->running = false;
     return NULL;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every attempt reads the credentials and is signed again, so a renewal takes effect at once.
 #include "api/cli/backup/store/s3_internal.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/err.h"
@@ -417,8 +418,10 @@ enum status s3_client_call(struct s3_client *self, const struct s3_request *requ
     buf_deinit(out);
     buf_init(out, request->size > 0 ? request->size + ERROR_SIZE_MAX : XML_SIZE_MAX);
     prepare(self);
+    runner_heartbeat();
     enum status st = STATUS_OK;
     while ((st = attempt(self, err)) != STATUS_OK) {
+        runner_heartbeat();
         if (self->corrected && corrections++ < CORRECTIONS_MAX) { continue; }
         if (st != STATUS_UNAVAILABLE || --attempts == 0) {
             name_request(request, err);

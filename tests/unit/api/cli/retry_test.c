@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/retry.h"
 
+#include "api/cli/base/runner.h"
+
 #include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,7 +27,7 @@ static void test_retry_reports_each_cause_once(void **state) {
     int fds[2];
     assert_int_equal(pipe2(fds, O_NONBLOCK), 0);
     (void)snprintf(number, sizeof(number), "%d", fds[1]);
-    assert_int_equal(setenv(RETRY_PIPE_VARIABLE, number, 1), 0);
+    assert_int_equal(setenv(RUNNER_PIPE_VARIABLE, number, 1), 0);
     struct cli cli = {.out = stdout, .err = fmemopen(log, sizeof(log), "w"), .quiet = true};
     struct retry first = {.cli = &cli};
     struct retry second = {.cli = &cli};
