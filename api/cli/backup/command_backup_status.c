@@ -5,10 +5,13 @@
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/cli.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+enum { POLL_MS = 1000 };
 
 struct visit {
     struct cli *cli;
@@ -16,12 +19,39 @@ struct visit {
     uint64_t id;    // of the only backup to stop; 0 = all
     json_t *rows;   // items of backup_alert_list, with their "keyspace"
     size_t failed;  // keyspaces, and backups that are running
+    json_t *pins;   // by keyspace and id: the first "pinned_until" seen, or 0 once it has changed
+    bool is_undecided;  // a follower has neither renewed its pin, nor missed the time for that
 };
 
 static json_t *add_row(struct visit *self, const char *keyspace, json_t *item) {
     cli_json_string(item, "keyspace", keyspace);
     (void)json_array_append_new(self->rows, item);
     return item;
+}
+
+// A running follower needs its pin, or the shards drop the journal that it has yet to read. Only
+// time tells it from one that was killed.
+static bool may_be_running(struct visit *self, const char *name, const json_t *item) {
+    const uint64_t until = backup_json_number(item, "pinned_until");
+    if (until == 0) { return false; }
+    const char *words = arena_format("%s %s", name, backup_json_text(item, "id"));
+    if (json_object_get(self->pins, words) == NULL) {
+        cli_warn(self->cli,
+                 "waiting to see whether a follower of %s is running; `backup stop %s` "
+                 "does not wait",
+                 name, words);
+        cli_json_timestamp(self->pins, words, until);
+    }
+    const uint64_t first = backup_json_number(self->pins, words);
+    if (first != until && first != 0) {
+        cli_warn_always(self->cli,
+                        "warning: skipping a running backup of %s; stop its job or process first",
+                        name);
+        cli_json_u64(self->pins, words, 0);
+    }
+    self->is_undecided |= first == until;
+    self->failed += first != until;
+    return true;
 }
 
 static enum status visit_keyspace(struct visit *self, const struct session *session,
@@ -32,15 +62,7 @@ static enum status visit_keyspace(struct visit *self, const struct session *sess
         json_t *it = json_array_get(list, i);
         const uint64_t id = strtoull(backup_json_text(it, "id"), NULL, 16);
         if (self->id != 0 && self->id != id) { continue; }
-        // Without its pin, the shards drop the journal that the follower has yet to read.
-        if (self->stops && self->id == 0 && json_object_get(it, "running") != NULL) {
-            cli_warn_always(self->cli,
-                            "warning: skipping a backup of %s that appears to be running; stop its "
-                            "job or process, or use `backup stop %s %s`",
-                            name, name, backup_json_text(it, "id"));
-            self->failed++;
-            continue;
-        }
+        if (self->stops && self->id == 0 && may_be_running(self, name, it)) { continue; }
         if (self->stops) { st = retain_release(session, id, err); }
         if (st == STATUS_OK) { add_row(self, name, json_incref(it)); }
     }
@@ -59,6 +81,8 @@ static bool is_named(const Lightcone__V1__Keyspace *keyspace, const char *name) 
 
 static enum status visit_all(struct visit *self, const struct session *session, struct err *err) {
     ARENA_SCOPE;
+    self->failed = 0;
+    self->is_undecided = false;
     Lightcone__V1__KeyspaceListResponse *list =
         CALL(session, KeyspaceList, NULL, err, BACKUP_RETRY);
     if (list == NULL) { return err->status; }
@@ -108,7 +132,12 @@ static enum cli_exit run_with(struct visit self) {
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
     if (exit != CLI_OK) { return exit; }
     self.rows = json_array();
-    if (visit_all(&self, cli->session, &err) != STATUS_OK) {
+    self.pins = json_object();
+    enum status st = STATUS_OK;
+    while ((st = visit_all(&self, cli->session, &err)) == STATUS_OK && self.is_undecided) {
+        wait_pause(POLL_MS);
+    }
+    if (st != STATUS_OK) {
         exit = cli_fail_err(cli, &err, NULL);
     } else if (self.id != 0 && self.failed == 0 && json_array_size(self.rows) == 0) {
         exit = cli_fail_text(cli, STATUS_NOT_FOUND, "the keyspace has no backup with this id",
@@ -119,6 +148,7 @@ static enum cli_exit run_with(struct visit self) {
         print_table(&self);
     }
     json_decref(self.rows);
+    json_decref(self.pins);
     return exit == CLI_OK && self.failed > 0 ? CLI_PARTIAL : exit;
 }
 
@@ -164,8 +194,8 @@ const struct cli_command commands_backup_stop = {
     .details =
         "Stop the `backup follow` process or the scheduled job first, or it registers again. "
         "Without ID, this applies to all backups that `backup status` lists for the keyspace, but "
-        "skips a follower that appears to be running, and then exits with code 4. No backup "
-        "files are removed.",
+        "skips a running follower, and then exits with code 4. Recognizing a killed one takes up "
+        "to a minute plus two of its intervals. No backup files are removed.",
     .examples = "  lightcone backup stop shop\n",
     .operand_max = 2,
     .options = {stop_options, sizeof(stop_options) / sizeof(stop_options[0])},

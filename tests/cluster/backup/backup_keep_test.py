@@ -186,10 +186,10 @@ class QuarterTest(KeepCase):
 
 
 class JobTest(KeepCase):
-    def run_as_job(self, fence):
+    def run_as_job(self, fence, *words):
         """Returns the follower, and a function for the values that it has reported."""
         pipe = self.enterContext(tempfile.NamedTemporaryFile())
-        follower = Follower(self, "--all", environment={"LIGHTCONE_JOB_FD": str(pipe.fileno()), "LIGHTCONE_FENCE": str(fence)},
+        follower = Follower(self, "--all", *words, environment={"LIGHTCONE_JOB_FD": str(pipe.fileno()), "LIGHTCONE_FENCE": str(fence)},
                             pass_fds=[pipe.fileno()])
 
         def reports(kind):
@@ -212,6 +212,17 @@ class JobTest(KeepCase):
         first.process.wait(90)
         second.saves("a", self.write("a", "last")).stop()
         self.assertEqual((len(self.backups()), self.restore("a", at)[0], self.restore("a", "latest")[0]), (1, "second", "last"))
+
+    # Regression: it waited for the lock of the unfinished backup.
+    def test_the_next_owner_replaces_a_frozen_first_backup(self):
+        self.create("a")
+        self.write("a", "x" * 1000)
+        first = self.run_as_job(1, "--rate", "1")[0]
+        wait(lambda: list(self.saved.glob("a-*/progress")), 60, "the start of the backup")
+        first.process.send_signal(signal.SIGSTOP)
+        second = self.run_as_job(2)[0].saves("a")
+        second.saves("a", self.write("a", "last")).stop()
+        self.assertEqual(self.restore("a", "latest")[0], "last")
 
     # Regression: they split the locks of the logs, and both exited.
     def test_a_standby_waits_and_takes_over(self):
@@ -251,4 +262,12 @@ class JobTest(KeepCase):
         self.assertEqual((len(self.backups()), self.restore("a", at)[0]), (1, "before"))
         killed, = self.ask("backup", "status", "a")["backups"]
         self.cli("backup", "stop", "a", killed["id"])
+        self.assertEqual(self.ask("pin", "list", "a")["pins"], [])
+
+    # Regression: it took a follower that had just been killed for a running one.
+    def test_stop_releases_a_killed_follower(self):
+        self.create("a")
+        Follower(self, "a").saves("a", self.write("a", "first")).process.kill()
+        stopped = cli("backup", "stop", "a", address=self.node.rpc, timeout=180)
+        self.assertIn("continuous", stopped.stdout)
         self.assertEqual(self.ask("pin", "list", "a")["pins"], [])

@@ -180,7 +180,9 @@ json_t *backup_alert_list(const struct session *session, struct err *err) {
             status_of(shard->pins[i]->id, shard->pins[i]->at);
         if (!is_follower_pin(shard->pins[i])) { continue; }
         json_t *item = add_item(list, &status);
-        if (backup_pin_is_running(shard->pins[i])) { cli_json_bool(item, "running", true); }
+        if (backup_pin_is_running(shard->pins[i])) {
+            cli_json_timestamp(item, "pinned_until", shard->pins[i]->until);
+        }
     }
     return list;
 }

@@ -89,5 +89,6 @@ void backup_alert_confirm(struct cli *cli, const struct session *session,
                           struct backup_inventory *inventory);
 
 // Returns the monitored backups of the session's keyspace as a new array, or NULL and the error.
-// Each has "id", "kind", "saved_until", "due" if it is scheduled, and "running" if its follower is.
+// Each has "id", "kind", "saved_until", "due" if it is scheduled, and "pinned_until" if its
+// follower may be running.
 json_t *backup_alert_list(const struct session *session, struct err *err);

@@ -171,7 +171,11 @@ static enum status take_backup(struct backup_follower *self,
         self->announced = false;
     }
     self->backing_up = false;
-    return st;
+    // A frozen predecessor keeps its lock on the unfinished backup, so a new one replaces that.
+    const bool is_locked =
+        resume && st == STATUS_FAILED_PRECONDITION && !inventory->store->advisory_locks;
+    if (is_locked) { self->err.status = STATUS_SNAPSHOT_TOO_OLD; }
+    return is_locked ? STATUS_SNAPSHOT_TOO_OLD : st;
 }
 
 // Only a new pin waits until no in-place restore is in progress, so a temporary one finds the
