@@ -60,13 +60,8 @@ struct lc_attempt {
 
 static void lc_attempt_run(struct lc_attempt *self, const struct lc_blocking *call,
                            grpc_completion_queue *cq) {
-    const grpc_op ops[] = {self->ending.open,
-                           LC_OP_SEND(self->out),
-                           LC_OP_CLOSE,
-                           LC_OP_HEADERS(&self->ending),
-                           LC_OP_RECEIVE(&self->in),
-                           LC_OP_STATUS(&self->ending)};
-    grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
+    const grpc_call_error error =
+        grpc_call_start_batch(self->call, LC_UNARY_OPS(self), LC_UNARY_OP_COUNT, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
     // The call's own deadline ends it: the receiving of its status always completes.
     const struct lc_awaited awaited = {call->node, self->call, cq, lc__now_ns()};

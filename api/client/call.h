@@ -53,6 +53,12 @@ static inline void lc__ending_clear(struct lc_ending *self) {
     ((grpc_op){GRPC_OP_RECV_STATUS_ON_CLIENT,                                       \
                .data.recv_status_on_client = {&(ending)->trailing, &(ending)->code, \
                                               &(ending)->details, NULL}})
+// The whole batch of a unary call, for a struct with the members `out`, `in` and `ending`.
+enum { LC_UNARY_OP_COUNT = 6 };
+#define LC_UNARY_OPS(it)                                                       \
+    ((const grpc_op[]){(it)->ending.open, LC_OP_SEND((it)->out), LC_OP_CLOSE,  \
+                       LC_OP_HEADERS(&(it)->ending), LC_OP_RECEIVE(&(it)->in), \
+                       LC_OP_STATUS(&(it)->ending)})
 
 // --- A blocking call on the caller's thread ---
 // Invariants: a call ends by its deadline.

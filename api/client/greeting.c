@@ -27,13 +27,8 @@ static void start(struct lc_greeting *self, enum step step, grpc_channel *channe
                                           grpc_slice_from_static_string(paths[step]), NULL,
                                           lc__timespec(lc__now_ns() + TIMEOUT_NS), NULL);
     lc__cluster_open(credentials, &self->ending);
-    const grpc_op ops[] = {self->ending.open,
-                           LC_OP_SEND(self->out),
-                           LC_OP_CLOSE,
-                           LC_OP_HEADERS(&self->ending),
-                           LC_OP_RECEIVE(&self->in),
-                           LC_OP_STATUS(&self->ending)};
-    const grpc_call_error error = grpc_call_start_batch(self->call, ops, 6, self, NULL);
+    const grpc_call_error error =
+        grpc_call_start_batch(self->call, LC_UNARY_OPS(self), LC_UNARY_OP_COUNT, self, NULL);
     ASSERT(error == GRPC_CALL_OK);
 }
 

@@ -38,14 +38,9 @@ static void lc_unary_free(struct lc_unary *unary) {
 
 // Releases the mutex while the call starts.
 static void lc_unary_start(struct lc_client *self, struct lc_unary *unary) {
-    const grpc_op ops[] = {unary->ending.open,
-                           LC_OP_SEND(unary->out),
-                           LC_OP_CLOSE,
-                           LC_OP_HEADERS(&unary->ending),
-                           LC_OP_RECEIVE(&unary->in),
-                           LC_OP_STATUS(&unary->ending)};
+    const grpc_op *ops = LC_UNARY_OPS(unary);
     (void)pthread_mutex_unlock(&self->mu);
-    lc__start_batch(unary->call, ops, 6, &unary->tag);
+    lc__start_batch(unary->call, ops, LC_UNARY_OP_COUNT, &unary->tag);
     lc__started(self);
     (void)pthread_mutex_lock(&self->mu);
 }

@@ -170,18 +170,11 @@ static enum cli_exit run_delete(struct cli *cli) {
     ARENA_SCOPE;
     const char *name = args_operand(&cli->args, 0);
     struct job_claim *claim = halt(cli, name);
+    if (claim == NULL) { return cli->failure; }
     struct session source = *cli->session;
     struct err err = {0};
-    enum status st = STATUS_OK;
-    const Lightcone__V1__JobListResponse *list =
-        claim != NULL ? ASK(cli, JobList, NULL, NULL) : NULL;
-    if (list == NULL) { return cli->failure; }
     // A backup's pin belongs to its destination, and a ledger's to its key, so jobs may share them.
-    for (size_t i = 0; i < list->n_jobs && st == STATUS_OK; i++) {
-        const Lightcone__V1__Job *other = list->jobs[i];
-        if (other->id == claim->id || claim->pin_count == 0) { continue; }
-        st = job_claim_forget_pins_of(claim, other->id, &err);
-    }
+    enum status st = job_claim_forget_shared_pins(claim, &err);
     for (uint32_t i = 0; i < claim->pin_count && st == STATUS_OK; i++) {
         source.keyspace = claim->pins[i].keyspace;
         st = retain_release(&source, claim->pins[i].id, &err);

@@ -76,15 +76,17 @@ static void print_list(struct cli *cli, const Lightcone__V1__JobListResponse *li
     }
 }
 
+static const Lightcone__V1__JobListResponse *ask_list(struct cli *cli) {
+    return ASK(cli, JobList, NULL, NULL, .freshness = CALL_PREFERS_FRESH);
+}
+
 static enum cli_exit run_list(struct cli *cli) {
-    const Lightcone__V1__JobListResponse *list = ASK(cli, JobList, NULL, NULL);
+    const Lightcone__V1__JobListResponse *list = ask_list(cli);
     return SHOW(cli, list, print_list, list_json);
 }
 
 const Lightcone__V1__Job *job_find(struct cli *cli, const char *name, bool is_optional) {
-    Lightcone__V1__JobListRequest request = LIGHTCONE__V1__JOB_LIST_REQUEST__INIT;
-    const Lightcone__V1__JobListResponse *list =
-        ASK(cli, JobList, &request, NULL, .freshness = CALL_PREFERS_FRESH);
+    const Lightcone__V1__JobListResponse *list = ask_list(cli);
     if (list == NULL) { return NULL; }
     for (size_t i = 0; i < list->n_jobs; i++) {
         if (strcmp(list->jobs[i]->name, name) == 0) { return list->jobs[i]; }

@@ -41,8 +41,7 @@ struct job_claim {
 NODISCARD enum status job_claim_take(struct job_claim *self, uint64_t wait_ms, struct err *err);
 void job_claim_add_pin(struct job_claim *self, struct job_pin pin);
 // Removes the pins that another job also holds, in memory.
-NODISCARD enum status job_claim_forget_pins_of(struct job_claim *self, uint64_t other_id,
-                                               struct err *err);
+NODISCARD enum status job_claim_forget_shared_pins(struct job_claim *self, struct err *err);
 NODISCARD enum status job_claim_save(struct job_claim *self, struct err *err);
 NODISCARD enum status job_claim_erase(struct job_claim *self, struct err *err);
 void job_claim_release(struct job_claim *self);

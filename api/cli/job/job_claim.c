@@ -35,6 +35,10 @@ static enum status open_keyspace(struct session *session, struct err *err) {
     return lc_keyspace(session->client, SHARD_JOBS_KEYSPACE, &session->keyspace, err);
 }
 
+static struct job_pin decode_pin(const uint8_t *bytes) {
+    return (struct job_pin){codec_load_u32(bytes), codec_load_u64(bytes + sizeof(uint32_t))};
+}
+
 static void take_rows(struct job_claim *self, struct slice status, struct slice pins) {
     const Lightcone__V1__JobStatus *it =
         call_unpack(&lightcone__v1__job_status__descriptor, status);
@@ -43,9 +47,7 @@ static void take_rows(struct job_claim *self, struct slice status, struct slice 
     (void)snprintf(self->problem, sizeof(self->problem), "%s", it != NULL ? it->problem : "");
     self->pin_count = 0;
     for (size_t at = 0; at + PIN_SIZE <= pins.size; at += PIN_SIZE) {
-        job_claim_add_pin(self,
-                          (struct job_pin){codec_load_u32(pins.data + at),
-                                           codec_load_u64(pins.data + at + sizeof(uint32_t))});
+        job_claim_add_pin(self, decode_pin(pins.data + at));
     }
     self->pins_changed = false;
 }
@@ -135,16 +137,23 @@ enum status job_claim_erase(struct job_claim *self, struct err *err) {
     return commit(self, rows, 2, err);
 }
 
-enum status job_claim_forget_pins_of(struct job_claim *self, uint64_t other_id, struct err *err) {
+enum status job_claim_forget_shared_pins(struct job_claim *self, struct err *err) {
     ARENA_SCOPE;
-    struct job_claim *other = arena_alloc(1, sizeof(*other));
-    other->session = self->session;
-    other->id = other_id;
-    const enum status st = load(other, err);
-    for (const struct job_pin *pin = other->pins; pin < other->pins + other->pin_count; pin++) {
-        const uint32_t at = find_pin(self, *pin);
-        if (at < self->pin_count) { self->pins[at] = self->pins[--self->pin_count]; }
+    const struct slice own = key_of(self, PROTO_JOB_PINS);
+    const struct lc_scan_options options = {self->session.keyspace, SLICE_LITERAL(PROTO_JOB_PINS),
+                                            .end = SLICE_LITERAL(PROTO_JOB_PINS "\xff"),
+                                            .timeout_ms = self->session.cli->timeout_ms};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    enum status st = lc_scan_open(self->session.client, &options, &scan, err);
+    while (st == STATUS_OK && (st = lc_scan_next(scan, &row, err)) == STATUS_OK && row != NULL) {
+        if (slice_equal(row->key, own)) { continue; }
+        for (size_t offset = 0; offset + PIN_SIZE <= row->value.size; offset += PIN_SIZE) {
+            const uint32_t at = find_pin(self, decode_pin(row->value.data + offset));
+            if (at < self->pin_count) { self->pins[at] = self->pins[--self->pin_count]; }
+        }
     }
+    lc_scan_close(scan);
     return st;
 }
 

@@ -28,6 +28,7 @@ struct round {
     struct cli *cli;
     struct backup_inventory inventory;
     bool has_added;      // a backup, which the next round verifies
+    bool has_changed;    // the inventory is out of date
     struct err failure;  // the first
 };
 
@@ -110,6 +111,7 @@ static enum status maintain(struct round *self, const struct backup_manifest *ne
     if (st != STATUS_OK) { note_failure(self, newest->keyspace, err); }
     st = STATUS_OK;
     if (is_damaged || backup_json_number(log, "saved") >= due) {
+        self->has_changed = true;
         (void)pthread_mutex_lock(&self->keeper->shared->client_lock);
         st = start_chain(self, newest, backup_json_number(log, "pin"), err);
         (void)pthread_mutex_unlock(&self->keeper->shared->client_lock);
@@ -147,9 +149,11 @@ static void run_round(struct round *self, const json_t *logs) {
                                     hlc_wall_us((struct hlc_ts){keeper->shared->recorder.reached}));
     const struct backup_window window = {
         cluster_id, keeper->name, logs, hlc_from_wall(now_us - min_u64(now_us, keeper->keep_us)).v};
-    if (!keeper->stopping &&
-        backup_prune_window(self->cli, &self->inventory, &window, &err) != STATUS_OK &&
-        self->failure.status == STATUS_OK) {
+    if (keeper->stopping) { return; }
+    enum status st =
+        self->has_changed ? backup_inventory_reload(&self->inventory, &err) : STATUS_OK;
+    if (st == STATUS_OK) { st = backup_prune_window(self->cli, &self->inventory, &window, &err); }
+    if (st != STATUS_OK && self->failure.status == STATUS_OK) {
         self->failure = err;
         err_wrap(&self->failure, "cannot prune");
     }

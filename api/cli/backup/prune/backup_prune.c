@@ -17,11 +17,13 @@
 
 struct pruning {
     struct cli *cli;
-    struct backup_inventory inventory;
+    struct backup_inventory *inventory;
+    const struct backup_window *window;  // NULL for `backup prune`
     struct backup_deleted deleted;
     const char *keyspace;    // NULL = all
     const char *cluster_id;  // NULL = all
     bool removes_erased;
+    bool dry_run;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
     json_t *removed;            // an array, for the report
@@ -58,13 +60,13 @@ static bool needs_backup(const struct pruning *self, const struct backup_manifes
 
 static void add_victim(struct pruning *self, const struct backup_manifest *backup) {
     (void)json_object_set_new_nocheck(self->victims, backup->folder,
-                                      json_integer(backup_chain_length(&self->inventory, backup)));
+                                      json_integer(backup_chain_length(self->inventory, backup)));
 }
 
 // A backup counts towards --keep only if its chain has all its manifests and objects.
 static enum status is_complete(struct pruning *self, const struct backup_manifest *backup,
                                json_t *checked, bool *out) {
-    const uint32_t length = backup_chain_length(&self->inventory, backup);
+    const uint32_t length = backup_chain_length(self->inventory, backup);
     *out = length > 0;
     for (uint32_t i = 0; i < length && *out; i++) {
         if (json_object_get(checked, backup->folder) == NULL) {
@@ -75,7 +77,7 @@ static enum status is_complete(struct pruning *self, const struct backup_manifes
                                               json_boolean(st == STATUS_OK));
         }
         *out = json_is_true(json_object_get(checked, backup->folder));
-        backup = backup_inventory_find(&self->inventory, backup->parent);
+        backup = backup_inventory_find(self->inventory, backup->parent);
     }
     return STATUS_OK;
 }
@@ -94,13 +96,13 @@ static enum status choose(struct pruning *self) {
     json_t *counts = json_object();
     json_t *checked = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = self->inventory.count; i > 0 && st == STATUS_OK; i--) {
-        const struct backup_manifest *it = &self->inventory.items[i - 1];
+    for (size_t i = self->inventory->count; i > 0 && st == STATUS_OK; i--) {
+        const struct backup_manifest *it = &self->inventory->items[i - 1];
         char own[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE + TEXT_SIZE];
         char namesakes[sizeof(own)];
         if (goes_with_keyspace(self, it)) { add_victim(self, it); }
         if (!it->finished || is_victim(self, it)) { continue; }
-        const char *name = latest_name(&self->inventory, it);
+        const char *name = latest_name(self->inventory, it);
         if (!is_in_scope(self, it, name)) { continue; }
         (void)snprintf(own, sizeof(own), "%s/%s/%u", it->cluster_id, name, it->keyspace_id);
         (void)snprintf(namesakes, sizeof(namesakes), "%s/%s", it->cluster_id, name);
@@ -123,7 +125,7 @@ static enum status choose(struct pruning *self) {
 
 // A backup is as recent as the last time that only it can restore with the log.
 static enum status spare_log_bases(struct pruning *self) {
-    const struct backup_inventory *inventory = &self->inventory;
+    const struct backup_inventory *inventory = self->inventory;
     uint64_t *reaches = NULL;
     const enum status st = backup_log_reaches(inventory, &reaches, &self->err);
     for (size_t i = 0; i < inventory->count && st == STATUS_OK; i++) {
@@ -149,14 +151,14 @@ static bool precedes_reuse(const struct backup_inventory *inventory,
     return false;
 }
 
-static void spare_undone(struct pruning *self, bool warns) {
-    for (size_t i = 0; i < self->inventory.count; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
-        if (!it->finished || !is_victim(self, it) || !precedes_reuse(&self->inventory, it)) {
+static void spare_undone(struct pruning *self) {
+    for (size_t i = 0; i < self->inventory->count; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
+        if (!it->finished || !is_victim(self, it) || !precedes_reuse(self->inventory, it)) {
             continue;
         }
         (void)json_object_del(self->victims, it->folder);
-        if (!warns) { continue; }
+        if (self->window != NULL) { continue; }
         cli_warn(self->cli,
                  "kept backup %s: keyspace %s was renamed more than once, or its ID was reused "
                  "after a reset of the nodes; if you no longer need it, remove its directory",
@@ -167,12 +169,12 @@ static void spare_undone(struct pruning *self, bool warns) {
 // Trims the log of this backup up to the oldest backup that stays.
 static enum status trim_log(struct pruning *self, const struct backup_manifest *victim) {
     struct backup_log log;
-    uint64_t until = self->inventory.items[self->inventory.count - 1].timestamp;
+    uint64_t until = self->inventory->items[self->inventory->count - 1].timestamp;
     uint64_t from = 0;
-    for (size_t i = self->inventory.count; i > 0; i--) {
-        const struct backup_manifest *it = &self->inventory.items[i - 1];
+    for (size_t i = self->inventory->count; i > 0; i--) {
+        const struct backup_manifest *it = &self->inventory->items[i - 1];
         if (!it->finished || !backup_shares_log(it, victim)) { continue; }
-        if (it < victim && precedes_reuse(&self->inventory, it)) {
+        if (it < victim && precedes_reuse(self->inventory, it)) {
             from = it->timestamp;
             break;
         }
@@ -190,8 +192,8 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
 // Removes the log of a deleted keyspace if none of its backups stays. Only they lead to the log, so
 // it goes first: an interrupted run must not leave it behind.
 static enum status remove_log(struct pruning *self, const struct backup_manifest *backup) {
-    for (size_t i = 0; i < self->inventory.count; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+    for (size_t i = 0; i < self->inventory->count; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         if (backup_shares_log(it, backup) && (it < backup || !is_victim(self, it))) {
             return STATUS_OK;
         }
@@ -208,8 +210,8 @@ static enum status trim_history(struct pruning *self) {
     static const char *const kinds[] = {BACKUP_HISTORY_NAMES, BACKUP_HISTORY_ACCESS};
     json_t *trimmed = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+    for (size_t i = 0; i < self->inventory->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         if (is_victim(self, it) || json_object_get(trimmed, it->cluster_id) != NULL) { continue; }
         (void)json_object_set_new_nocheck(trimmed, it->cluster_id, json_true());
         for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]) && st == STATUS_OK; k++) {
@@ -223,7 +225,7 @@ static enum status trim_history(struct pruning *self) {
 
 // An unreadable backup can depend only on older ones, and its folder's name has its time.
 static enum status spare_ancestors(struct pruning *self) {
-    const struct backup_inventory *inventory = &self->inventory;
+    const struct backup_inventory *inventory = self->inventory;
     if (inventory->unreadable_until == UINT64_MAX) {
         return err_set(&self->err, inventory->why.status,
                        "%.190s; it may depend on other backups, so nothing was removed",
@@ -246,17 +248,18 @@ static enum status spare_ancestors(struct pruning *self) {
 
 static enum status mark(struct pruning *self) {
     enum status st = STATUS_OK;
-    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+    for (size_t i = 0; i < self->inventory->count && st == STATUS_OK; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         if (is_victim(self, it)) { st = backup_folder_mark(it->store, it->folder, &self->err); }
     }
-    if (st == STATUS_OK) { st = backup_inventory_reload(&self->inventory, &self->err); }
+    if (st == STATUS_OK) { st = backup_inventory_reload(self->inventory, &self->err); }
     return st == STATUS_OK ? spare_ancestors(self) : st;
 }
 
-static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool dry_run) {
-    for (size_t i = 0; i < self->inventory.count; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+static enum status remove_at_depth(struct pruning *self, json_int_t depth) {
+    const bool dry_run = self->dry_run;
+    for (size_t i = 0; i < self->inventory->count; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         const json_t *length = json_object_get(self->victims, it->folder);
         if (length == NULL || json_integer_value(length) != depth) { continue; }
         const enum status st =
@@ -271,50 +274,38 @@ static enum status remove_at_depth(struct pruning *self, json_int_t depth, bool 
 }
 
 // Children go before their parents, so an interrupted run leaves only complete chains.
-static enum status remove_victims(struct pruning *self, bool dry_run) {
+static enum status remove_victims(struct pruning *self) {
+    const bool dry_run = self->dry_run;
     enum status st = spare_ancestors(self);
     if (st == STATUS_OK && !dry_run) { st = mark(self); }
-    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK && !dry_run; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+    for (size_t i = 0; i < self->inventory->count && st == STATUS_OK && !dry_run; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         if (goes_with_keyspace(self, it)) { st = remove_log(self, it); }
     }
     for (json_int_t depth = BACKUP_CHAIN_MAX + 1; depth >= 0 && st == STATUS_OK; depth--) {
-        st = remove_at_depth(self, depth, dry_run);
+        st = remove_at_depth(self, depth);
     }
-    for (size_t i = 0; i < self->inventory.count && st == STATUS_OK && !dry_run; i++) {
-        if (is_victim(self, &self->inventory.items[i])) {
-            st = trim_log(self, &self->inventory.items[i]);
+    for (size_t i = 0; i < self->inventory->count && st == STATUS_OK && !dry_run; i++) {
+        if (is_victim(self, &self->inventory->items[i])) {
+            st = trim_log(self, &self->inventory->items[i]);
         }
     }
     if (st == STATUS_OK && !dry_run) { st = trim_history(self); }
-    for (size_t i = 0; i < json_array_size(self->inventory.others) && st == STATUS_OK && !dry_run;
+    for (size_t i = 0; i < json_array_size(self->inventory->others) && st == STATUS_OK && !dry_run;
          i++) {
-        const char *leftover = json_string_value(json_array_get(self->inventory.others, i));
-        st = backup_folder_sweep(self->inventory.store, leftover, &self->err);
+        const char *leftover = json_string_value(json_array_get(self->inventory->others, i));
+        st = backup_folder_sweep(self->inventory->store, leftover, &self->err);
     }
     return st;
 }
 
 // --- backup prune
 
-static enum status prune(struct pruning *self, bool dry_run) {
-    enum status st =
-        backup_deleted_find(&self->inventory, self->age_us, &self->deleted, &self->err);
-    if (st == STATUS_OK) { st = choose(self); }
-    if (st == STATUS_OK) { spare_undone(self, true); }
-    if (st == STATUS_OK && self->age_us != 0) { st = spare_log_bases(self); }
-    if (st == STATUS_OK) {
-        st = backup_cluster_prune(self->cli, &self->inventory, self->age_us, self->victims,
-                                  &self->err);
-    }
-    return st == STATUS_OK ? remove_victims(self, dry_run) : st;
-}
-
 static void report_deleted(const struct pruning *self) {
     json_t *counts = json_object();
-    for (size_t i = 0; i < self->inventory.count; i++) {
-        const char *name = name_if(self, &self->inventory.items[i], BACKUP_FATE_ERASED);
-        if (name != NULL && !is_victim(self, &self->inventory.items[i])) {
+    for (size_t i = 0; i < self->inventory->count; i++) {
+        const char *name = name_if(self, &self->inventory->items[i], BACKUP_FATE_ERASED);
+        if (name != NULL && !is_victim(self, &self->inventory->items[i])) {
             cli_json_u64(counts, name, backup_json_number(counts, name) + 1);
         }
     }
@@ -330,8 +321,8 @@ static void report_deleted(const struct pruning *self) {
 }
 
 static void report_missing(const struct pruning *self) {
-    for (size_t i = 0; i < self->inventory.count; i++) {
-        const struct backup_manifest *it = &self->inventory.items[i];
+    for (size_t i = 0; i < self->inventory->count; i++) {
+        const struct backup_manifest *it = &self->inventory->items[i];
         if (name_if(self, it, BACKUP_FATE_MISSING) != NULL && !is_victim(self, it)) {
             cli_warn(self->cli,
                      "kept backup %s: keyspace %s is missing from the catalog, but no deletion was "
@@ -341,7 +332,7 @@ static void report_missing(const struct pruning *self) {
     }
 }
 
-static void report(const struct pruning *self, bool dry_run) {
+static void report(const struct pruning *self) {
     if (self->deleted.unreadable.status != STATUS_OK) {
         cli_warn(self->cli,
                  "warning: keeping the last backups of keyspaces that may have been erased, "
@@ -350,36 +341,14 @@ static void report(const struct pruning *self, bool dry_run) {
     }
     report_missing(self);
     report_deleted(self);
-    const size_t kept = self->inventory.count - json_array_size(self->removed);
+    const size_t kept = self->inventory->count - json_array_size(self->removed);
     if (self->cli->format == CLI_TABLE) {
         (void)fprintf(self->cli->out, "backups kept: %zu\n", kept);
         return;
     }
     cli_print_json(self->cli, json_pack("{s:O,s:I,s:b,s:I}", "removed", self->removed, "kept",
-                                        (json_int_t)kept, "dry_run", dry_run, "unreadable",
-                                        (json_int_t)self->inventory.unreadable));
-}
-
-enum cli_exit backup_prune(struct cli *cli) {
-    struct pruning self = {.cli = cli,
-                           .keyspace = args_text(&cli->args, "keyspace"),
-                           .removes_erased = args_flag(&cli->args, "deleted"),
-                           .age_us = args_number(&cli->args, "older-than")};
-    const bool dry_run = args_flag(&cli->args, "dry-run");
-    if (!args_has(&cli->args, "older-than") && !args_has(&cli->args, "keep")) {
-        return cli_usage(cli, "specify --keep, --older-than or both");
-    }
-    self.victims = json_object();
-    self.removed = json_array();
-    enum status st = backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false,
-                                           &self.inventory, &self.err);
-    if (st == STATUS_OK) { st = prune(&self, dry_run); }
-    if (st == STATUS_OK) { report(&self, dry_run); }
-    json_decref(self.victims);
-    backup_deleted_deinit(&self.deleted);
-    json_decref(self.removed);
-    backup_inventory_deinit(&self.inventory);
-    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);
+                                        (json_int_t)kept, "dry_run", self->dry_run, "unreadable",
+                                        (json_int_t)self->inventory->unreadable));
 }
 
 // --- backup follow --keep
@@ -392,17 +361,18 @@ static bool has_log(const struct backup_window *window, uint32_t keyspace) {
 }
 
 // The newest backup supersedes no other, because the log may not have reached it yet.
-static enum status choose_superseded(struct pruning *self, const struct backup_window *window) {
+static enum status choose_superseded(struct pruning *self) {
+    const struct backup_window *window = self->window;
     json_t *covered = json_object();  // by keyspace id: a later backup covers the window
     json_t *checked = json_object();
     enum status st = STATUS_OK;
-    for (size_t i = self->inventory.count; i > 0 && st == STATUS_OK; i--) {
-        const struct backup_manifest *it = &self->inventory.items[i - 1];
+    for (size_t i = self->inventory->count; i > 0 && st == STATUS_OK; i--) {
+        const struct backup_manifest *it = &self->inventory->items[i - 1];
         char id[TEXT_SIZE];
         (void)snprintf(id, sizeof(id), "%u", it->keyspace_id);
         if (goes_with_keyspace(self, it)) { add_victim(self, it); }
         if (!it->finished || !has_log(window, it->keyspace_id) ||
-            !is_in_scope(self, it, latest_name(&self->inventory, it))) {
+            !is_in_scope(self, it, latest_name(self->inventory, it))) {
             continue;
         }
         bool covers = json_is_true(json_object_get(covered, id));
@@ -425,56 +395,89 @@ static enum status settle_cluster(struct pruning *self, const json_t *cluster) {
     bool goes = false;
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const struct backup_manifest *member =
-            backup_cluster_member(&self->inventory, cluster, json_array_get(keyspaces, i));
+            backup_cluster_member(self->inventory, cluster, json_array_get(keyspaces, i));
         if (member == NULL) { continue; }
         if (self->keyspace != NULL) { (void)json_object_del(self->victims, member->folder); }
         goes |= is_victim(self, member);
     }
     if (!goes) { return STATUS_OK; }
-    struct backup_store *store = self->inventory.store;
+    struct backup_store *store = self->inventory->store;
     struct backup_path path = {backup_json_text(cluster, "id"), BACKUP_CLUSTER_FILE};
     const enum status st = store->remove(store, path, &self->err);
     path.file = "";
     return st == STATUS_OK ? store->remove(store, path, &self->err) : st;
 }
 
+static enum status settle_clusters(struct pruning *self) {
+    json_t *clusters = json_array();
+    enum status st = spare_ancestors(self);
+    if (st == STATUS_OK) { st = backup_cluster_list(self->inventory, clusters, &self->err); }
+    for (size_t i = 0; i < json_array_size(clusters) && st == STATUS_OK; i++) {
+        st = settle_cluster(self, json_array_get(clusters, i));
+    }
+    json_decref(clusters);
+    return st;
+}
+
+// --- Both
+
+static enum status prune(struct pruning *self) {
+    const bool is_command = self->window == NULL;
+    self->victims = json_object();
+    self->removed = json_array();
+    enum status st = backup_deleted_find(self->inventory, self->age_us, &self->deleted, &self->err);
+    if (st == STATUS_OK) { st = is_command ? choose(self) : choose_superseded(self); }
+    if (st == STATUS_OK) { spare_undone(self); }
+    if (st == STATUS_OK && is_command && self->age_us != 0) { st = spare_log_bases(self); }
+    if (st == STATUS_OK) {
+        st = is_command ? backup_cluster_prune(self->cli, self->inventory, self->age_us,
+                                               self->victims, &self->err)
+                        : settle_clusters(self);
+    }
+    // Removing lists the logs, which is too costly for each round of a follower.
+    if (st == STATUS_OK && (is_command || json_object_size(self->victims) > 0)) {
+        st = remove_victims(self);
+    }
+    if (st == STATUS_OK && is_command) { report(self); }
+    json_decref(self->victims);
+    json_decref(self->removed);
+    backup_deleted_deinit(&self->deleted);
+    return st;
+}
+
+enum cli_exit backup_prune(struct cli *cli) {
+    struct backup_inventory inventory;
+    struct pruning self = {cli,
+                           &inventory,
+                           .keyspace = args_text(&cli->args, "keyspace"),
+                           .removes_erased = args_flag(&cli->args, "deleted"),
+                           .dry_run = args_flag(&cli->args, "dry-run"),
+                           .age_us = args_number(&cli->args, "older-than")};
+    if (!args_has(&cli->args, "older-than") && !args_has(&cli->args, "keep")) {
+        return cli_usage(cli, "specify --keep, --older-than or both");
+    }
+    enum status st = backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false,
+                                           &inventory, &self.err);
+    if (st == STATUS_OK) { st = prune(&self); }
+    backup_inventory_deinit(&inventory);
+    return st == STATUS_OK ? CLI_OK : cli_fail_err(cli, &self.err, NULL);
+}
+
 enum status backup_prune_window(struct cli *cli, struct backup_inventory *inventory,
                                 const struct backup_window *window, struct err *err) {
+    const struct backup_manifest start = {.timestamp = window->start};
     struct pruning self = {cli,
-                           *inventory,
+                           inventory,
+                           window,
                            .keyspace = window->keyspace,
                            .cluster_id = window->cluster_id,
                            .removes_erased = true,
-                           .victims = json_object(),
-                           .removed = json_array()};
-    const uint64_t age_us =
-        backup_manifest_age_us(&(struct backup_manifest){.timestamp = window->start});
-    json_t *clusters = json_array();
-    enum status st = backup_inventory_reload(&self.inventory, &self.err);
-    if (st == STATUS_OK) {
-        st = backup_deleted_find(&self.inventory, age_us, &self.deleted, &self.err);
-    }
-    if (st == STATUS_OK) { st = choose_superseded(&self, window); }
-    if (st == STATUS_OK) { spare_undone(&self, false); }
-    if (st == STATUS_OK) { st = spare_ancestors(&self); }
-    if (st == STATUS_OK) { st = backup_cluster_list(&self.inventory, clusters, &self.err); }
-    for (size_t i = 0; i < json_array_size(clusters) && st == STATUS_OK; i++) {
-        st = settle_cluster(&self, json_array_get(clusters, i));
-    }
-    // Removing lists the logs, so it is skipped when there is nothing to remove.
-    if (st == STATUS_OK && json_object_size(self.victims) > 0) {
-        st = remove_victims(&self, false);
-    }
-    if (st == STATUS_OK && self.inventory.unreadable > 0) {
-        st = err_set(&self.err, self.inventory.why.status,
-                     "%.160s; older backups stay until you delete its directory",
-                     self.inventory.why.message);
-    }
+                           .age_us = backup_manifest_age_us(&start)};
+    const enum status st = prune(&self);
     cli_flush(cli);
-    json_decref(clusters);
-    json_decref(self.victims);
-    json_decref(self.removed);
-    backup_deleted_deinit(&self.deleted);
-    *inventory = self.inventory;
-    return st == STATUS_OK ? st : err_set(err, st, "%s", self.err.message);
+    if (st != STATUS_OK) { return err_set(err, st, "%s", self.err.message); }
+    if (inventory->unreadable == 0) { return STATUS_OK; }
+    return err_set(err, inventory->why.status,
+                   "%.160s; older backups stay until you delete its directory",
+                   inventory->why.message);
 }

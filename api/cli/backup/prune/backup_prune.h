@@ -17,6 +17,6 @@ struct backup_window {
     uint64_t start;        // every later time must stay restorable
 };
 // Removes the backups of erased keyspaces, and those that a verified backup from before the window
-// has superseded. It reloads the inventory, and fails if that has an unreadable backup.
+// has superseded. It may reload the inventory, and fails if that has an unreadable backup.
 NODISCARD enum status backup_prune_window(struct cli *cli, struct backup_inventory *inventory,
                                           const struct backup_window *window, struct err *err);
