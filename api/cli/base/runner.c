@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -59,12 +58,20 @@ void runner_report_problem(const char *problem) {
     report("problem %s", problem);
 }
 
-void runner_monitor_thread(bool is_on) {
+bool runner_monitor_thread(bool is_on) {
+    const bool was_on = current.heartbeat_ns != 0;
     (void)pthread_mutex_lock(&threads_lock);
-    if (current.heartbeat_ns != 0) { LL_DELETE(threads, &current); }
+    if (was_on) { LL_DELETE(threads, &current); }
     if (is_on) { LL_PREPEND(threads, &current); }
     current.heartbeat_ns = is_on ? progress_now_ns() : 0;
     (void)pthread_mutex_unlock(&threads_lock);
+    return was_on;
+}
+
+void runner_lock_mutex(pthread_mutex_t *mutex) {
+    const bool was_on = runner_monitor_thread(false);
+    (void)pthread_mutex_lock(mutex);
+    runner_monitor_thread(was_on);
 }
 
 void runner_heartbeat(void) {

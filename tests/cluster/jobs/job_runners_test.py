@@ -16,7 +16,7 @@ NAMES = ("backup", "ledger", "mail", "feed")
 class RunnersTest(JobCase):
     def setUp(self):
         super().setUp()
-        bucket = self.enterContext(s3_mock.serve())
+        self.bucket = bucket = self.enterContext(s3_mock.serve())
         (self.folder / "s3.conf").write_text("".join(f"{name}={value}\n" for name, value in bucket.settings().items()))
         self.s3, self.orders = f"s3://{s3_mock.NAME}", set()
 
@@ -122,6 +122,21 @@ class RunnersTest(JobCase):
         wait(lambda: len(children(runner.pid)) == 4, 60, "the commands")
         commands = children(runner.pid)
         self.catch_up("backup")
+        self.assertEqual(children(runner.pid), commands)
+
+    def test_waiting_for_a_thread_that_retries_is_not_a_hang(self):
+        """No log may pass a change of the catalog that is not saved."""
+        def refuse(request):
+            if request.method == "PUT" and "catalog." in request.key:
+                refused.append(request)
+                raise s3_mock.Refusal(503, "SlowDown")
+
+        runner, refused = self.runner("--hang-timeout", "10s"), []
+        self.cli(f"job create backup backup --all --to {self.s3}/backups --s3-config s3.conf --interval 1s")
+        self.catch_up("backup")
+        commands, self.bucket.before = children(runner.pid), refuse
+        self.cli("keyspace create other")
+        wait(lambda: len(refused) >= 9, 120, "retries")
         self.assertEqual(children(runner.pid), commands)
 
     def test_a_job_leaves_a_runner_that_lacks_its_secret(self):

@@ -151,19 +151,12 @@ enum status backup_follow_create(struct cli *cli, struct backup_create spec, str
     return st;
 }
 
-// Other keyspaces may take hours.
-static void await_turn(struct backup_follower *self) {
-    self->backing_up = true;
-    runner_monitor_thread(false);
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
-    runner_monitor_thread(true);
-}
-
 static enum status take_backup(struct backup_follower *self,
                                const struct backup_inventory *inventory, bool resume) {
     const struct backup_create spec = {&self->session, inventory, .resume = resume,
                                        .pin = self->log.pin, .timestamp = self->follow.base};
-    await_turn(self);
+    self->backing_up = true;
+    runner_lock_mutex(&self->shared->backup_lock);
     const enum status st = backup_follow_create(self->follow.cli, spec, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     if (st == STATUS_OK) {
@@ -298,7 +291,8 @@ static enum status check_later_backup(struct backup_follower *self,
         backup->timestamp <= self->follow.saved) {
         return st;
     }
-    await_turn(self);
+    self->backing_up = true;
+    runner_lock_mutex(&self->shared->backup_lock);
     st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     self->follow.advanced_ns = progress_now_ns();

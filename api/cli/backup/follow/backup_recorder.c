@@ -4,6 +4,7 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
+#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/client/epoch.h"
@@ -263,7 +264,7 @@ static void confirm(struct backup_recorder *self) {
 }
 
 void backup_recorder_confirm(struct backup_recorder *self) {
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     confirm(self);
     (void)pthread_mutex_unlock(&self->lock);
 }
@@ -310,14 +311,14 @@ static enum status update(struct backup_recorder *self, struct err *err) {
 
 enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
                                   struct err *err) {
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     const enum status st = timestamp > self->reached ? update(self, err) : STATUS_OK;
     (void)pthread_mutex_unlock(&self->lock);
     return st;
 }
 
 enum status backup_recorder_list(struct backup_recorder *self, json_t **out, struct err *err) {
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     enum status st = update(self, err);
     if (st == STATUS_OK && self->is_behind) {
         st = err_set(err, STATUS_UNAVAILABLE, "the node's catalog is older than the saved one");
@@ -350,7 +351,7 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
 // The calls may wait for a minute, so they do not hold the lock.
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
     struct cli *cli = self->session->cli;
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     const uint64_t watched = self->version;
     const bool is_stale = watched != 0 && json_object_get(self->names, "stale_since") != NULL;
     (void)pthread_mutex_unlock(&self->lock);
@@ -358,7 +359,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     // Other nodes may have changes to access that the watched node has missed.
     uint64_t version =
         max_u64(watched, is_stale ? backup_catalog_version(self->session, CALL_PREFERS_FRESH) : 0);
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     const bool due = version != 0 && version != self->access_version;
     (void)pthread_mutex_unlock(&self->lock);
     if (!due) { return STATUS_OK; }
@@ -371,7 +372,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
         cli_warn_always(cli, "warning: this follower's node has lost the catalog's leader, so new "
                              "keyspaces are not being saved; see `lightcone cluster status`");
     }
-    (void)pthread_mutex_lock(&self->lock);
+    runner_lock_mutex(&self->lock);
     if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
         has_changed(self->access, now)) {
         (void)json_object_update(now, marks);

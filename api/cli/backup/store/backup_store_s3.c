@@ -4,7 +4,6 @@
 // bucket, invisible but billed, after a crash.
 #include "api/cli/backup/store/backup_store.h"
 #include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -328,7 +327,6 @@ static enum status get(struct backup_store *store, struct backup_path path,
                                  .offset = range.offset,
                                  .size = range.size};
     store->refused = false;
-    runner_heartbeat();
     enum status st = take_prefetched(self, &request, out, err);
     if (st != STATUS_OK || request.size == 0) { return st; }
     st = s3_client_call(self->client, &request, &self->response, err);

@@ -392,6 +392,7 @@ static enum status attempt(struct s3_client *self, struct err *err) {
 
 static void back_off(const struct s3_client *self, long ms) {
     for (; ms > 0 && !is_cancelled(self); ms -= BACKOFF_MS_MIN) {
+        runner_heartbeat();
         (void)nanosleep(&(struct timespec){0, BACKOFF_MS_MIN * 1000000L}, NULL);
     }
 }
@@ -421,7 +422,6 @@ enum status s3_client_call(struct s3_client *self, const struct s3_request *requ
     runner_heartbeat();
     enum status st = STATUS_OK;
     while ((st = attempt(self, err)) != STATUS_OK) {
-        runner_heartbeat();
         if (self->corrected && corrections++ < CORRECTIONS_MAX) { continue; }
         if (st != STATUS_UNAVAILABLE || --attempts == 0) {
             name_request(request, err);
