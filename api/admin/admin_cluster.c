@@ -193,7 +193,9 @@ static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResp
             !shard_is_home(it->id) || catalog_siblings(catalog, it->id).keyspaces[0] == it->id;
         out->keyspace_count += is_first && !catalog_keyspace_is_deleted(it);
     }
-    out->shard_count = catalog_shard_count(catalog);
+    for (uint32_t i = 0; i < catalog_shard_count(catalog); i++) {
+        out->shard_count += !catalog_shard_is_deleted(catalog, catalog_shard_at(catalog, i));
+    }
     fill_liveness(call, catalog, out);
     fill_incomplete(call, admin__core(call), out);
     admin__remarks(call, out);
