@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Cuts come from the spread of ordinary text (--shards), from keys on the
 // line (--split-at), or from the keys of a file that is about to be imported (--sample).
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows_file.h"
@@ -135,7 +136,7 @@ static void print_cuts(struct cli *cli, const struct cuts *cuts) {
     buf_init(&text, TEXT_BUF_MAX);
     for (size_t i = 0; i < cuts->count && i < CUTS_SHOWN; i++) {
         text_add_string(&text, " ");
-        text_escape(&text, buf_slice(&cuts->items[i]), TEXT_LINE);
+        key_escape(&text, buf_slice(&cuts->items[i]));
     }
     (void)fprintf(cli->out, "%zu shards, split at%s%s\n", cuts->count + 1, text_string(&text),
                   cuts->count > CUTS_SHOWN ? " ..." : "");

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Adds up the samples of all nodes, once by shard and once by key.
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/commands.h"
 #include "api/cli/gather.h"
@@ -20,9 +21,15 @@
 
 enum { STEPS_MAX = 45, LEVELS = 9 };
 
-static json_t *history_json(const Lightcone__V1__HeatHistory *history) {
-    return json_of(history,
-                   "interval_ms intervals ranges{keyspace start rates shards splits merges}");
+static json_t *history_json(const struct cli *cli, const Lightcone__V1__HeatHistory *history) {
+    json_t *object =
+        json_of(history, "interval_ms intervals ranges{keyspace start rates shards splits merges}");
+    for (size_t i = 0; i < history->n_ranges; i++) {
+        const ProtobufCBinaryData start = history->ranges[i]->start;
+        key_add_json(cli, json_array_get(json_object_get(object, "ranges"), i), "start",
+                     slice_make(start.data, start.len));
+    }
+    return object;
 }
 
 static uint64_t peak_of(const Lightcone__V1__HeatRange *range) {
@@ -74,9 +81,9 @@ static void print_history(struct cli *cli, const Lightcone__V1__HeatHistory *his
             line[k] = symbol_of(range, k * step, (k + 1) * step, peak);
         }
         table_cell(&table, "%s", range->keyspace);
-        table_cell_bytes(&table, range->start.len > 0
-                                     ? slice_make(range->start.data, range->start.len)
-                                     : SLICE_LITERAL("-"));
+        key_add_cell(cli, &table,
+                     range->start.len > 0 ? slice_make(range->start.data, range->start.len)
+                                          : SLICE_LITERAL("-"));
         table_cell(&table, "%s", text_format_count(peak_of(range), count));
         table_cell(&table, "%s", line);
     }
@@ -104,7 +111,12 @@ static enum cli_exit shard_history_run(struct cli *cli,
                              "this node's release keeps no load history: upgrade the cluster",
                              NULL);
     }
-    return SHOW(cli, response->history, print_history, history_json);
+    if (cli->format == CLI_JSON) {
+        cli_print_json(cli, history_json(cli, response->history));
+    } else {
+        print_history(cli, response->history);
+    }
+    return CLI_OK;
 }
 
 // --- The command
@@ -181,7 +193,8 @@ static struct sums hottest(const struct gather *gather, bool of_keys, size_t lim
     return sums;
 }
 
-static json_t *sums_json(struct sums sums, bool of_keys, const struct txn_show_names *names) {
+static json_t *sums_json(const struct cli *cli, struct sums sums, bool of_keys,
+                         const struct txn_show_names *names) {
     json_t *array = json_array();
     for (size_t n = 0; n < sums.count; n++) {
         const struct sum *sum = &sums.items[n];
@@ -189,7 +202,7 @@ static json_t *sums_json(struct sums sums, bool of_keys, const struct txn_show_n
         cli_json_u64(object, "shard", sum->first->shard);
         cli_json_string(object, "keyspace", txn_show_keyspace(names, sum->first->keyspace_id));
         if (of_keys) {
-            cli_json_bytes(object, "key", txn_show_user_key(sum->first->key));
+            key_add_json(cli, object, "key", txn_show_user_key(sum->first->key));
             cli_json_bool(object, "key_is_cut", sum->first->key_is_cut);
         }
         (void)json_object_set_new(object, "reads_per_second", json_real(sum->reads));
@@ -218,7 +231,7 @@ static void print_sums(struct cli *cli, struct sums sums, bool of_keys,
         table_cell(&table, "%.*f", sum->writes > 0 && sum->writes < 10, sum->writes);
         if (!of_keys) { continue; }
         buf_reset(&key);
-        text_add(&key, txn_show_user_key(sum->first->key));
+        key_describe(&key, txn_show_user_key(sum->first->key));
         text_addf(&key, "%s", sum->first->key_is_cut ? "..." : "");
         table_cell_bytes(&table, buf_slice(&key));
     }
@@ -263,9 +276,8 @@ static void print_hot_shard(struct cli *cli, uint32_t node, const Lightcone__V1_
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
     if (hot->key.len > 0) {
-        text_addf(&key, ", %s key \"", strcmp(hot->reason, "hot_key") == 0 ? "at" : "around");
-        text_escape(&key, txn_show_user_key(hot->key), TEXT_LINE);
-        text_addf(&key, "\"");
+        text_addf(&key, ", %s key %s", strcmp(hot->reason, "hot_key") == 0 ? "at" : "around",
+                  key_quote(txn_show_user_key(hot->key)));
     }
     (void)fprintf(cli->out, "\nShard %" PRIu64 " uses %u%% of node %u's shard loop%s.\n%s\n",
                   hot->shard, hot->load_percent, node, text_string(&key), advice_for(hot->reason));
@@ -295,11 +307,11 @@ static void show(struct cli *cli, const struct gather *gather, const struct txn_
     const struct sums shards = hottest(gather, false, limit);
     const struct sums keys = hottest(gather, true, limit);
     if (cli->format == CLI_JSON) {
-        cli_print_json(cli,
-                       json_pack("{s:o,s:o,s:o,s:o}", "shards", sums_json(shards, false, names),
-                                 "keys", sums_json(keys, true, names), "hot_shards",
-                                 show_hot_shards(cli, gather, names, json_array()), "nodes",
-                                 gather_nodes_json(gather)));
+        cli_print_json(cli, json_pack("{s:o,s:o,s:o,s:o}", "shards",
+                                      sums_json(cli, shards, false, names), "keys",
+                                      sums_json(cli, keys, true, names), "hot_shards",
+                                      show_hot_shards(cli, gather, names, json_array()), "nodes",
+                                      gather_nodes_json(gather)));
     } else {
         print_sums(cli, shards, false, names);
         if (keys.count > 0) {

@@ -87,8 +87,10 @@ static void add_shard(void *ctx, const Lightcone__V1__Shard *shard) {
         add_row(self, shard);
         return;
     }
-    const uint32_t keyspace = admin_json_range_of(shard).keyspace;
-    json_t *object = admin_json_shard(shard, txn_show_keyspace(&self->names, keyspace));
+    const struct admin_json_range range = admin_json_range_of(shard);
+    json_t *object = admin_json_shard(shard, txn_show_keyspace(&self->names, range.keyspace));
+    key_add_json(self->cli, object, "start", range.start);
+    if (!range.unbounded) { key_add_json(self->cli, object, "end", range.end); }
     cli_json_u64(object, "size_mib", shard->size_mib);
     (void)json_array_append_new(self->shards, object);
 }

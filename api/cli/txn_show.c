@@ -2,6 +2,7 @@
 // Nodes speak of full keys, whose first four bytes name the keyspace; people speak of names.
 #include "api/cli/txn_show.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/json_fields.h"
@@ -74,7 +75,7 @@ void txn_show_key(const struct txn_show_names *names, ProtobufCBinaryData key, s
     } else {
         text_addf(out, "%" PRIu32 "/", id);
     }
-    text_add(out, txn_show_user_key(key));
+    key_describe(out, txn_show_user_key(key));
 }
 
 void txn_show_lock(const struct txn_show_names *names, const Lightcone__V1__LockedSpan *lock,

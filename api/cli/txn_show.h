@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // txn_show.h - what the commands about transactions under way have in common: ids, keys, locks and
 // phases as people and programs read them.
-// Invariants: keys are appended as they are: whoever prints the text escapes it, as tables do.
+// Invariants: keys are appended unescaped: whoever prints the text escapes it, as tables do.
 // Ownership:  buffers are the caller's; names belong to the arena.
 // Thread:     one.
 // See:        api/cli/README.md; api/proto/lightcone.proto

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/key.h"
 
+#include "api/cli/base/arena.h"
 #include "api/cli/base/text.h"
+
+#include <string.h>
+
+enum { QUOTED_SIZE_MAX = 160 };
 
 bool key_is_tuple(const struct cli *cli, const char *text, bool literal) {
     return cli->tuples && !literal && tuple_text_opens(text_trim(slice_from_string(text)));
@@ -36,6 +41,38 @@ void key_add_cell(const struct cli *cli, struct table *table, struct slice key) 
     format(key, &text);
     table_cell_escaped(table, buf_slice(&text));
     buf_deinit(&text);
+}
+
+static bool add_tuple(struct buf *out, struct slice key) {
+    bool is_text = utf8_is_valid(key);
+    for (size_t i = 0; i < key.size; i++) {
+        is_text &= key.data[i] >= ' ';
+    }
+    // A leading zero is more likely to be a big-endian number than a null.
+    return !is_text && key.data[0] != 0 && tuple_text_format(key, out);
+}
+
+void key_describe(struct buf *out, struct slice key) {
+    if (!add_tuple(out, key)) { text_add(out, key); }
+}
+
+void key_escape(struct buf *out, struct slice key) {
+    if (!add_tuple(out, key)) { text_escape(out, key, TEXT_LINE); }
+}
+
+const char *key_quote(struct slice key) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    const bool is_tuple = add_tuple(&text, key);
+    const char *shown = is_tuple ? text_string(&text) : arena_escape(key);
+    size_t size = strnlen(shown, QUOTED_SIZE_MAX);
+    while (((uint8_t)shown[size] & 0xC0) == 0x80) {
+        size--;
+    }
+    shown = arena_format(is_tuple ? "%.*s%s" : "'%.*s%s'", (int)size, shown,
+                         shown[size] != '\0' ? "..." : "");
+    buf_deinit(&text);
+    return shown;
 }
 
 void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // key.h - what --tuples means for keys in arguments and in output.
-// Invariants: without --tuples, no key is read or printed as a tuple. With it, every printed key
-//             reads back to the same bytes.
+// Invariants: without --tuples, no key is read as a tuple, or printed as one in a result. With it,
+//             every printed key reads back to the same bytes.
 // Ownership:  results are appended to the caller's buffer, table or object.
 // See:        docs/reference/tuples.md "In the CLI"; tests/cluster/cli/tuples_test.py
 #pragma once
@@ -18,6 +18,15 @@ bool key_is_tuple(const struct cli *cli, const char *text, bool literal);
 void key_add_field(struct cli *cli, struct buf *line, struct slice key, char separator);
 void key_add_cell(const struct cli *cli, struct table *table, struct slice key);
 void key_add_json(const struct cli *cli, json_t *object, const char *name, struct slice key);
+
+// For messages and diagnostics, which need no --tuples. Appends a tuple that is not readable text
+// as a JSON array, and any other key as it is.
+void key_describe(struct buf *out, struct slice key);
+// Likewise, but escapes any other key.
+void key_escape(struct buf *out, struct slice key);
+// Returns such a tuple, or else the escaped key in single quotes. Long keys are cut. The result
+// belongs to the arena.
+const char *key_quote(struct slice key);
 
 // --- Tuple keys as text: printed as JSON arrays, and read also as Python prints them.
 // Invariants: what tuple_text_format prints parses back to the same bytes, is one line, and

@@ -6,6 +6,7 @@
 #include "api/cli/bulk/pipeline.h"
 
 #include "api/cli/base/arena.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/reason.h"
 #include "api/cli/bulk/batch.h"
@@ -164,7 +165,7 @@ static bool is_refused_delete(const struct pipeline *self, const struct lc_resul
 
 static void name_key(struct err *err, struct slice key) {
     ARENA_SCOPE;
-    err_wrap(err, "key '%.80s'", arena_escape(key));
+    err_wrap(err, "key %.100s", key_quote(key));
 }
 
 static void fail(struct pipeline *self, struct commit *commit, const struct lc_result *result) {

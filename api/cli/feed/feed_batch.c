@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Kafka gets one record per event, but only one per key at a time, so that a failure cannot reorder
 // a key. Other sinks get one request at a time, with many events.
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
@@ -41,7 +42,7 @@ static enum status explain(const struct parcel *parcel, const struct lc_delivery
     }
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
-    text_escape(&key, slice_make(event->key.data, min_u64(event->key.size, KEY_SHOWN)), TEXT_LINE);
+    key_escape(&key, slice_make(event->key.data, min_u64(event->key.size, KEY_SHOWN)));
     (void)err_set(err, STATUS_UNAVAILABLE,
                   "the receiver refuses the event of key %.60s (%zu bytes): %.60s; %s",
                   text_string(&key), event->payload.size, parcel->reason,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/ledger/ledger_internal.h"
 
@@ -45,7 +46,7 @@ static enum status add_record(void *ctx, const struct ledger_reader *at, struct 
 static enum status differs(struct comparison *self, struct slice key, const char *how,
                            struct err *err) {
     buf_reset(&self->text);
-    text_escape(&self->text, key, TEXT_LINE);
+    key_escape(&self->text, key);
     return err_set(err, STATUS_CORRUPT, "a key %s: %s", how, text_string(&self->text));
 }
 

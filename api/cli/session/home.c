@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/session/home.h"
 
+#include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/rows.h"
 #include "api/cli/session/call.h"
@@ -75,7 +76,7 @@ void home_warn_of_others(struct cli *cli, struct slice key, const struct lc_row 
         char time[TEXT_SIZE];
         struct buf line;
         buf_init(&line, TEXT_BUF_MAX);
-        text_escape(&line, key, TEXT_LINE);
+        key_escape(&line, key);
         text_addf(&line, ": concurrent %s from ",
                   it->type != 0 ? rows_type_name(it->type) : "value");
         text_escape(&line, it->home, TEXT_LINE);

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SESSION_NOTE_SIZE = 384, SESSION_KEY_SHOWN = 160 };
+enum { SESSION_NOTE_SIZE = 384 };
 
 // --- Addresses
 
@@ -267,15 +267,15 @@ static void copy_text(char *out, size_t size, struct slice text) {
 static void add_conflict(char *message, size_t size, const struct lc_result *result) {
     ARENA_SCOPE;
     char txn[2 * LC_TXN_ID_SIZE + 1];
-    const char *key = arena_escape(result->conflict_key);
+    const char *key = key_quote(result->conflict_key);
     session_txn_text(result->holder, txn);
     if (message[0] == '\0') { (void)snprintf(message, size, "%s", status_text(result->status)); }
     const size_t used = strlen(message);
     if (result->status == STATUS_CONDITION_FAILED || result->status == STATUS_FAILED_PRECONDITION) {
-        (void)snprintf(message + used, size - used, " (key '%.*s')", SESSION_KEY_SHOWN, key);
+        (void)snprintf(message + used, size - used, " (key %s)", key);
     } else {
-        (void)snprintf(message + used, size - used, "; conflict on '%.*s' with transaction %s",
-                       SESSION_KEY_SHOWN, key, txn);
+        (void)snprintf(message + used, size - used, "; conflict on %s with transaction %s", key,
+                       txn);
     }
 }
 

@@ -246,6 +246,25 @@ class OtherClustersTest(PageCase):
         browser.shows(".verdict", r"without a leader: [\d, ]+ \(in shop\)")
         browser.shows("#slow", r"shop.*no reachable leader.*\(catalog\)")
         browser.shows("#shard-rows", r"(?s)\A(?:(?!healthy).)*shop")
+        browser.shows("#pager", "of 14 ")
+        browser.shows(".figures", "Shards 14 ")
+
+    def test_tuple_keys_are_shown_and_found(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found()
+        starts = ['["order"]', '["order",-300]', '["order",0]', '["order",300]', '["order",{"uuid":"00112233-4455-6677-8899-aabbccddeeff"}]', "&"]
+        cli("keyspace", "create", "shop", "--tuples", *(f"--split-at={it}" for it in starts), address=cluster.addresses)
+        self.open(cluster.addresses)
+        for key, start in [*zip(starts, starts), ('["order", -301]', starts[0]), ('["order", -1]', starts[1]), ('["order", 299]', starts[2])]:
+            browser.type("#find", f"shop {key}")
+            wait(lambda: browser.texts("[data-shard] td:nth-child(3)") == [start], 30, f"the shard of {key}")
+
+    def test_regions_on_one_machine_are_no_fault(self) -> None:
+        port = dev_port()
+        environment = {"LIGHTCONE_DEV_DIR": self.enterContext(tempfile.TemporaryDirectory()), "LIGHTCONED": LIGHTCONED}
+        self.addCleanup(subprocess.run, [LIGHTCONE, "dev", "down"], env=environment, capture_output=True, check=True)
+        subprocess.run([LIGHTCONE, "dev", "up", "--port", str(port)], env=environment, capture_output=True, check=True)
+        self.open(f"127.0.0.1:{port}")
+        browser.shows("#regions", "(?s)(same machine.*){3}")
 
     def test_a_keyspace_with_too_few_voters_says_so(self) -> None:
         cluster = self.enterContext(Cluster(1)).found()

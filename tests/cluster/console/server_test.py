@@ -77,7 +77,7 @@ class ServerTest(unittest.TestCase):
     def test_data_and_errors_are_those_of_the_commands(self):
         def command(*words):
             return cli("--format", "json", *words, address=self.cluster.addresses, check=False)
-        self.assertEqual(self.console.ask("data/shards")[2], command("shard", "list").stdout)
+        self.assertEqual(self.console.ask("data/shards")[2], command("shard", "list", "--tuples").stdout)
         code, _, body = self.console.ask("data/shard/999")
         self.assertEqual((code, json.loads(body)), (502, json.loads(command("shard", "show", "999").stderr)))
 

@@ -43,7 +43,37 @@ export function keyBytes(object, name) {
   return encoded === undefined ? String.fromCharCode(...utf8.encode(object[name] ?? '')) : atob(encoded);
 }
 
-export function key(object, name) {
+function escaped(object, name) {
   if (object[`${name}_base64`] === undefined) return plain((object[name] ?? '').replaceAll('\\', '\\\\'));
   return keyBytes(object, name).replace(/[^ -~]|\\/g, found => (found === '\\' ? '\\\\' : hex(found.charCodeAt(0))));
+}
+
+// Like key_describe, shows a tuple unless its bytes are readable text or start with a zero.
+export function key(object, name) {
+  const tuple = object[`${name}_tuple`];
+  const isText = object[`${name}_base64`] === undefined && [...object[name] ?? ''].every(character => character >= ' ');
+  return tuple && tuple[0] !== null && !isText ? plain(JSON.stringify(tuple)) : escaped(object, name);
+}
+
+const fromHex = digits => digits.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16)));
+
+function packElement(item) {
+  const terminated = bytes => `${bytes.replaceAll('\0', '\0\xff')}\0`;
+  if (typeof item === 'string') return `\x02${terminated(keyBytes({ item }, 'item'))}`;
+  if (item.bytes !== undefined) return `\x01${terminated(fromHex(item.bytes))}`;
+  if (item.uuid !== undefined) return `\x30${fromHex(item.uuid.replaceAll('-', ''))}`;
+  if (typeof item === 'boolean') return item ? '\x27' : '\x26';
+  const number = BigInt(item.int ?? item);
+  const width = number ? Math.ceil((number < 0 ? -number : number).toString(16).length / 2) : 0;
+  const body = number < 0 ? (1n << BigInt(8 * width)) - 1n + number : number;
+  return String.fromCharCode(0x14 + (number < 0 ? -width : width)) + (width ? fromHex(body.toString(16).padStart(2 * width, '0')) : '');
+}
+
+// Returns the bytes of a key that was typed with escapes, or as a flat tuple without nulls or floats.
+export function parseKey(text) {
+  try {
+    if (text.startsWith('[')) return JSON.parse(text).map(packElement).join('');
+  } catch { /* It is a text key. */ }
+  return text.split(/(\\x[0-9a-f]{2}|\\\\)/i).map((part, i) =>
+    (i % 2 ? (part === '\\\\' ? '\\' : fromHex(part.slice(2))) : keyBytes({ part }, 'part'))).join('');
 }

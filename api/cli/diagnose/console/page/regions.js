@@ -33,18 +33,21 @@ function link(from, to, clocks) {
     }
   }
   const km = distances.includes(null) ? null : median(distances);
-  return { from, to, km, floor: km === null ? null : 2 * km / LIGHT_KM_PER_US, trip: trips.length ? median(trips) : null };
+  const isLocal = [...from.nodes, ...to.nodes].every(node => /^(127\.|localhost:|\[::1\])/.test(node.peer_address));
+  return { from, to, km, isLocal, floor: km === null ? null : 2 * km / LIGHT_KM_PER_US, trip: trips.length ? median(trips) : null };
 }
 
-function row({ from, to, km, floor, trip }, longest) {
+// The regions of a development cluster have coordinates, but no distance unless `dev up --distance` simulates it.
+function row({ from, to, km, isLocal, floor, trip }, longest) {
   const ratio = floor && trip ? trip / floor : null;
+  const tooFast = isLocal ? h('span.dim', 'same machine') : badge('warn', 'below minimum');
   return h('tr', { 'data-link': `${from.name} ${to.name}` },
     h('td', from === to ? [h('span.dim', 'within '), from.name] : [from.name, h('span.dim', ' ↔ '), to.name]),
     h('td.number.dim', km ? `${count(km)} km` : '–'),
     h('td.number.floor', floor === null ? h('span.dim', 'no coordinates') : ms(floor)),
     h('td.number.strong.trip', trip === null ? h('span.dim', 'none') : ms(trip)),
     h('td.chart', bar(['rest', trip / longest], ['main', floor / longest])),
-    h('td.number', ratio === null ? '' : ratio < 1 ? badge('warn', 'below minimum') : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
+    h('td.number', ratio === null ? '' : ratio < 1 ? tooFast : `${ratio.toFixed(ratio < 10 ? 2 : 0)}×`));
 }
 
 export function drawRegions() {

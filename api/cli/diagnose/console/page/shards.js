@@ -2,7 +2,7 @@
 // Lists the shards a page at a time, leaderless ones first. Only the shards on that page are asked for their frontiers.
 import { h, badge, empty, show, swatch, table } from './dom.js';
 import { feed, listener } from './feed.js';
-import { count, duration, key, keyBytes, largest, plain, rate, span } from './format.js';
+import { count, duration, key, keyBytes, largest, parseKey, plain, rate, span } from './format.js';
 import { heading } from './panel.js';
 import { paintMap, shardAt } from './shard_map.js';
 
@@ -34,8 +34,7 @@ function merged(shards, catalogue, worst, hot) {
 function matcher(text) {
   const [, word, wanted] = text.trim().match(/^(\S*)\s*(.*)$/s);
   if (!wanted) return shard => String(shard.id) === word || (!/^\d+$/.test(word) && shard.keyspace.includes(word)) || shard.keyspace === word;
-  const bytes = wanted.split(/(\\x[0-9a-f]{2}|\\\\)/i).map((part, i) =>
-    (i % 2 ? (part === '\\\\' ? '\\' : String.fromCharCode(parseInt(part.slice(2), 16))) : keyBytes({ part }, 'part'))).join('');
+  const bytes = parseKey(wanted);
   return shard => shard.keyspace === word && keyBytes(shard, 'start') <= bytes && (shard.end === null || bytes < keyBytes(shard, 'end'));
 }
 
