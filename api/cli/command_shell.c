@@ -40,7 +40,7 @@ struct shell {
     bool quits;
     bool aborted;  // an error has ended the transaction, and the user has not yet
     char prompt[SHELL_PROMPT_SIZE];
-    struct buf other_types;  // of the current transaction, for the sink
+    struct statement_keys written;  // of the current transaction, for the sink
 };
 
 static enum cli_exit complain(struct shell *self, enum status st, const char *message) {
@@ -87,7 +87,7 @@ static enum cli_exit begin(struct shell *self) {
     }
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = SHELL_TXN_TIMEOUT_MS};
-    buf_reset(&self->other_types);
+    statement_keys_clear(&self->written);
     self->aborted = false;
     self->txn = lc_txn_begin(self->session.client, &options);
     return CLI_OK;
@@ -116,7 +116,7 @@ static enum cli_exit tell(struct shell *self, const struct lc_result *result, bo
     if (result->status != STATUS_OK) {
         return result->outcome == LC_UNKNOWN
                    ? tell_unknown(self, result)
-                   : session_fail(self->cli, result, statement_hint(result));
+                   : session_fail(self->cli, result, statement_hint(result, &self->written));
     }
     if (committed && result->timestamp != 0) {
         cli_note(self->cli, "committed at %s", text_format_timestamp(result->timestamp, timestamp));
@@ -151,7 +151,7 @@ struct single {
     struct buf *out;
     struct err *err;
     const struct session *session;
-    struct buf *other_types;
+    struct statement_keys *written;
 };
 
 // A get is answered by values alone.
@@ -168,9 +168,8 @@ static void add_row(void *ctx, const struct statement *statement, struct slice k
 static enum status run_single(struct lc_txn *txn, void *ctx) {
     struct single *single = ctx;
     const struct statement_sink sink = {
-        add_row,    single, single->session, single->cli->timeout_ms, single->other_types,
-        single->out};
-    buf_reset(single->other_types);
+        add_row, single, single->session, single->cli->timeout_ms, single->written, single->out};
+    statement_keys_clear(single->written);
     buf_reset(single->out);
     return statement_run(single->statement, txn, &sink, single->err);
 }
@@ -194,7 +193,7 @@ static enum cli_exit delete_in_parts(struct shell *self, const struct statement 
 static enum cli_exit run_alone(struct shell *self, const struct statement *statement,
                                struct buf *out) {
     struct err err = {0};
-    struct single single = {self->cli, statement, out, &err, &self->session, &self->other_types};
+    struct single single = {self->cli, statement, out, &err, &self->session, &self->written};
     struct lc_reply reply = {0};
     const struct lc_txn_options options = {.keyspace = self->session.keyspace,
                                            .timeout_ms = self->cli->timeout_ms};
@@ -215,12 +214,10 @@ static enum cli_exit run_alone(struct shell *self, const struct statement *state
 static enum cli_exit run_inside(struct shell *self, const struct statement *statement,
                                 struct buf *out) {
     struct err err = {0};
-    const struct statement_sink sink = {add_row,
-                                        &(struct single){.cli = self->cli, .out = out},
-                                        &self->session,
-                                        self->cli->timeout_ms,
-                                        &self->other_types,
-                                        out};
+    const struct statement_sink sink = {
+        add_row,        &(struct single){.cli = self->cli, .out = out},
+        &self->session, self->cli->timeout_ms,
+        &self->written, out};
     const enum status st = statement_run(statement, self->txn, &sink, &err);
     return st == STATUS_OK ? CLI_OK : cli_fail_err(self->cli, &err, NULL);
 }
@@ -509,7 +506,7 @@ static enum cli_exit run_stream(struct shell *self) {
 
 static enum cli_exit run(struct cli *cli) {
     struct shell self = {.cli = cli};
-    buf_init(&self.other_types, TEXT_BUF_MAX);
+    statement_keys_init(&self.written);
     cli->verbose = args_flag(&cli->args, "verbose");
     struct target target;
     enum cli_exit exit = target_choose(cli, &target);
@@ -533,7 +530,7 @@ static enum cli_exit run(struct cli *cli) {
         }
     }
     if (self.connected) { session_close(&self.session); }
-    buf_deinit(&self.other_types);
+    statement_keys_clear(&self.written);
     return exit;
 }
 

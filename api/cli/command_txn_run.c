@@ -37,7 +37,7 @@ struct txn_run {
     json_t *rows;        // JSON: of the step that runs
     struct err refusal;  // why the script gave the transaction up; OK = it did not
 
-    struct buf other_types;  // of the last try, for the sink
+    struct statement_keys written;  // of the last try, for the sink
 };
 
 // --- Results of steps ---
@@ -74,7 +74,7 @@ static void keep_step(struct txn_run *self, const struct txn_run_step *step, jso
 
 static void forget(struct txn_run *self) {
     buf_reset(&self->lines);
-    buf_reset(&self->other_types);
+    statement_keys_clear(&self->written);
     json_decref(self->results);
     self->results = json_array();
     self->refusal = (struct err){0};
@@ -88,9 +88,8 @@ static bool is_reading(enum statement_kind kind) {
 
 static enum status run_step(struct txn_run *self, struct lc_txn *txn,
                             const struct txn_run_step *step) {
-    const struct statement_sink sink = {keep_row,           self,
-                                        self->cli->session, self->cli->timeout_ms,
-                                        &self->other_types, &self->lines};
+    const struct statement_sink sink = {
+        keep_row, self, self->cli->session, self->cli->timeout_ms, &self->written, &self->lines};
     struct err err = {0};
     self->rows = json_array();
     const enum status st = statement_run(&step->statement, txn, &sink, &err);
@@ -161,7 +160,9 @@ static enum cli_exit fail(struct txn_run *self, const struct session *session,
     if (has_id && result->status == STATUS_INVALID_ARGUMENT && result->outcome != LC_UNKNOWN) {
         return session_fail(cli, result, rerun);
     }
-    if (result->outcome != LC_UNKNOWN) { return session_fail(cli, result, statement_hint(result)); }
+    if (result->outcome != LC_UNKNOWN) {
+        return session_fail(cli, result, statement_hint(result, &self->written));
+    }
     char txn[2 * LC_TXN_ID_SIZE + 1];
     struct buf hint;
     buf_init(&hint, TEXT_BUF_MAX);
@@ -257,13 +258,13 @@ static enum cli_exit run(struct cli *cli) {
     enum cli_exit exit = given == NULL ? CLI_OK : session_txn_id(cli, given, txn);
     cli->verbose = args_flag(&cli->args, "verbose");
     buf_init(&self.lines, TEXT_BUF_MAX);
-    buf_init(&self.other_types, TEXT_BUF_MAX);
+    statement_keys_init(&self.written);
     self.results = json_array();
     if (exit == CLI_OK) { exit = read_script(&self); }
     if (exit == CLI_OK) { exit = run_script(&self, given == NULL ? NULL : txn); }
     json_decref(self.results);
     buf_deinit(&self.lines);
-    buf_deinit(&self.other_types);
+    statement_keys_clear(&self.written);
     for (size_t i = 0; i < self.count; i++) {
         statement_free(&self.steps[i].statement);
     }

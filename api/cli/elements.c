@@ -51,14 +51,14 @@ static enum status check_type(const struct elements_read *read, struct slice key
     return st;
 }
 
-void elements_note_other_type(struct buf *keys, struct slice key) {
+void elements_add_key(struct buf *keys, struct slice key) {
     struct codec_writer w;
     codec_writer_init(&w, keys);
     codec_put_slice(&w, key);
     ASSERT(w.status == STATUS_OK);  // a transaction's writes are far smaller
 }
 
-static bool is_listed(struct slice keys, struct slice key) {
+bool elements_has_key(struct slice keys, struct slice key) {
     for (struct slice it; elements_next(&keys, &it);) {
         if (slice_equal(it, key)) { return true; }
     }
@@ -68,7 +68,7 @@ static bool is_listed(struct slice keys, struct slice key) {
 enum status elements_check(const struct elements_read *read, struct slice key,
                            const struct lc_row *row, struct err *err) {
     if (!row->found) { return STATUS_OK; }
-    bool is_set = is_encoded_set(row->value) && !is_listed(read->other_types, key);
+    bool is_set = is_encoded_set(row->value) && !elements_has_key(read->other_types, key);
     const bool has_type = read->session->cluster_version >= CLUSTER_VERSION_TYPED_VALUES;
     const enum status st = is_set && has_type ? check_type(read, key, &is_set, err) : STATUS_OK;
     if (st != STATUS_OK || is_set) { return st; }

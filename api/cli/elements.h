@@ -13,12 +13,13 @@ struct elements_read {
     const struct session *session;
     struct lc_snapshot snapshot;
     uint32_t timeout_ms;
-    struct slice other_types;  // from elements_note_other_type; empty outside a transaction
+    struct slice
+        other_types;  // keys to which the transaction has written something other than a set
 };
 
-// Adds to the list of keys to which a transaction has written something other than a set. It cannot
-// turn them into sets afterward.
-void elements_note_other_type(struct buf *keys, struct slice key);
+// A list of keys, such as `other_types`, has the form of a set, but in any order.
+void elements_add_key(struct buf *keys, struct slice key);
+bool elements_has_key(struct slice keys, struct slice key);
 
 // CONDITION_FAILED: the row exists and is not a set.
 NODISCARD enum status elements_check(const struct elements_read *read, struct slice key,

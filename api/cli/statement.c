@@ -5,6 +5,7 @@
 
 #include "api/cli/base/arena.h"
 #include "api/cli/base/args.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/elements.h"
@@ -252,7 +253,7 @@ static enum status run_get(const struct statement *self, struct lc_txn *txn,
             sink->session,
             {.consistency = LC_AT, .at = reply.result.certificate.timestamp},
             sink->timeout_ms,
-            buf_slice(sink->other_types)};
+            buf_slice(&sink->written->other_types)};
         st = elements_check(&how, read.keys[i], &row, err);
         for (struct slice rest = row.value; st == STATUS_OK && elements_next(&rest, &row.value);) {
             sink->row(sink->ctx, self, read.keys[i], &row);
@@ -295,8 +296,8 @@ static enum status run_scan(const struct statement *self, struct lc_txn *txn,
 static enum status refuse(const struct statement *self, const struct lc_row *row, struct err *err) {
     ARENA_SCOPE;
     enum { SHOWN = 80 };
-    return err_set(err, STATUS_CONDITION_FAILED, "assertion failed: '%.*s' %s%.*s%s", SHOWN,
-                   arena_escape(self->words[1]), row != NULL ? "has the value '" : "has no value",
+    return err_set(err, STATUS_CONDITION_FAILED, "assertion failed: %s %s%.*s%s",
+                   key_quote(self->words[1]), row != NULL ? "has the value '" : "has no value",
                    SHOWN, row != NULL ? arena_escape(row->value) : "", row != NULL ? "'" : "");
 }
 
@@ -373,17 +374,45 @@ enum status statement_run(const struct statement *self, struct lc_txn *txn,
     if (self->kind == STATEMENT_SCAN) { return run_scan(self, txn, sink, err); }
     if (self->kind == STATEMENT_PUT || self->kind == STATEMENT_INCR ||
         is_word(self, 0, "register")) {
-        elements_note_other_type(sink->other_types, self->words[1]);
+        elements_add_key(&sink->written->other_types, self->words[1]);
+    }
+    if (self->kind == STATEMENT_INCR) {
+        elements_add_key(&sink->written->counters, self->words[1]);
+    }
+    if (self->kind == STATEMENT_CONSUME) {
+        elements_add_key(&sink->written->consumed, self->words[2]);
     }
     return statement_writes(self->kind) ? run_write(self, txn, err) : run_assert(self, txn, err);
 }
 
-const char *statement_hint(const struct lc_result *result) {
+void statement_keys_init(struct statement_keys *self) {
+    buf_init(&self->other_types, TEXT_BUF_MAX);
+    self->counters = self->consumed = self->other_types;
+}
+
+void statement_keys_clear(struct statement_keys *self) {
+    buf_deinit(&self->other_types);
+    buf_deinit(&self->counters);
+    buf_deinit(&self->consumed);
+    statement_keys_init(self);
+}
+
+// The result lacks the key if it was recovered after a lost response.
+static bool is_suspect(const struct buf *keys, struct slice key) {
+    return key.size > 0 ? elements_has_key(buf_slice(keys), key) : keys->size > 0;
+}
+
+const char *statement_hint(const struct lc_result *result, const struct statement_keys *written) {
     if (result->status != STATUS_CONDITION_FAILED) { return NULL; }
     if (lc_result_stock_elsewhere(result) != 0) {
         return "nothing was changed: this home's share of the stock is too small, and it could not "
                "borrow enough";
     }
-    return "nothing was changed: an outbox message to consume is missing, or a counter "
-           "would overflow or fall below its minimum";
+    if (!is_suspect(&written->consumed, result->conflict_key)) {
+        return "nothing was changed: the counter would go out of bounds";
+    }
+    return is_suspect(&written->counters, result->conflict_key)
+               ? "nothing was changed: the outbox message to consume is missing, or the counter "
+                 "would go out of bounds"
+               : "nothing was changed: the outbox message to consume is missing";
 }

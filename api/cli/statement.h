@@ -71,16 +71,26 @@ bool statement_writes(enum statement_kind kind);
 
 enum { STATEMENT_OUTPUT_MAX = 900 << 20 };  // leaves room for one more page in a text buffer
 
+// The keys that a transaction has written, by kind, as lists of elements.h.
+struct statement_keys {
+    struct buf other_types;  // those that are not sets
+    struct buf counters;
+    struct buf consumed;
+};
+void statement_keys_init(struct statement_keys *self);
+// Frees the lists, and leaves them empty.
+void statement_keys_clear(struct statement_keys *self);
+
 struct session;
 // What was read: one call a key of get, one a row of scan. Views, for the call.
 struct statement_sink {
     void (*row)(void *ctx, const struct statement *statement, struct slice key,
                 const struct lc_row *row);
     void *ctx;
-    const struct session *session;  // of the transaction
-    uint32_t timeout_ms;            // for reads beside the transaction
-    struct buf *other_types;        // see elements.h; empty when the transaction begins
-    const struct buf *output;       // where `row` collects text; RESOURCE_EXHAUSTED if it is full
+    const struct session *session;   // of the transaction
+    uint32_t timeout_ms;             // for reads beside the transaction
+    struct statement_keys *written;  // empty when the transaction begins
+    const struct buf *output;        // where `row` collects text; RESOURCE_EXHAUSTED if it is full
 };
 
 // One of those, within the transaction. CONDITION_FAILED when an assert does not hold. Other errors
@@ -89,7 +99,7 @@ NODISCARD enum status statement_run(const struct statement *self, struct lc_txn 
                                     const struct statement_sink *sink, struct err *err);
 
 // Returns what to tell of a commit of statements that failed; NULL = nothing.
-const char *statement_hint(const struct lc_result *result);
+const char *statement_hint(const struct lc_result *result, const struct statement_keys *written);
 
 // Name, operands and meaning of each, for help and completion; terminated by a NULL name.
 struct statement_help {

@@ -8,8 +8,12 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"lightcone/internal/pb"
 )
@@ -136,7 +140,7 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 			err = c.resolve(request, response, settlingKey(written, request.Conditions), err, maySettle)
 		}
 		if err == nil {
-			err = c.db.outcome(response)
+			err = c.db.outcome(response, len(request.Conditions), request.Mutations)
 		}
 		if err != nil {
 			return nil, err
@@ -170,19 +174,53 @@ func settlingKey(written string, conditions []*pb.Condition) string {
 	return written
 }
 
+// guardedKey returns the key of a mutation that can fail like a condition, or else "".
+func guardedKey(m *pb.Mutation) string {
+	return string(m.GetMerge().GetKey()) + string(m.GetIncrement().GetKey()) + string(m.GetConsume().GetKey())
+}
+
+// failedMutation explains why a mutation of key failed. If the key is unknown, any may have.
+func failedMutation(key string, mutations []*pb.Mutation) string {
+	const outOfBounds, gone = "the counter would go out of bounds", "the outbox message was already consumed"
+	counts, consumes := false, false
+	for _, m := range mutations {
+		if k := guardedKey(m); k != "" && (k == key || key == "") {
+			counts, consumes = counts || m.GetConsume() == nil, consumes || m.GetConsume() != nil
+		}
+	}
+	if counts && consumes {
+		return outOfBounds + ", or " + gone
+	} else if consumes {
+		return gone
+	}
+	return outOfBounds
+}
+
+// shown returns a key for a message, as a tuple if it is one and is not readable text.
+func shown(key string) string {
+	isText := utf8.ValidString(key) && strings.IndexFunc(key, unicode.IsControl) < 0
+	if tuple, err := Unpack(key); err == nil && !isText && key[0] != 0 {
+		return fmt.Sprint([]any(tuple))
+	}
+	return strconv.Quote(key)
+}
+
 // outcome returns why a commit was not applied, or nil if it was.
-func (db *DB) outcome(r *pb.CommitResponse) *Error {
+func (db *DB) outcome(r *pb.CommitResponse, conditions int, mutations []*pb.Mutation) *Error {
 	db.observe(r.Timestamp)
 	switch r.Result {
 	case pb.CommitResult_COMMIT_RESULT_COMMITTED:
 		return nil
 	case pb.CommitResult_COMMIT_RESULT_CONDITION_FAILED:
-		e := errorf(ErrConditionFailed, "a condition does not hold, a counter would go out of bounds, or a message was already consumed")
+		e := errorf(ErrConditionFailed, "the condition does not hold")
+		if int(r.FailedCondition) >= conditions {
+			e.Message = failedMutation(string(r.FailedKey), mutations)
+		}
 		if e.Key, e.StockElsewhere = string(r.FailedKey), r.StockElsewhere; e.StockElsewhere > 0 {
 			e.Message = fmt.Sprintf("this home could not get enough of the stock; other homes hold %d", e.StockElsewhere)
 		}
 		if e.Key != "" {
-			e.Message = fmt.Sprintf("%q: %s", e.Key, e.Message)
+			e.Message = shown(e.Key) + ": " + e.Message
 		}
 		return e
 	}

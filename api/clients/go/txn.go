@@ -38,6 +38,7 @@ type Txn struct {
 
 	mu         sync.Mutex
 	writes     []*pb.Mutation // not sent yet
+	guarded    []*pb.Mutation // all that can fail like a condition
 	writeBytes int
 	conditions []*pb.Condition
 	written    string // any key written
@@ -76,7 +77,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 		if failure == nil || err != nil && !failure.retryable() {
 			db.txns.progress()
 			if err == nil && response != nil {
-				if err = public(db.outcome(response)); err == nil {
+				if err = public(db.outcome(response, len(t.conditions), t.guarded)); err == nil {
 					return Timestamp(response.Timestamp), nil
 				}
 			}
@@ -190,7 +191,7 @@ func (t *Txn) resolve(lost *Error) (*pb.CommitResponse, *Error) {
 	if status.Result == pb.CommitResult_COMMIT_RESULT_ABORTED {
 		return nil, lost
 	}
-	response := &pb.CommitResponse{Result: status.Result, Timestamp: status.Timestamp}
+	response := &pb.CommitResponse{Result: status.Result, Timestamp: status.Timestamp, FailedCondition: status.FailedCondition}
 	if int(status.FailedCondition) < len(t.conditions) {
 		response.FailedKey = t.conditions[status.FailedCondition].Key
 	}

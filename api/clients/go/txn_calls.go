@@ -26,6 +26,9 @@ func (t *Txn) Write(ops ...Op) error {
 		}
 		if t.failure = err; op.mutation != nil {
 			t.writes, t.written = append(t.writes, op.mutation), firstOf(t.written, op.key)
+			if guardedKey(op.mutation) != "" {
+				t.guarded = append(t.guarded, op.mutation)
+			}
 		} else if op.condition != nil {
 			t.conditions = append(t.conditions, op.condition)
 		}

@@ -107,7 +107,8 @@ test('a transaction that fails commits nothing', async () => {
   await assert.rejects(afterWrite(async (txn) => { throw new RangeError(await txn.get('f')); }), /RangeError: never/);
   await assert.rejects(afterWrite((txn) => txn.get('').catch(() => {})), lightcone.InvalidArgument);
   await assert.rejects(afterWrite((txn) => { txn.put('f', 5); }), TypeError);
-  await assert.rejects(afterWrite((txn) => txn.add('f/n', -1, { min: 0 })), lightcone.ConditionFailed);
+  await assert.rejects(afterWrite((txn) => txn.add('f/n', -1, { min: 0 })), { name: 'ConditionFailed', message: '"f/n": the counter would go out of bounds' });
+  await assert.rejects(afterWrite((txn) => txn.add(['stock', 7], -1, { min: 0 })), { message: "[ 'stock', 7 ]: the counter would go out of bounds" });
   await assert.rejects((await db.transact((txn) => txn)).put('f', 'never'), /has ended/);
   assert.equal(await db.get('f'), undefined);
 });
@@ -139,6 +140,7 @@ test('effects come in order until they are done', async () => {
   }
   assert.deepEqual(seen, [...Array(3).fill(['1', { to: 'ann' }]), ['2', {}]]);
   await assert.rejects(db.commit([consume(last)]), { name: 'ConditionFailed', message: /already consumed/ });
+  await assert.rejects(db.transact((txn) => Promise.all([txn.add('sent', 1, { min: 0 }), txn.consume(last)])), /": the outbox message was already consumed$/);
 });
 
 test('a watch shows what follows its start', async () => {

@@ -109,7 +109,9 @@ class CallsTest(LibraryCase):
         self.assertRaisesRegex(KeyError, "never", self.db.transact, raises)
         self.assertRaises(lightcone.InvalidArgument, self.db.transact, swallows)
         self.assertRaises(TypeError, self.db.transact, yields)
-        self.assertRaises(lightcone.ConditionFailed, self.db.transact, lambda txn: txn.add("a", -1, min=0))
+        for key, shown in ("a", '"a"'), (("stock", 7), r"\('stock', 7\)"), (b"\xff\0", r"b'\\xff\\x00'"):
+            self.assertRaisesRegex(lightcone.ConditionFailed, f" {shown}: the counter would go out of bounds$",
+                                   self.db.transact, lambda txn: txn.add(key, -1, min=0))
         self.assertRaises((lightcone.AbortedRetry, lightcone.DeadlineExceeded), self.db.transact, always_loses, timeout=1)
         self.assertRaisesRegex(lightcone.FailedPrecondition, "has ended", self.db.transact(lambda txn: txn).put, "a", "never")
         self.assertIsNone(self.db.get("a"))
@@ -136,6 +138,8 @@ class CallsTest(LibraryCase):
                 effect.working()
                 self.db.transact(lambda txn: txn.consume(effect))
                 self.assertRaisesRegex(lightcone.ConditionFailed, "already consumed", self.db.commit, lightcone.consume(effect))
+                self.assertRaisesRegex(lightcone.ConditionFailed, '": the outbox message was already consumed$',
+                                       self.db.transact, lambda txn: (txn.add("sent", 1, min=0), txn.consume(effect)))
                 effect.done()
             else:
                 effect.done()

@@ -101,7 +101,7 @@ class OutboxTest(TopicCase):
         self.cli("txn", "run", self.name, "-", stdin=script)
         again = self.cli("txn", "run", self.name, "-", stdin=script, check=False)
         self.assertEqual((again.returncode, get(self.node(), self.name, b"count")), (1, b"1"))
-        self.assertIn("message to consume is missing", again.stderr)
+        self.assertRegex(again.stderr, "(?s)key 'z'.*changed: the outbox message to consume is missing\n")
         self.assertRegex(self.cli("outbox", "show", self.name, "mail").stdout, r"PAYLOAD\nz +[0-9a-f]{20} .* second\n$")
         self.assertIn("KEYSPACE TOPIC", self.cli("help", "outbox", "topics", "create").stdout)
         complete = "COMP_WORDS=(lightcone outbox topics ''); COMP_CWORD=3; _lightcone; echo ${COMPREPLY[*]}"

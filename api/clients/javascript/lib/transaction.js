@@ -39,6 +39,7 @@ class Attempt {
   isCommitSent = false;
   hasMergedReads = false;
   firsts = new Map(); // the first mutation of each kind: they decide on the home
+  guarded = []; // the mutations that can fail like a condition
   #call;
   #tries;
   #stream;
@@ -85,6 +86,7 @@ class Attempt {
     this.#checkOpen();
     const [kind] = Object.keys(mutation);
     if (!this.firsts.has(kind)) this.firsts.set(kind, mutation);
+    if (mutation.merge || mutation.increment || mutation.consume) this.guarded.push(mutation);
     this.#unsent.push(mutation);
     this.#unsentBytes += sizeOf(mutation);
     if (this.#unsentBytes >= UNSENT_BYTES_MAX || this.#unsent.length >= UNSENT_MAX) await this.#ask();
@@ -344,7 +346,7 @@ async function run(call, fn, conditions, note) {
     try {
       result = await fn(txn);
       const committed = await attempt.commit(conditions, note);
-      if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions });
+      if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions, guarded: attempt.guarded });
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -363,7 +365,7 @@ async function run(call, fn, conditions, note) {
       if (!call.signal?.aborted) call.leaveNode();
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
-        txn.timestamp = outcome.timestampOf(call, told, { conditions });
+        txn.timestamp = outcome.timestampOf(call, told, { conditions, guarded: attempt.guarded });
         return result;
       }
       [tries.txnId, error] = [outcome.newTxnId(), outcome.withoutDoubt(error)];

@@ -46,6 +46,7 @@ class Attempt:
         self.is_commit_sent = False
         self.has_merged_reads = False
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
+        self.guarded: list[pb.Mutation] = []  # those that can fail like a condition
         self.coroutines: set[Coroutine[Any, Any, Any]] = set()  # reads that asyncio may not have started
         self._call, self._history = call, history
         self._monitor = call.nodes.runtime.monitor()
@@ -121,7 +122,9 @@ class Attempt:
                     step = self._enqueue(pb.TransactRequest())
                 step.request.write.mutations.append(mutation)
                 step.size += mutation.ByteSize()
-                self.firsts.setdefault(mutation.WhichOneof("kind"), mutation)
+                self.firsts.setdefault(kind := mutation.WhichOneof("kind"), mutation)
+                if kind in ("merge", "increment", "consume"):
+                    self.guarded.append(mutation)
 
     async def exclusively(self, work: Callable[["Attempt"], Awaitable[T]]) -> T:
         """Runs one operation of several steps at a time. Two that interleave could both find a unique value free."""

@@ -7,8 +7,10 @@ from . import wire
 from . import lightcone_pb2 as pb
 from .call import Call, is_settled
 from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome
+from .tuples import unpack
 
 Outcome = pb.CommitResponse | pb.TxnStatusResponse
+_OUT_OF_BOUNDS = "the counter would go out of bounds"
 
 
 def key_of(mutation: pb.Mutation) -> bytes:
@@ -72,29 +74,41 @@ def without_doubt(error: LightconeError) -> LightconeError:
     return error
 
 
-def _condition_failed(position: int, key: bytes, request: pb.CommitRequest | None, elsewhere: int) -> ConditionFailed:
-    if request is None or position >= len(request.conditions) + len(request.mutations):
-        what = "a counter would go out of bounds, or an outbox message was already consumed"
-    elif position < len(request.conditions):
+def _shown(key: bytes) -> str:
+    """Returns a key for a message: as text, as a tuple, or as bytes."""
+    with contextlib.suppress(UnicodeDecodeError):
+        if key.decode().isprintable():
+            return f'"{key.decode()}"'
+    with contextlib.suppress(LightconeError):
+        if key[0] != 0:  # which is more likely a big-endian number than a null
+            return repr(unpack(key))
+    return repr(key)
+
+
+def _condition_failed(outcome: Outcome, request: pb.CommitRequest, guarded: Sequence[pb.Mutation]) -> ConditionFailed:
+    position, key, elsewhere = outcome.failed_condition, getattr(outcome, "failed_key", b""), getattr(outcome, "stock_elsewhere", 0)
+    if position < len(request.conditions):
         key, what = request.conditions[position].key, "the condition does not hold"
     else:
-        mutation = request.mutations[position - len(request.conditions)]
-        key = key or key_of(mutation)
-        what = "the outbox message was already consumed" if mutation.HasField("consume") else "the counter would go out of bounds"
+        suspects = request.mutations[position - len(request.conditions):][:1] or [it for it in guarded if key in (b"", key_of(it))]
+        if len(keys := {key_of(it) for it in suspects}) == 1:
+            key = key or keys.pop()
+        causes = {"the outbox message was already consumed" if it.HasField("consume") else _OUT_OF_BOUNDS for it in suspects}
+        what = ", or ".join(sorted(causes)) or _OUT_OF_BOUNDS
     if elsewhere:
         what = f"this home's share of the stock is too small, and it could not borrow enough; other homes hold {elsewhere}"
-    error = ConditionFailed(f'"{key.decode(errors="backslashreplace")}": {what}' if key else what, key=key)
+    error = ConditionFailed(f"{_shown(key)}: {what}" if key else what, key=key)
     error.stock_elsewhere = elsewhere
     return error
 
 
-def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | None = None) -> int:
-    """Returns the timestamp of what was committed, or raises why it was not."""
+def timestamp_of(call: Call, outcome: Outcome, request: pb.CommitRequest | bytes, guarded: Sequence[pb.Mutation] = ()) -> int:
+    """Returns the timestamp of what was committed, or raises why it was not. A transaction passes its `guarded` writes."""
     call.nodes.observe(outcome.timestamp)
     if outcome.result == pb.COMMIT_RESULT_COMMITTED:
         return outcome.timestamp
     if outcome.result == pb.COMMIT_RESULT_CONDITION_FAILED:
-        raise _condition_failed(outcome.failed_condition, getattr(outcome, "failed_key", b""), request, getattr(outcome, "stock_elsewhere", 0))
+        raise _condition_failed(outcome, _decoded(call, request), guarded)
     raise FailedPrecondition("the commit was rejected: a key holds a value of another type, or a range deletion covers too many keys")
 
 
@@ -118,7 +132,7 @@ async def commit(call: Call, request: pb.CommitRequest | bytes, may_settle: bool
         outcome = await resolve(call, request.txn_id, home, request)
         if outcome.result == pb.COMMIT_RESULT_ABORTED:
             raise without_doubt(error) from None
-    timestamp_of(call, outcome, None if isinstance(request, bytes) else request)  # An encoded one has no conditions.
+    timestamp_of(call, outcome, request)
     return outcome
 
 

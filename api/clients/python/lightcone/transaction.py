@@ -91,7 +91,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
         try:
             result = await call.nodes.runtime.invoke(function, txn)
             if (committed := await attempt.commit(when, note)) is not None:
-                txn.timestamp = outcome.timestamp_of(call, committed, tested)
+                txn.timestamp = outcome.timestamp_of(call, committed, tested, attempt.guarded)
             else:
                 await attempt.abandon()
             return result
@@ -110,7 +110,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             call.leave_node()
             status = await outcome.resolve(call, history.txn_id, error.key or outcome.home_of(list(attempt.firsts.values()), when))
             if status.result != pb.COMMIT_RESULT_ABORTED:
-                txn.timestamp = outcome.timestamp_of(call, status, tested)
+                txn.timestamp = outcome.timestamp_of(call, status, tested, attempt.guarded)
                 return result
             history.txn_id, error = new_txn_id(), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.

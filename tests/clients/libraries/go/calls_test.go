@@ -36,7 +36,9 @@ func TestValuesAndRanges(t *testing.T) {
 	fails(t, failure(db.Scan(ctx, tuples.From(key(1))).All()), lightcone.ErrInvalidArgument, "outside")
 	fails(t, failure(db.Clear(ctx, lightcone.Prefix(""))), lightcone.ErrInvalidArgument, "unbounded")
 	equal(t, []bool{must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})), must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{}))}, []bool{false, false})
-	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(0), lightcone.Max(1))), lightcone.ErrConditionFailed, "")
+	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(0), lightcone.Max(1))), lightcone.ErrConditionFailed, `"n": the counter would go out of bounds`)
+	sell := func(txn *lightcone.Txn) error { return txn.Write(lightcone.Add(key("stock", 7), -1, lightcone.Min(0))) }
+	fails(t, failure(db.Transact(ctx, sell)), lightcone.ErrConditionFailed, "[stock 7]: the counter would go out of bounds")
 	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(3), lightcone.Max(1))), lightcone.ErrInvalidArgument, "")
 }
 
