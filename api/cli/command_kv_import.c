@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes a file in many commits. Rows that were imported before a failure stay. Running the import
 // again is safe: each row replaces what its key holds, a counter too.
+#include "api/cli/base/arena.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
 #include "api/cli/bulk/bulk.h"
@@ -8,6 +10,7 @@
 #include "api/cli/commands.h"
 #include "api/cli/formats/rows_file.h"
 #include "api/cli/session/lifetime.h"
+#include "api/cli/session/range.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/shard/shard_keyspace.h"
@@ -34,6 +37,7 @@ struct import {
     double seconds;
     struct expiry expiry;
     uint64_t expired_count;  // skipped, because writing them would delete live keys
+    const char *existing;    // the warning about keys that were there before; NULL = none
 };
 
 // Returns whether the key came before.
@@ -104,8 +108,43 @@ static enum cli_exit precheck_for_home(struct cli *cli, const struct import *sel
     return exit;
 }
 
+// Reading every key first would double the cost, so this looks only for one in the import's range.
+// An import needs no read grant, and no shard but its own, so a failure here does not stop it.
+static void warn_of_existing(struct cli *cli, struct import *self) {
+    struct range range;
+    buf_init(&range.start, TEXT_BUF_MAX);
+    buf_init(&range.end, TEXT_BUF_MAX);
+    key_template_prefix(&self->file.rows.options.key, &range.start);
+    range_prefix_end(buf_slice(&range.start), &range.end);
+    const struct lc_scan_options options = {.keyspace = cli->session->keyspace,
+                                            .start = buf_slice(&range.start),
+                                            .end = buf_slice(&range.end),
+                                            .limit = 1,
+                                            .keys_only = true};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    struct err err = {0};
+    enum status st = lc_scan_open(cli->session->client, &options, &scan, &err);
+    if (st == STATUS_OK) {
+        lc_scan_set_page_timeout(scan, cli->timeout_ms);
+        st = lc_scan_next(scan, &row, &err);
+    }
+    if (st != STATUS_OK || row != NULL) {
+        self->existing =
+            arena_format("%s %s; rows with the same key will be replaced. Keep tables apart with "
+                         "--key 'PREFIX/{id}', or accept this with --replace",
+                         st == STATUS_OK ? "the keyspace already has keys, such as"
+                                         : "cannot check for existing keys:",
+                         st == STATUS_OK ? key_quote(row->key) : err.message);
+        cli_warn(cli, "warning: %s", self->existing);
+    }
+    lc_scan_close(scan);
+    range_deinit(&range);
+}
+
 // Reads until the file ends, a row is wrong or the pipeline has failed.
-static enum status read_rows(struct import *self, struct progress *progress, struct err *err) {
+static enum status read_rows(struct cli *cli, struct import *self, struct progress *progress,
+                             struct err *err) {
     struct rows *rows = &self->file.rows;
     rows->lines.input.gives_up = has_failed;
     rows->lines.input.ctx = self->pipeline;
@@ -115,6 +154,7 @@ static enum status read_rows(struct import *self, struct progress *progress, str
         enum status st = rows_next(rows, &row, &end, err);
         if (st == STATUS_OK && !end && self->is_home) { st = check_for_home(&row, err); }
         if (st != STATUS_OK || end) { return st; }
+        if (rows->count == 1 && !args_flag(&cli->args, "replace")) { warn_of_existing(cli, self); }
         bool expired = false;
         st = expiry_check(&self->expiry, row.key, row.expires_at, &expired, err);
         if (st != STATUS_OK) {
@@ -152,6 +192,7 @@ static void add_warning(struct cli *cli, const char *text, json_t *list) {
 static void report_warnings(struct cli *cli, const struct import *self, json_t *list) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
+    if (list != NULL && self->existing != NULL) { add_warning(cli, self->existing, list); }
     for (enum warnings_kind kind = 0; kind < WARNINGS_COUNT; kind++) {
         buf_reset(&text);
         if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
@@ -261,7 +302,7 @@ static enum cli_exit report(struct cli *cli, const struct import *self) {
                   ": overwrote an earlier row with the same key; total duplicate rows: %" PRIu64,
                   self->replacing_line, self->replacing_count);
     return rows_file_fail(cli, &self->file, &err,
-                          "choose a unique --key-column, or accept this with --last-wins");
+                          "choose a unique --key or --key-column, or accept this with --last-wins");
 }
 
 // --- Running
@@ -287,7 +328,7 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     struct progress progress;
     const uint64_t begin_ns = progress_now_ns();
     progress_init(&progress, cli, "rows");
-    const enum status st = read_rows(self, &progress, &err);
+    const enum status st = read_rows(cli, self, &progress, &err);
     progress_end(&progress);
     exit = bulk_close(cli, self->pipeline, &self->stats);
     self->seconds = (double)(progress_now_ns() - begin_ns) / 1e9;
@@ -334,6 +375,9 @@ static const struct args_option options[] = {
      .fallback = "auto",
      .choices = ROWS_FORMATS},
     ROWS_FILE_OPTIONS,
+    {.name = "replace",
+     .kind = ARGS_FLAG,
+     .help = "do not warn that existing keys may be replaced"},
     {.name = "last-wins",
      .kind = ARGS_FLAG,
      .help = "allow duplicate keys in the file; the last row wins"},
@@ -384,6 +428,8 @@ const struct cli_command commands_kv_import = {
         "--format json kv import ...",
     .examples = "  lightcone kv import users users.jsonl\n"
                 "  lightcone kv import users users.csv --key-column email\n"
+                "  lightcone kv import shop orders.csv --key '[\"order\", {id}]'\n"
+                "  lightcone kv import shop orders.txt --backslashes copy --no-header\n"
                 "  apt-cache dumpavail | lightcone kv import packages - --format debian\n"
                 "  lightcone kv export a - | lightcone kv import b -\n",
     .operand_min = 2,

@@ -49,7 +49,7 @@ struct args_table {
     uint32_t count;
 };
 
-enum { ARGS_TABLES_MAX = 2, ARGS_OPTIONS_MAX = 32 };
+enum { ARGS_TABLES_MAX = 2, ARGS_OPTIONS_MAX = 48 };
 
 struct args_value {
     const struct args_option *option;

@@ -5,8 +5,10 @@
 #include "api/cli/formats/csv.h"
 
 #include "api/cli/base/text.h"
+#include "api/cli/formats/rows_internal.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { RECORDS_SAMPLED = 50, SAMPLE_SIZE_MAX = 64 << 10 };
@@ -74,6 +76,60 @@ static bool holds(const struct buf *text, size_t from, char c) {
     return text->size > from && memchr(text->data + from, c, text->size - from) != NULL;
 }
 
+// Returns the byte that an escape stands for. *at follows the backslash, and moves past the escape.
+static int read_escape(struct input *input, size_t *at) {
+    static const char letters[] = "bfnrtv";
+    const int first = input_byte(input, (*at)++);
+    const char *letter = first > 0 ? strchr(letters, first) : NULL;
+    if (letter != NULL) { return "\b\f\n\r\t\v"[letter - letters]; }
+    const bool is_hex = first == 'x' && isxdigit(input_byte(input, *at));
+    if (!is_hex && (first < '0' || first > '7')) { return first; }
+    char digits[4] = {(char)(is_hex ? '0' : first)};
+    for (size_t i = 1; i < 3; i++) {
+        const int c = input_byte(input, *at);
+        if (is_hex ? !isxdigit(c) : (c < '0' || c > '7')) { break; }
+        digits[i] = (char)c;
+        ++*at;
+    }
+    return (uint8_t)strtoul(digits, NULL, is_hex ? 16 : 8);
+}
+
+static enum status read_copy_field(struct input *input, const struct csv_dialect *dialect,
+                                   size_t *at, struct csv_record *record, struct err *err) {
+    struct buf *out = &record->text;
+    const size_t before = out->size;
+    const bool is_null = input_byte(input, *at) == '\\' && input_byte(input, *at + 1) == 'N' &&
+                         ends_field(dialect, input_byte(input, *at + 2));
+    record->is_null[record->count] = is_null;
+    size_t start = *at += is_null ? 2 : 0;
+    while (!ends_field(dialect, input_byte(input, *at))) {
+        if (input_byte(input, (*at)++) != '\\') { continue; }
+        copy(input, start, *at - 1, out);
+        const int byte = read_escape(input, at);
+        if (byte == EOF) {
+            return err_set(err, STATUS_INVALID_ARGUMENT, "the file ends in a backslash");
+        }
+        text_add(out, slice_make(&(uint8_t){(uint8_t)byte}, 1));
+        start = *at;
+    }
+    copy(input, start, *at, out);
+    return out->size == before || utf8_is_valid(slice_make(out->data + before, out->size - before))
+               ? STATUS_OK
+               : err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8);
+}
+
+// COPY's data ends at a line with \. alone, as in the output of pg_dump.
+static enum status skip_copy_end(struct input *input, size_t *at, struct err *err) {
+    if (input_byte(input, *at) != '\\' || input_byte(input, *at + 1) != '.') { return STATUS_OK; }
+    for (*at += 2; isspace(input_byte(input, *at));) {
+        ++*at;
+    }
+    return input_byte(input, *at) == EOF
+               ? STATUS_OK
+               : err_set(err, STATUS_INVALID_ARGUMENT,
+                         "text follows the end marker \\. of COPY; import one table at a time");
+}
+
 static enum status read_field(struct input *input, struct csv_dialect *dialect, size_t *at,
                               struct csv_record *record, struct err *err) {
     struct buf *out = &record->text;
@@ -130,12 +186,14 @@ enum status csv_read(struct input *input, struct csv_dialect *dialect, size_t *a
                      struct csv_record *out, struct err *err) {
     buf_reset(&out->text);
     out->count = 0;
-    if (input_byte(input, *at) == EOF) { return STATUS_OK; }
+    enum status st = dialect->copy ? skip_copy_end(input, at, err) : STATUS_OK;
+    if (st != STATUS_OK || input_byte(input, *at) == EOF) { return st; }
     for (;;) {
         if (out->count == CSV_FIELDS_MAX) {
             return err_set(err, STATUS_INVALID_ARGUMENT, "more than %d fields", CSV_FIELDS_MAX);
         }
-        const enum status st = read_field(input, dialect, at, out, err);
+        st = dialect->copy ? read_copy_field(input, dialect, at, out, err)
+                           : read_field(input, dialect, at, out, err);
         if (st != STATUS_OK) { return st; }
         out->ends[out->count++] = (uint32_t)out->text.size;
         const int end = input_byte(input, *at);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // csv.h - the records of CSV and TSV, and which delimiter a file has.
-// Invariants: a field keeps its bytes; only quotes, padding and the escape of a bar are removed.
+// Invariants: a field keeps its bytes; only quotes, padding and escapes are removed.
 // Ownership:  a record owns its fields. The input is looked at, and the caller takes from it.
 // Thread:     confined to its owner.
 // See:        tests/cluster/cli/import_export_test.py
@@ -16,6 +16,7 @@ struct csv_dialect {
     bool spaced;              // a space follows each delimiter
     bool padded;              // columns are aligned with spaces, which are not data
     bool markdown;            // \| is a bar within a field
+    bool copy;                // PostgreSQL's COPY text format: no quotes, but backslash escapes
 };
 
 struct csv_record {
@@ -23,6 +24,7 @@ struct csv_record {
     size_t count;  // 0 = the file has ended
     uint32_t ends[CSV_FIELDS_MAX];
     bool quoted[CSV_FIELDS_MAX];
+    bool is_null[CSV_FIELDS_MAX];  // \N of COPY; its text is empty
 };
 
 struct slice csv_field(const struct csv_record *self, size_t i);

@@ -5,6 +5,7 @@
 
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/text.h"
+#include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
 
 #include <ctype.h>
@@ -67,6 +68,11 @@ static bool is_debian(struct input *input, size_t at) {
     }
 }
 
+static bool implies_table(const struct rows_options *options) {
+    return options->delimiter != 0 || options->no_header ||
+           options->backslashes == ROWS_BACKSLASHES_COPY;
+}
+
 // Returns ROWS_AUTO for a file without content.
 static enum rows_format detect(struct rows *self) {
     struct input *input = &self->lines.input;
@@ -76,7 +82,7 @@ static enum rows_format detect(struct rows *self) {
     }
     const int first = input_byte(input, at);
     if (first == EOF) { return ROWS_AUTO; }
-    if (self->options.delimiter != 0 || self->options.no_header) { return ROWS_CSV; }
+    if (implies_table(&self->options)) { return ROWS_CSV; }
     if (first == '{' || first == '[') { return ROWS_JSONL; }
     return is_debian(input, at) ? ROWS_DEBIAN : ROWS_CSV;
 }
@@ -88,8 +94,9 @@ static enum status read_row(struct rows *self, struct rows_row *row, struct err 
     if (self->format == ROWS_CSV || self->format == ROWS_TSV) {
         return rows__next_table(self, row, err);
     }
-    const bool picks = options->key_column != NULL || options->value_column != NULL;
-    if (options->delimiter != 0 || options->no_header || options->quotes != ROWS_QUOTES_AUTO ||
+    const bool picks =
+        options->key_column != NULL || options->value_column != NULL || options->key.count > 0;
+    if (implies_table(options) || options->quotes != ROWS_QUOTES_AUTO ||
         (picks && self->format == ROWS_DEBIAN)) {
         row->line = self->lines.input.line;
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -98,6 +105,19 @@ static enum status read_row(struct rows *self, struct rows_row *row, struct err 
     }
     return self->format == ROWS_DEBIAN ? rows__next_debian(self, row, err)
                                        : rows__next_json(self, row, err);
+}
+
+enum status rows__build_key(struct rows *self, const struct key_template_value *values,
+                            uint64_t line, struct err *err) {
+    const struct key_template *key = &self->options.key;
+    const enum status st = key_template_build(key, values, &self->key, err);
+    for (size_t i = 0; i < key->count && st == STATUS_OK; i++) {
+        const struct slice text = values[i].text;
+        warnings_check_key(&self->warnings, line,
+                           self->options.keep_spaces ? csv_trim(text) : text);
+    }
+    if (key->count > 1) { self->warnings.numeric_count = 0; }  // text beside integers is normal
+    return st;
 }
 
 static enum status check(const struct rows *self, struct err *err) {
@@ -143,7 +163,8 @@ enum status rows_next(struct rows *self, struct rows_row *out_row, bool *out_end
 }
 
 bool rows_are_puts(const struct rows *self) {
-    return self->format == ROWS_JSONL && self->options.key_column == NULL;
+    return self->format == ROWS_JSONL && self->options.key_column == NULL &&
+           self->options.key.count == 0;
 }
 
 void rows_describe(const struct rows *self, struct buf *out) {
@@ -153,10 +174,12 @@ void rows_describe(const struct rows *self, struct buf *out) {
     text_addf(out, "%s (%s%s%s)", kinds[self->format], input->gzip != NULL ? "gzip, " : "",
               input->encoding != NULL ? input->encoding : "UTF-8",
               input->has_mark ? " with a byte order mark" : "");
+    const char *key =
+        self->options.key.count > 0 ? self->options.key.text : self->options.key_column;
     if (self->table != NULL) {
-        rows__describe_table(self->table, out);
-    } else if (self->options.key_column != NULL) {
-        text_addf(out, "; key: %s; value: %s", self->options.key_column,
+        rows__describe_table(self, out);
+    } else if (key != NULL) {
+        text_addf(out, "; key: %.400s; value: %.400s", key,
                   self->options.value_column != NULL ? self->options.value_column
                                                      : "the whole object");
     }

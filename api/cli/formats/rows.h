@@ -7,6 +7,7 @@
 // See:        docs/how-to/import-export.md "Import"; tests/unit/api/cli/rows_test.c
 #pragma once
 
+#include "api/cli/formats/key_template.h"
 #include "api/cli/formats/keyset.h"
 #include "api/cli/formats/lines.h"
 #include "api/cli/formats/warnings.h"
@@ -30,13 +31,17 @@ enum rows_format {
 #define ROWS_FORMATS "auto|jsonl|json|csv|tsv|debian"
 
 enum rows_quotes { ROWS_QUOTES_AUTO, ROWS_QUOTES_CSV, ROWS_QUOTES_NONE };
+// AUTO is like LITERAL, but warns if the file looks like PostgreSQL's COPY text format.
+enum rows_backslashes { ROWS_BACKSLASHES_AUTO, ROWS_BACKSLASHES_COPY, ROWS_BACKSLASHES_LITERAL };
 
 // What is left zero is found in the file.
 struct rows_options {
-    const char *key_column;  // or member of a JSON object
+    const char *key_column;   // or member of a JSON object
+    struct key_template key;  // instead of key_column
     const char *value_column;
     char delimiter;
     enum rows_quotes quotes;
+    enum rows_backslashes backslashes;
     bool no_header;  // the columns are named 1, 2, ...
     uint64_t skip_lines;
     bool keep_spaces;  // around unquoted keys, and in aligned columns

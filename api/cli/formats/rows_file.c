@@ -20,6 +20,22 @@ static enum cli_exit take_options(struct cli *cli, struct rows_options *out) {
     if (strcmp(quotes, "auto") != 0) {
         out->quotes = strcmp(quotes, "csv") == 0 ? ROWS_QUOTES_CSV : ROWS_QUOTES_NONE;
     }
+    const char *backslashes = args_text(&cli->args, "backslashes");
+    if (strcmp(backslashes, "auto") != 0) {
+        out->backslashes =
+            strcmp(backslashes, "copy") == 0 ? ROWS_BACKSLASHES_COPY : ROWS_BACKSLASHES_LITERAL;
+    }
+    if (out->backslashes == ROWS_BACKSLASHES_COPY && out->quotes == ROWS_QUOTES_CSV) {
+        return cli_usage(cli, "--backslashes copy cannot be used with --quotes csv");
+    }
+    const char *key = args_text(&cli->args, "key");
+    struct err err = {0};
+    if (key != NULL && out->key_column != NULL) {
+        return cli_usage(cli, "--key cannot be used with --key-column");
+    }
+    if (key != NULL && key_template_parse(key, &out->key, &err) != STATUS_OK) {
+        return cli_usage(cli, "--key: %s", err.message);
+    }
     if (delimiter == NULL) { return CLI_OK; }
     if (args_is_choice("tab|\\t", delimiter)) { delimiter = "\t"; }
     if (strlen(delimiter) != 1 || (uint8_t)delimiter[0] >= 0x80 ||

@@ -27,6 +27,8 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
 
 // clang-format off
 #define ROWS_FILE_OPTIONS \
+    {.name = "key", .kind = ARGS_TEXT, .placeholder = "TEMPLATE", \
+     .help = "build keys from columns or JSON fields, as in 'order/{id}' or '[\"order\", {id}]'"}, \
     {.name = "key-column", .kind = ARGS_TEXT, .placeholder = "NAME", \
      .help = "column or JSON field to use as the key (default: key, then id)"}, \
     {.name = "value-column", .kind = ARGS_TEXT, .placeholder = "NAME", \
@@ -40,6 +42,9 @@ enum cli_exit rows_file_fail(struct cli *cli, const struct rows_file *self, cons
     {.name = "quotes", .kind = ARGS_CHOICE, .placeholder = "csv|none", .fallback = "auto", \
      .choices = "auto|csv|none", \
      .help = "whether quotes enclose fields (csv) or are literal text (none)"}, \
+    {.name = "backslashes", .kind = ARGS_CHOICE, .placeholder = "copy|literal", \
+     .fallback = "auto", .choices = "auto|copy|literal", \
+     .help = "whether backslashes are escapes of PostgreSQL's COPY text format, or literal text"}, \
     {.name = "keep-spaces", .kind = ARGS_FLAG, \
      .help = "do not trim unquoted keys or aligned columns in CSV and TSV"}, \
     {.name = "encoding", .kind = ARGS_TEXT, .placeholder = "NAME", \

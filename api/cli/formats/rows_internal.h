@@ -14,9 +14,13 @@
 enum status rows__next_json(struct rows *self, struct rows_row *row, struct err *err);
 enum status rows__next_debian(struct rows *self, struct rows_row *row, struct err *err);
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err);
-void rows__describe_table(const struct rows_table *table, struct buf *out);
+void rows__describe_table(const struct rows *self, struct buf *out);
 // NULL is allowed.
 void rows__free_table(struct rows_table *table);
+
+// Builds self->key from the template, and inspects the values for warnings.
+enum status rows__build_key(struct rows *self, const struct key_template_value *values,
+                            uint64_t line, struct err *err);
 
 // Returns 0 for an unknown name.
 uint8_t rows__parse_type(struct slice name);

@@ -4,10 +4,12 @@
 //
 // Bytes that are not UTF-8 travel in base64 under another name ("key_base64"), so text stays
 // readable. A put with other members is refused: a misspelt "vaule" must not import empty values.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/rows_internal.h"
+#include "dataplane/base/mem.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -111,8 +113,10 @@ static enum status check_member(const struct object *object, enum member member,
     }
     const bool fits = first == '"' || member == VALUE ||
                       (member == KEY && (isdigit(first) || first == '-' || first == '['));
-    return fits ? STATUS_OK
-                : err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is not a string", name);
+    if (fits) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is not a string%s", name,
+                   member == KEY && first == '{' ? "; --key '{NAME.FIELD}' reads nested fields"
+                                                 : "");
 }
 
 // Encodes a key that is an array, and inspects any other that may have been mangled.
@@ -175,7 +179,10 @@ static enum status check_shape(const struct rows *self, const struct object *obj
             "the file is one object that wraps an array; extract the rows with jq -c '.%.*s[]'",
             rows__shown(list), (const char *)list.data);
     }
-    if (self->options.key_column != NULL || object->members[VALUE].size > 0) { return STATUS_OK; }
+    if (self->options.key_column != NULL || self->options.key.count > 0 ||
+        object->members[VALUE].size > 0) {
+        return STATUS_OK;
+    }
     return err_set(
         err, STATUS_INVALID_ARGUMENT,
         "the file is one object without a \"key\" or \"id\" field. If it maps keys to values, "
@@ -192,7 +199,7 @@ static enum status finish_put(struct rows *self, const struct object *object, st
         return err_set(
             err, STATUS_INVALID_ARGUMENT,
             "unknown %s %.*s: expected {\"key\": ..., \"value\": ...}; to import the whole object "
-            "as the value, select its key with --key-column NAME",
+            "as the value, select its key with --key-column NAME or --key TEMPLATE",
             odd_type ? "type" : "field", rows__shown(unknown), (const char *)unknown.data);
     }
     enum status st = finish_end(self, object->members[EXPIRES_AT], row, err);
@@ -204,6 +211,94 @@ static enum status finish_put(struct rows *self, const struct object *object, st
     return st == STATUS_OK ? finish_bytes(self, object, VALUE, err) : st;
 }
 
+// --- Fields of a key template. The object has been validated.
+
+// Returns the text of a member, or nothing. Of duplicates the last counts, as in most parsers.
+static struct slice find_member(struct slice rest, struct slice name, struct buf *scratch) {
+    struct slice found = SLICE_EMPTY;
+    for (bool more = pass(&rest, '{'); more && rest.data[0] != '}'; more = pass(&rest, ',')) {
+        buf_reset(scratch);
+        (void)json_text_unquote(scratch, cut(&rest, json_text_span(rest)));
+        (void)pass(&rest, ':');
+        const struct slice text = cut(&rest, json_text_span(rest));
+        if (slice_equal(buf_slice(scratch), name)) { found = text; }
+    }
+    return found;
+}
+
+// Follows a path like a.b. A name may itself contain dots. Sets *path to the last name.
+static struct slice find_path(struct slice object, struct slice *path, struct buf *scratch) {
+    for (;;) {
+        const struct slice found = find_member(object, *path, scratch);
+        const uint8_t *dot = memchr(path->data, '.', path->size);
+        if (found.size > 0 || dot == NULL) { return found; }
+        const size_t size = (size_t)(dot - path->data);
+        object = find_member(object, slice_make(path->data, size), scratch);
+        *path = slice_make(dot + 1, path->size - size - 1);
+    }
+}
+
+// DynamoDB and MongoDB wrap a value in an object that names its type, and write numbers as strings.
+static const struct {
+    const char *name;
+    bool is_number;
+} wrappers[] = {
+    {"S", false}, {"N", true}, {"$oid", false}, {"$numberInt", true}, {"$numberLong", true}};
+
+// Returns the member if it is the object's only one.
+static struct slice unwrap(struct slice object, struct slice name, struct buf *scratch) {
+    struct slice rest = object;
+    if (!pass(&rest, '{')) { return SLICE_EMPTY; }
+    (void)cut(&rest, json_text_span(rest));
+    (void)pass(&rest, ':');
+    (void)cut(&rest, json_text_span(rest));
+    return pass(&rest, '}') ? find_member(object, name, scratch) : SLICE_EMPTY;
+}
+
+static enum status find_value(struct rows *self, struct slice object, struct slice path,
+                              struct key_template_value *out, struct err *err) {
+    struct slice name = path;
+    struct slice text = find_path(object, &name, &self->scratch);
+    bool is_number = false;
+    for (size_t i = 0; i < sizeof(wrappers) / sizeof(wrappers[0]); i++) {
+        const struct slice wrapper = slice_from_string(wrappers[i].name);
+        const struct slice inner = unwrap(text, wrapper, &self->scratch);
+        if (inner.size > 0) { text = inner; }
+        is_number |= wrappers[i].is_number &&
+                     (inner.size > 0 || (name.size < path.size && slice_equal(name, wrapper)));
+    }
+    const uint8_t first = text.size > 0 ? text.data[0] : 'n';
+    if (first == '{' || first == '[') {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--key: {%.*s} is an object or array; name a field in it, as in {a.b}",
+                       rows__shown(path), (const char *)path.data);
+    }
+    *out = (struct key_template_value){first == 'n' ? SLICE_EMPTY : text, KEY_TEMPLATE_INTEGER};
+    if (first == 't' || first == 'f') { out->type = KEY_TEMPLATE_BOOLEAN; }
+    if (first != '"') { return STATUS_OK; }
+    struct buf string;
+    buf_init(&string, TEXT_BUF_MAX);
+    (void)json_text_unquote(&string, text);
+    (void)text_string(&string);
+    out->text = slice_make(arena_own(string.data, mem_free), string.size);
+    out->type = is_number ? KEY_TEMPLATE_INTEGER : KEY_TEMPLATE_STRING;
+    return STATUS_OK;
+}
+
+static enum status build_key(struct rows *self, struct slice object, uint64_t line,
+                             struct err *err) {
+    ARENA_SCOPE;
+    const struct key_template *template = &self->options.key;
+    struct key_template_value values[KEY_TEMPLATE_FIELDS_MAX];
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < template->count && st == STATUS_OK; i++) {
+        st = find_value(self, object, template->fields[i].name, &values[i], err);
+    }
+    return st == STATUS_OK ? rows__build_key(self, values, line, err) : st;
+}
+
+// --- Records
+
 static enum status read_record(struct rows *self, struct slice text, uint64_t line,
                                struct err *err) {
     const char *const names[MEMBER_COUNT] = {
@@ -212,23 +307,30 @@ static enum status read_record(struct rows *self, struct slice text, uint64_t li
         [EXPIRES_AT] = self->options.value_column != NULL ? put_names[EXPIRES_AT] : NULL};
     struct object object = {.names = names};
     enum status st = parse(self, text, &object, err);
-    if (st == STATUS_OK) { st = check_shape(self, &object, err); }
-    if (st == STATUS_OK) { st = check_member(&object, KEY, err); }
     if (st != STATUS_OK) { return st; }
+    const bool has_template = names[KEY] == NULL;
+    st = has_template ? build_key(self, text, line, err) : check_member(&object, KEY, err);
+    if (st != STATUS_OK) {
+        (void)check_shape(self, &object, err);  // which may explain it better
+        return st;
+    }
     self->ends_left_out += object.members[EXPIRES_AT].size > 0;
-    if (names[VALUE] != NULL && strcmp(names[VALUE], names[KEY]) != 0) {
+    if (names[VALUE] != NULL && (has_template || strcmp(names[VALUE], names[KEY]) != 0)) {
         st = check_member(&object, VALUE, err);
     } else {
         buf_reset(&self->value);
         text_add(&self->value, names[VALUE] == NULL ? text : buf_slice(&self->key));
     }
-    return st == STATUS_OK ? finish_key(self, object.members[KEY], true, line, err) : st;
+    return st == STATUS_OK && !has_template ? finish_key(self, object.members[KEY], true, line, err)
+                                            : st;
 }
 
 // The first object decides whether the file holds puts or records.
 static enum status read_object(struct rows *self, struct slice text, struct rows_row *row,
                                struct err *err) {
-    if (self->options.key_column != NULL) { return read_record(self, text, row->line, err); }
+    if (self->options.key_column != NULL || self->options.key.count > 0) {
+        return read_record(self, text, row->line, err);
+    }
     struct object object = {.names = put_names};
     enum status st = parse(self, text, &object, err);
     if (st != STATUS_OK) { return st; }

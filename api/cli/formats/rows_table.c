@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes rows of the records of CSV and TSV. A first line counts as the header only when it names
 // the key column: nothing else tells it from a row.
+#include "api/cli/base/arena.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
@@ -18,7 +19,8 @@ struct rows_table {
     struct csv_dialect dialect;
     struct csv_record names;  // empty for a column that a spreadsheet has left beside the table
     struct csv_record record;
-    size_t key;
+    size_t keys[KEY_TEMPLATE_FIELDS_MAX];  // one column, or one for each field of the template
+    size_t key_count;
     size_t value;  // NO_COLUMN = all other columns
     size_t other_count;
     bool is_export;
@@ -36,7 +38,15 @@ static struct slice name_of(const struct rows_table *table, size_t column) {
     return csv_trim(csv_field(&table->names, column));
 }
 
-void rows__describe_table(const struct rows_table *table, struct buf *out) {
+static bool is_key(const struct rows_table *table, size_t column) {
+    for (size_t i = 0; i < table->key_count; i++) {
+        if (table->keys[i] == column) { return true; }
+    }
+    return false;
+}
+
+void rows__describe_table(const struct rows *self, struct buf *out) {
+    const struct rows_table *table = self->table;
     if (table->names.count == 0) { return; }
     if (table->dialect.delimiter != '\t') {
         text_addf(out, ", delimiter '%c%s'", table->dialect.delimiter,
@@ -44,8 +54,13 @@ void rows__describe_table(const struct rows_table *table, struct buf *out) {
     }
     if (table->dialect.padded) { text_add_string(out, ", aligned columns (spaces trimmed)"); }
     if (table->is_export) { text_add_string(out, ", written by `kv export`"); }
+    if (table->dialect.copy) { text_add_string(out, ", with the escapes of PostgreSQL's COPY"); }
     text_add_string(out, "; key: ");
-    text_escape(out, name_of(table, table->key), TEXT_LINE);
+    if (self->options.key.count > 0) {
+        text_add_string(out, self->options.key.text);
+    } else {
+        text_escape(out, name_of(table, table->keys[0]), TEXT_LINE);
+    }
     text_add_string(out, "; value: ");
     if (table->value != NO_COLUMN) {
         text_escape(out, name_of(table, table->value), TEXT_LINE);
@@ -54,6 +69,12 @@ void rows__describe_table(const struct rows_table *table, struct buf *out) {
     } else {
         text_add_string(out, "empty");
     }
+}
+
+// COPY writes no blank rows, so empty fields and NULLs are data there.
+static bool is_blank(const struct rows_table *table, const struct csv_record *record) {
+    return table->dialect.copy ? record->count == 1 && record->text.size == 0 && !record->is_null[0]
+                               : record->count > 0 && text_trim(buf_slice(&record->text)).size == 0;
 }
 
 // Reads the next record that is not blank.
@@ -69,7 +90,7 @@ static enum status read_record(struct rows *self, struct csv_record *out, struct
             return err_set(err, STATUS_INVALID_ARGUMENT, ROWS_NOT_UTF8);
         }
         input_take(input, size);
-    } while (out->count > 0 && text_trim(buf_slice(&out->text)).size == 0);
+    } while (is_blank(self->table, out));
     if (out->count == 0) { row->line = 0; }
     return STATUS_OK;
 }
@@ -127,7 +148,7 @@ static enum status choose_export_columns(struct rows *self, struct err *err) {
         }
     }
     const bool picked = self->options.value_column != NULL;
-    if (table->key != columns[CSV_EXPORT_KEY] ||
+    if (self->options.key.count > 0 || table->keys[0] != columns[CSV_EXPORT_KEY] ||
         (picked && table->value != columns[CSV_EXPORT_VALUE])) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "in a file from `kv export`, the key and value columns cannot be changed");
@@ -142,26 +163,41 @@ static enum status choose_export_columns(struct rows *self, struct err *err) {
     return STATUS_OK;
 }
 
+static enum status choose_keys(struct rows *self, struct err *err) {
+    ARENA_SCOPE;
+    struct rows_table *table = self->table;
+    const struct key_template *template = &self->options.key;
+    do {
+        const struct slice field = template->fields[table->key_count].name;
+        const char *name = template->count == 0
+                               ? self->options.key_column
+                               : arena_format("%.*s", (int)field.size, (const char *)field.data);
+        size_t column = find_column(table, name != NULL ? name : "key");
+        if (name == NULL && column == NO_COLUMN) {
+            column = self->options.no_header ? 0 : find_column(table, "id");
+        }
+        if (column == NO_COLUMN) { return no_column(self, name, err); }
+        table->keys[table->key_count++] = column;
+    } while (table->key_count < template->count);
+    return STATUS_OK;
+}
+
 static enum status choose_columns(struct rows *self, struct err *err) {
     struct rows_table *table = self->table;
-    const char *key = self->options.key_column;
     const char *value = self->options.value_column;
-    table->key = find_column(table, key != NULL ? key : "key");
-    if (key == NULL && table->key == NO_COLUMN) {
-        table->key = self->options.no_header ? 0 : find_column(table, "id");
-    }
-    if (table->key == NO_COLUMN) { return no_column(self, key, err); }
+    const enum status st = choose_keys(self, err);
+    if (st != STATUS_OK) { return st; }
     const size_t picked = value != NULL ? find_column(table, value) : NO_COLUMN;
     if (value != NULL && picked == NO_COLUMN) { return no_column(self, value, err); }
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = name_of(table, i);
-        const bool used = name.size > 0 && (value == NULL || i == picked || i == table->key);
+        const bool used = name.size > 0 && (value == NULL || i == picked || is_key(table, i));
         for (size_t k = i + 1; used && k < table->names.count; k++) {
             if (!slice_equal(name, name_of(table, k))) { continue; }
             return err_set(err, STATUS_INVALID_ARGUMENT, "columns %zu and %zu have the same name",
                            i + 1, k + 1);
         }
-        if (used && i != table->key) { table->value = table->other_count++ == 0 ? i : NO_COLUMN; }
+        if (used && !is_key(table, i)) { table->value = table->other_count++ == 0 ? i : NO_COLUMN; }
     }
     if (value != NULL) { table->value = picked; }
     return table->is_export ? choose_export_columns(self, err) : STATUS_OK;
@@ -220,6 +256,12 @@ static enum status find_dialect(struct rows *self, struct err *err) {
     struct input *input = &self->lines.input;
     struct csv_dialect *dialect = &self->table->dialect;
     struct csv_record *first = &self->table->record;
+    if (self->options.backslashes == ROWS_BACKSLASHES_COPY) {
+        *dialect = (struct csv_dialect){'\t', ROWS_QUOTES_NONE, .copy = true};
+        if (self->options.delimiter != 0) { dialect->delimiter = self->options.delimiter; }
+        self->format = dialect->delimiter == '\t' ? ROWS_TSV : ROWS_CSV;
+        return STATUS_OK;
+    }
     *dialect = (struct csv_dialect){.delimiter = take_announced(input), .quotes = ROWS_QUOTES_NONE};
     while (input_byte(input, 0) == '\r' || input_byte(input, 0) == '\n') {
         input_take(input, 1);
@@ -282,7 +324,7 @@ static bool is_ruler(const struct rows_table *table) {
 static enum status read_first_row(struct rows *self, struct rows_row *row, struct err *err) {
     struct rows_table *table = self->table;
     const enum status st = read_record(self, &table->record, row, err);
-    if (st != STATUS_OK || !is_ruler(table)) { return st; }
+    if (st != STATUS_OK || table->dialect.copy || !is_ruler(table)) { return st; }
     warnings_add(&self->warnings, WARNINGS_RULER, row->line, buf_slice(&table->record.text));
     if (table->dialect.delimiter == '|') {
         table->dialect.padded = !self->options.keep_spaces;
@@ -325,7 +367,7 @@ static enum status check_fields(const struct rows *self, struct err *err) {
         struct slice field = i < record->count ? text_trim(csv_field(record, i)) : SLICE_EMPTY;
         // An empty field too many may be the last one of a row that a stray delimiter has shifted.
         if (i >= table->names.count ||
-            (i >= record->count && (name.size > 0 || i == table->key || i == table->value))) {
+            (i >= record->count && (name.size > 0 || is_key(table, i) || i == table->value))) {
             return err_set(
                 err, STATUS_INVALID_ARGUMENT, "found %zu fields, but the first line has %zu%s",
                 record->count, table->names.count,
@@ -348,11 +390,15 @@ static enum status check_fields(const struct rows *self, struct err *err) {
 static void write_object(const struct rows_table *table, struct buf *out) {
     for (size_t i = 0; i < table->names.count; i++) {
         const struct slice name = csv_field(&table->names, i);
-        if (i == table->key || name.size == 0) { continue; }
+        if (is_key(table, i) || name.size == 0) { continue; }
         text_add_string(out, out->size == 0 ? "{" : ",");
         json_text_quote(out, name);
         text_add_string(out, ":");
-        json_text_quote(out, csv_field(&table->record, i));
+        if (table->record.is_null[i]) {
+            text_add_string(out, "null");
+        } else {
+            json_text_quote(out, csv_field(&table->record, i));
+        }
     }
     text_add_string(out, "}");
 }
@@ -366,12 +412,40 @@ static enum status read_exported(struct rows *self, struct rows_row *row, struct
     return csv_export_read(self, cells, row, err);
 }
 
-static enum status take_key(struct rows *self, struct slice cell, struct slice key, uint64_t line,
-                            struct err *err) {
+static struct slice key_field(struct rows *self, size_t column, uint64_t line) {
+    const struct rows_table *table = self->table;
+    const struct slice cell = csv_field(&table->record, column);
+    if (self->options.keep_spaces || table->record.quoted[column] || table->dialect.copy) {
+        return cell;
+    }
+    const struct slice key = csv_trim(cell);
+    const bool is_tuple = self->options.tuples && tuple_text_opens(key);
+    if (key.size != cell.size && key.size > 0 && !table->is_export && !is_tuple) {
+        warnings_add(&self->warnings, WARNINGS_TRIMMED, line, cell);
+    }
+    return key;
+}
+
+static enum status take_key(struct rows *self, uint64_t line, struct err *err) {
+    const struct rows_table *table = self->table;
+    struct key_template_value values[KEY_TEMPLATE_FIELDS_MAX] = {0};
+    for (size_t i = 0; i < table->key_count; i++) {
+        values[i].text = key_field(self, table->keys[i], line);
+    }
+    if (self->options.key.count > 0) { return rows__build_key(self, values, line, err); }
+    const struct slice key = values[0].text;
+    if (key.size == 0) {
+        const struct slice name = name_of(table, table->keys[0]);
+        return err_set(
+            err, STATUS_INVALID_ARGUMENT,
+            "the key is 0 bytes: column \"%.*s\" is empty; remove the row, or choose another "
+            "--key-column",
+            rows__shown(name), name.size > 0 ? (const char *)name.data : "");
+    }
+    if (table->is_export) { return STATUS_OK; }
     if (self->options.tuples && tuple_text_opens(text_trim(key))) {
         return tuple_text_parse(key, &self->key, NULL, err);
     }
-    if (key.size != cell.size) { warnings_add(&self->warnings, WARNINGS_TRIMMED, line, cell); }
     if (tuple_text_is_valid(key)) {
         warnings_add(&self->warnings, WARNINGS_TUPLE, line, key);
     } else {
@@ -381,29 +455,36 @@ static enum status take_key(struct rows *self, struct slice cell, struct slice k
     return STATUS_OK;
 }
 
+static void warn_of_escapes(struct rows *self, uint64_t line) {
+    const struct csv_record *record = &self->table->record;
+    bool found = false;
+    for (size_t i = 0; i < record->count; i++) {
+        const struct slice field = csv_field(record, i);
+        if (!record->quoted[i] && warnings_check_escapes(&self->warnings, field) && !found) {
+            warnings_add(&self->warnings, WARNINGS_COPY, line, field);
+            found = true;
+        }
+    }
+}
+
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err) {
     enum status st = self->table == NULL ? open_table(self, row, err)
                                          : read_record(self, &self->table->record, row, err);
     if (st == STATUS_OK && row->line != 0) { st = check_fields(self, err); }
+    if (st == STATUS_OK && row->line != 0) { st = take_key(self, row->line, err); }
     if (st != STATUS_OK || row->line == 0) { return st; }
     const struct rows_table *table = self->table;
-    const struct slice cell = csv_field(&table->record, table->key);
-    const bool exact = self->options.keep_spaces || table->record.quoted[table->key];
-    const struct slice key = exact ? cell : csv_trim(cell);
-    if (key.size == 0) {
-        const struct slice name = name_of(table, table->key);
-        return err_set(
-            err, STATUS_INVALID_ARGUMENT,
-            "the key is 0 bytes: column \"%.*s\" is empty; remove the row, or choose another "
-            "--key-column",
-            rows__shown(name), name.size > 0 ? (const char *)name.data : "");
-    }
     if (table->is_export) { return read_exported(self, row, err); }
-    st = take_key(self, cell, key, row->line, err);
+    if (self->format == ROWS_TSV && self->options.backslashes == ROWS_BACKSLASHES_AUTO) {
+        warn_of_escapes(self, row->line);
+    }
     if (table->value != NO_COLUMN) {
         text_add(&self->value, csv_field(&table->record, table->value));
+        if (table->record.is_null[table->value]) {
+            warnings_add(&self->warnings, WARNINGS_NULL, row->line, name_of(table, table->value));
+        }
     } else if (table->other_count > 0) {
         write_object(table, &self->value);
     }
-    return st;
+    return STATUS_OK;
 }

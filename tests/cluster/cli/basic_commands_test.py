@@ -47,7 +47,7 @@ class EverydayTest(CommandCase):
             self.sh(f"lightcone {command}", b"put p C:\\temp\n", says="control characters")
             self.sh(f"lightcone {command}", b'put p a="b"\n', says="quotes inside a word")
             self.sh(f"lightcone {command}", b"put p 'a\0b'\n", 2, "NUL")
-        self.sh("lightcone shell", b"kv import %s -\nid,v\np,inline\n" % self.keyspace.encode())
+        self.sh("lightcone shell", b"kv import %s - --replace\nid,v\np,inline\n" % self.keyspace.encode())
         self.assertEqual(self.rows()[b"p"], b"inline")
 
     # Regression: the shell dropped typed non-ASCII characters.

@@ -16,7 +16,7 @@ from cluster import LIGHTCONE, put, wait
 from command_case import CommandCase
 from stubs import pb
 
-IMPORT = "lightcone kv import $KS - "
+IMPORT = "lightcone kv import $KS - --replace "
 PAIRS = [("007", 'say "hi"'), ("Zoë", "a,b;c\td|e"), ("path", "C:\\temp\r\nnext"), ("zero", ""), ("😀", " -1.10 ")]
 EXPORT_HEADER = b"key,value,type,expires_at,lightcone_base64\n"
 
@@ -154,7 +154,7 @@ class ImportTest(CommandCase):
         self.assertEqual({key.decode() for key in self.rows()}, {"1", "2", *cases})
         for text in b'{"id":42.0}', b'{"key":42.0,"value":""}':
             once = r'\A{"warnings":\["line 1: [^:]*"\]}\n\Z'
-            self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS -", text, says=once))["warnings"], "42.0")
+            self.assertRegex(*json.loads(self.sh("lightcone --format json kv import $KS - --replace", text, says=once))["warnings"], "42.0")
         self.sh(IMPORT, b"id\n1\n2\n1.5\n10.0.0.0\n12e34\n2030-01-01\n")
 
     # Regression: the messages missed the cause, and valid JSON was rejected.
@@ -178,14 +178,15 @@ class ImportTest(CommandCase):
         self.assertIn(b"already expired: 1", self.sh(IMPORT, b'{"key":"a","value":"old","expires_at":"2020-01-01T00:00:00Z"}'))
         # The last row expires after the import has first read the cluster's time.
         feed = "cat; until lightcone kv get $KS b &>/dev/null; do sleep 0.05; done; echo a,old,,$(date +%s.%6N),; "
-        result = json.loads(self.sh(f"{{ {feed}}} | lightcone --format json kv import $KS -", EXPORT_HEADER + b"b,new,,2090-01-01T00:00:00Z,\n"))
+        result = json.loads(self.sh(f"{{ {feed}}} | lightcone --format json kv import $KS - --replace",
+                                    EXPORT_HEADER + b"b,new,,2090-01-01T00:00:00Z,\n"))
         self.assertEqual((result["rows"], result["rows_ended"], self.rows()), (1, 1, {b"a": b"live", b"b": b"new"}))
 
     # Regression: a row that expired while its commit was in flight deleted the live key.
     def test_rows_that_expire_in_flight_are_skipped(self):
         for key in (b"a", b"b", b"z"):
             put(self.node, self.keyspace, key, b"live")
-        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-"], env=self.environment,
+        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-", "--replace"], env=self.environment,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
             process.stdin.write(EXPORT_HEADER + b"first,new,,2090-01-01T00:00:00Z,\n")
             wait(lambda: b"first" in self.rows())
@@ -207,7 +208,7 @@ class ImportTest(CommandCase):
             return put(self.node, self.keyspace, b"a", b"").header.certificate.index
         before, now = log_index(), time.time()
         rows = "".join(f"k{i},v,,{now + i / 20000:.6f},\n" for i in range(30000))
-        result = json.loads(self.sh("lightcone --format json kv import $KS -", EXPORT_HEADER + rows.encode()))
+        result = json.loads(self.sh("lightcone --format json kv import $KS - --replace", EXPORT_HEADER + rows.encode()))
         self.assertEqual(result["rows"] + result["rows_ended"], 30000)
         self.assertIn(log_index() - before, range(1, 600))
 
@@ -245,7 +246,7 @@ class ImportTest(CommandCase):
 
         def commits_of(options):
             before = commits()
-            self.sh(f"lightcone kv import $KS - {options}", b"key,value\n" + b"".join(b"a%05d,v\n" % it for it in range(16384)))
+            self.sh(f"lightcone kv import $KS - --replace {options}", b"key,value\n" + b"".join(b"a%05d,v\n" % it for it in range(16384)))
             return commits() - before
         self.assertGreaterEqual(commits_of(""), 40)
         wait(lambda: commits_of("--outstanding 4096") < 40, 60, "large commits")
@@ -275,7 +276,7 @@ class ExportTest(CommandCase):
         wanted = self.rows()
         self.renew()
         put(self.node, self.keyspace, b"1", b"plain")
-        self.sh("lightcone kv import $KS dump; lightcone kv import $KS dump; lightcone kv export $KS | cmp - dump")
+        self.sh("lightcone kv import $KS dump --replace; lightcone kv import $KS dump --replace; lightcone kv export $KS | cmp - dump")
         merge(b"a")
         self.assertEqual(self.rows(), wanted)
 
@@ -294,7 +295,7 @@ class ExportTest(CommandCase):
         # Release 0.2 wrote JSON Lines under any name.
         for name in "old.csv.gz", "old.xlsx":
             self.assertEqual(self.sh(f"lightcone kv export $KS {name} --format jsonl --compression none; cat {name}"), line)
-            self.assertRegex(self.sh(f"lightcone kv import $KS {name}"), b"1 rows.*\nread as JSON lines")
+            self.assertRegex(self.sh(f"lightcone kv import $KS {name} --replace"), b"1 rows.*\nread as JSON lines")
 
     def test_a_special_byte_is_found_at_any_position(self):
         values = [b"a" * before + bytes([byte]) + b"a" * after for byte in b'",;\n\x1f\xff' for before in range(1, 34) for after in (0, 20)]

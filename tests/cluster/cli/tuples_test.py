@@ -93,14 +93,14 @@ class TuplesTest(CommandCase):
         self.sh("lightcone kv put $KS '[2]' b --literal; lightcone kv put $KS '[3]' c --literal --tuples; lightcone kv put $KS '(x)' d")
         self.sh("lightcone shell $KS", b"put [4] e\n", says="use --tuples")
         self.sh("lightcone shell $KS --tuples", b"put '[5]' f\n")
-        self.sh("lightcone kv import $KS -", b"key,value\n[6],g\n", says="add --tuples")
-        self.sh("lightcone kv import $KS - --tuples", b'{"key": "[7]", "value": "h"}')
+        self.sh("lightcone kv import $KS - --replace", b"key,value\n[6],g\n", says="add --tuples")
+        self.sh("lightcone kv import $KS - --replace --tuples", b'{"key": "[7]", "value": "h"}')
         self.assertEqual(list(self.rows()), [b"(x)", b"[1]", b"[2]", b"[3]", b"[4]", b"[5]", b"[6]", b"[7]"])
         self.assertEqual(self.sh("lightcone kv scan $KS --prefix '(\"link\",)'", says="add --tuples"), b"")
 
     def test_files_from_other_programs(self) -> None:
-        self.sh("lightcone kv import $KS - --tuples", b'key,value\n"(\'a\', 1)",x\nplain,y\n')
-        self.sh("lightcone kv import $KS -", b'{"id": ["b", 2], "n": 1}')
+        self.sh("lightcone kv import $KS - --replace --tuples", b'key,value\n"(\'a\', 1)",x\nplain,y\n')
+        self.sh("lightcone kv import $KS - --replace", b'{"id": ["b", 2], "n": 1}')
         self.assertEqual(self.rows(), {pack(("a", 1)): b"x", b"plain": b"y", pack(("b", 2)): b'{"id": ["b", 2], "n": 1}'})
 
     def test_statements(self) -> None:

@@ -167,7 +167,7 @@ class CommandTest(CounterCase):
         self.sh("lightcone kv incr $KS a; lightcone kv export $KS a.jsonl; lightcone keyspace alter $KS --ttl 2h")
         for line in "kv incr $KS a", "kv add $KS s x", "kv register $KS r x", "kv import $KS a.jsonl", "shell $KS", "txn run $KS -":
             self.sh(f"lightcone {line}", b"incr a\n", says=f'TTL of keyspace "{self.keyspace}" does not apply')
-        self.sh("lightcone kv incr $KS a --quiet; lightcone kv import $KS a.jsonl --ttl never")
+        self.sh("lightcone kv incr $KS a --quiet; lightcone kv import $KS a.jsonl --replace --ttl never")
         self.sh("lightcone kv incr $KS a --format json", says=r'\A\{"warnings":\["the default TTL')
         self.sh("lightcone kv incr $KS a --ttl 1h", code=1, says="exists without a TTL.*key 'a'")
         self.sh("lightcone kv incr $KS g --ttl 1h --grow-only", code=2, says="cannot be used")
