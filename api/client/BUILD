@@ -60,6 +60,7 @@ lightcone_cc_library(
         "//api/rpc:core_init",
         "//dataplane/base",
         "//dataplane/base:lock_value",
+        "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/shard",
         "//dataplane/tls",

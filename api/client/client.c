@@ -2,6 +2,7 @@
 // The client and its one thread, which sleeps in the completion queue: until an event, a deadline
 // or a retry that is due. Another thread that starts a request with an earlier deadline wakes it
 // with an empty batch on a call that is never sent.
+#include "api/client/bypass.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
@@ -440,7 +441,9 @@ enum status lc_commit_noted(struct lc_client *self, const struct lc_commit *comm
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    return lc_launch(request, lc__encode_commit(request, commit, note));
+    const enum status encoded = lc__encode_commit(request, commit, note);
+    if (encoded == STATUS_OK) { lc__bypass_report(self, commit, true); }
+    return lc_launch(request, encoded);
 }
 
 enum status lc__ask(struct lc_client *self, const struct lc_question *question,

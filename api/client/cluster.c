@@ -85,6 +85,10 @@ bool lc__cluster_admits(struct lc_cluster *self, struct slice id) {
     return memcmp(self->id, id.data, id.size) == 0;
 }
 
+bool lc__cluster_is_same(const struct lc_cluster *a, const struct lc_cluster *b) {
+    return a == b || (a->known && b->known && memcmp(a->id, b->id, LC_CLUSTER_ID_SIZE) == 0);
+}
+
 void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending) {
     size_t count = 0;
     ending->epoch = &credentials->epoch;

@@ -97,5 +97,8 @@ typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 // A failed call fails the try even if the body ignores it. `txn` is invalid once the body returns.
 // result.attempts counts the tries; result.outcome is what is known. A status of the body's own is
 // returned as it is, with LC_ABORTED.
+// A commit that the body's thread makes outside `txn` causes a warning. If it makes the transaction
+// conflict, it remains, and the result is FAILED_PRECONDITION with the reason
+// WRITE_OUTSIDE_TRANSACTION.
 NODISCARD enum status lc_txn_run(struct lc_client *self, const struct lc_txn_options *options,
                                  lc_txn_fn body, void *ctx, struct lc_reply *out);

@@ -32,6 +32,7 @@ void lc__cluster_release(struct lc_cluster *self);
 // Returns false if a node with this ID belongs to another cluster. Adopts the first ID. An empty
 // one, from a node that has not joined, is admitted.
 bool lc__cluster_admits(struct lc_cluster *self, struct slice id);
+bool lc__cluster_is_same(const struct lc_cluster *a, const struct lc_cluster *b);
 // Sets the operation that opens a call, with the epoch, and with the ID if that is known.
 void lc__cluster_open(struct lc_credentials *credentials, struct lc_ending *ending);
 

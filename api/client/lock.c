@@ -2,6 +2,7 @@
 // Takes a lock and gives it back. Each take has an owner of its own, so a commit of an earlier one
 // that arrives late finds no key that names it.
 #include "api/client/admin.h"
+#include "api/client/bypass.h"
 #include "api/client/homes.h"
 #include "api/client/lock_internal.h"
 #include "dataplane/base/assert.h"
@@ -56,7 +57,7 @@ static enum status give_back(struct lc_lock *self, uint32_t timeout_ms, struct e
                                      .mutations = &remove,
                                      .mutation_count = 1};
     struct lc_reply reply;
-    (void)!lc_commit_wait(self->client, &commit, timeout_ms, &reply);
+    (void)!lc__commit_own_wait(self->client, &commit, timeout_ms, &reply);
     const enum status st = lc__reply_to_err(&reply, err);
     const char *loss = lc__lock_loss(st);
     return loss != NULL ? err_set(err, STATUS_CONDITION_FAILED, "%s", loss) : st;
@@ -187,7 +188,7 @@ static enum status put_owner(struct taking *self) {
     for (;;) {
         struct lc_reply reply;
         struct lc_node *asked = lc__lock_route(lock->client, lock->keyspace, lock->key);
-        (void)!lc_commit_wait(lock->client, &commit, request_ms(self), &reply);
+        (void)!lc__commit_own_wait(lock->client, &commit, request_ms(self), &reply);
         const bool settled = reply.result.status == STATUS_CANCELLED && reply.result.known;
         lc__lock_shun(asked, &reply.result);
         lock->token = reply.result.timestamp;

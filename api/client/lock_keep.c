@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Renews an acquired lock. The deadline is a kernel timer, so a loss is reported on time while a
 // renewal hangs, and to other processes that have the descriptor while this one is frozen.
+#include "api/client/bypass.h"
 #include "api/client/lock_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/system_time.h"
@@ -136,7 +137,7 @@ enum status lc__lock_keep(struct lc_lock *self, uint32_t timeout_ms, struct err 
     const uint64_t sent_ns = lc__lock_now_ns();
     struct lc_reply reply;
     struct lc_node *asked = lc__lock_route(self->client, self->keyspace, self->key);
-    if (lc_commit_wait(self->client, &commit, timeout_ms, &reply) == STATUS_OK) {
+    if (lc__commit_own_wait(self->client, &commit, timeout_ms, &reply) == STATUS_OK) {
         self->sent_ns = sent_ns;
     }
     lc__lock_shun(asked, &reply.result);

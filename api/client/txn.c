@@ -30,6 +30,7 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     } else {
         memcpy(self->id, options->txn, LC_TXN_ID_SIZE);
     }
+    lc__scope_init(&self->scope, client, options->keyspace);
     buf_init(&self->writes, LC_TXN_WRITES_MAX);
     buf_init(&self->used, LC_TXN_WRITES_SOFT_MAX);
     self->taken = UINT32_MAX;
@@ -50,6 +51,7 @@ struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_option
 void lc_txn_close(struct lc_txn *self) {
     if (self == NULL) { return; }
     lc__txn_hang_up(self);
+    lc__scope_deinit(&self->scope);
     buf_deinit(&self->queued);
     buf_deinit(&self->writes);
     buf_deinit(&self->used);
@@ -159,6 +161,7 @@ enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, str
     size_t mark = lc__txn_message(self, LC_TXN_GET, &w);
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 1, read->keys[i]);
+        lc__scope_read(&self->scope, read->keys[i]);
     }
     proto_put_uint(&w, 2, read->for_update);
     return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
@@ -172,7 +175,9 @@ enum status lc_txn_get(struct lc_txn *self, struct slice key, struct lc_reply *o
 }
 
 void lc_txn_scan_used(struct lc_txn *self, uint32_t rows) {
-    if (self->scans > 0 && rows <= self->scanned) { self->taken = rows; }
+    if (self->scans == 0 || rows > self->scanned) { return; }
+    self->taken = rows;
+    lc__scope_scan_used(&self->scope, rows);
 }
 
 // A declaration that does not fit is dropped, which can only add conflicts.
@@ -204,6 +209,7 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     const enum status st =
         lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
     self->scanned = out->result.row_count;
+    if (st == STATUS_OK) { lc__scope_scan(&self->scope, scan, &out->result); }
     return st;
 }
 
@@ -258,6 +264,7 @@ enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutation
     struct proto_writer w;
     enum status st = STATUS_OK;
     if (self->over) { return lc_txn_over(self, NULL); }
+    lc__scope_write(&self->scope, mutations, count);
     for (uint32_t i = 0; i < count && st == STATUS_OK; i++) {
         proto_writer_init(&w, &self->writes);
         lc__put_mutation(&w, 1, &mutations[i]);
@@ -328,7 +335,7 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
                           uint32_t count, struct lc_reply *out) {
     struct lc_result result;
     struct lc_reply memory = {.memory = NULL};
-    if (self->in_body) {
+    if (self->scope.is_open) {
         lc__txn_fail_status(self, STATUS_FAILED_PRECONDITION,
                             "the body of lc_txn_run must not commit: return STATUS_OK instead");
     }
@@ -348,6 +355,7 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
         result.message = slice_from_string(status_text(result.status));
     }
     result.home = buf_slice(&self->home);
+    lc__scope_report(&self->scope, result.outcome != LC_ABORTED);
     lc__reply_fill(out, &result);
     lc_reply_free(&memory);
     if (!self->over) {

@@ -108,9 +108,9 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     txn->turn_at = self->turn_at != NULL ? self->turn_at : self->next_at;
     self->turn_at = self->next_at = NULL;
     txn->retry = self->retry;
-    txn->in_body = true;
+    lc__scope_enter(&txn->scope);
     enum status st = body(txn, ctx);
-    txn->in_body = false;
+    lc__scope_leave(&txn->scope);
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
@@ -129,7 +129,8 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     self->retry_after_ms = txn->retry_after_ms;
     self->retry = bytes_ref(txn->retry);
     if (self->again && out->result.status == STATUS_ABORTED_RETRY) {
-        lc_note_conflict(self, txn, out->result.conflict_key);
+        self->again = !lc__scope_blame(&txn->scope, out);
+        if (self->again) { lc_note_conflict(self, txn, out->result.conflict_key); }
     }
     if (txn->action == PROTO_ACTION_NEXT_NODE) {
         (void)pthread_mutex_lock(&self->client->mu);

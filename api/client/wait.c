@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The waiting forms: start a request, sleep until its callback has copied the result.
+#include "api/client/bypass.h"
 #include "api/client/client_internal.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
@@ -132,7 +133,14 @@ enum status lc_commit_noted_wait(struct lc_client *self, const struct lc_commit 
     }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
-    return lc_waiter_end(&waiter, lc_commit_noted(self, commit, note, &call));
+    struct lc_scope *scope = lc__bypass_suspend();  // until the outcome is known
+    const enum status launched = lc_commit_noted(self, commit, note, &call);
+    const enum status st = lc_waiter_end(&waiter, launched);
+    lc__bypass_resume(scope);
+    if (launched == STATUS_OK) {
+        lc__bypass_report(self, commit, out->result.outcome != LC_ABORTED);
+    }
+    return st;
 }
 
 enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,

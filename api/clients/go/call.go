@@ -25,22 +25,23 @@ const (
 
 // call is one operation of the application over all of its attempts.
 type call struct {
-	db       *DB
-	pool     *pool
-	ctx      context.Context
-	timeout  time.Duration
-	deadline time.Time
-	patience time.Duration
-	hold     time.Duration // how long the node may intentionally delay its response
-	urgent   bool          // does not queue behind other calls
-	alone    bool          // does not share a stream
-	noHome   string        // why the client must not choose a home for this call
-	inDoubt  bool          // an attempt may have been applied
-	conn     *conn         // of the latest attempt
-	txnID    TxnID         // of the latest attempt of a commit
-	note     string        // of a commit
-	failures int
-	telling  *Error // the most informative error since the last progress
+	db        *DB
+	pool      *pool
+	ctx       context.Context
+	timeout   time.Duration
+	deadline  time.Time
+	patience  time.Duration
+	hold      time.Duration // how long the node may intentionally delay its response
+	urgent    bool          // does not queue behind other calls
+	alone     bool          // does not share a stream
+	noHome    string        // why the client must not choose a home for this call
+	inDoubt   bool          // an attempt may have been applied
+	conn      *conn         // of the latest attempt
+	txnID     TxnID         // of the latest attempt of a commit
+	note      string        // of a commit
+	mayBypass bool          // an enclosing transaction; the package's own commits do not
+	failures  int
+	telling   *Error // the most informative error since the last progress
 }
 
 func (db *DB) newCall(ctx context.Context) *call {

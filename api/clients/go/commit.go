@@ -125,6 +125,10 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 	if len(ops) == 0 {
 		return nil, nil
 	}
+	record := func() {}
+	if c.mayBypass {
+		record = c.db.noticeBypass(c.ctx, ops)
+	}
 	for response := new(pb.CommitResponse); ; {
 		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {
 			c.txnID = *id
@@ -145,6 +149,7 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 		if err != nil {
 			return nil, err
 		}
+		record()
 		return response, nil
 	}
 }

@@ -40,7 +40,7 @@ func noteOf(ctx context.Context) string {
 // newWrite returns a call for a commit of the application's own.
 func (db *DB) newWrite(ctx context.Context) *call {
 	c := db.newCall(ctx)
-	c.note = noteOf(ctx)
+	c.note, c.mayBypass = noteOf(ctx), true
 	return c
 }
 

@@ -91,7 +91,7 @@ func (r Row) JSON(v any) error { return public(r.decode(v)) }
 
 func (r Row) decode(v any) *Error {
 	if err := json.Unmarshal(r.Value, v); err != nil {
-		e := errorf(ErrInvalidArgument, "cannot decode the value of %q as JSON: %v", r.Key, err)
+		e := errorf(ErrInvalidArgument, "cannot decode the value of %s as JSON: %v", shown(r.Key), err)
 		e.Key, e.cause = r.Key, err
 		return e
 	}

@@ -25,8 +25,9 @@ const (
 //
 // Once any of its methods has failed, the attempt cannot commit, even if the error is ignored.
 type Txn struct {
-	id   TxnID
-	idle *time.Timer // runs while the function is not waiting for a node
+	id    TxnID
+	idle  *time.Timer // runs while the function is not waiting for a node
+	outer []*Txn      // whose functions run this transaction
 
 	turn sync.Mutex // of the callers of exclusively, and taken before the other two
 
@@ -44,6 +45,9 @@ type Txn struct {
 	written    string // any key written
 	hasOps     bool
 	pages      []*pb.ScanUse // one per scan request; nil once the page was read to its end
+	reads      []span        // as far as the function has seen them
+	bypasses   []span        // written by the function, but not through this Txn
+	nestedOps  []Op          // all, if there is an outer transaction
 	active     int           // reads in progress
 	ended      bool
 	failure    *Error
@@ -52,7 +56,16 @@ type Txn struct {
 // Transact runs fn in a serializable transaction, and returns the commit timestamp, or 0 if fn only
 // read. After a conflict or a failover it runs fn again, so fn must have no other side effects. If
 // fn returns an error, nothing is written and Transact returns that error.
+//
+// Prefer TransactContext, which notices if fn writes through the DB instead of the Txn.
 func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
+	return db.TransactContext(ctx, func(_ context.Context, t *Txn) error { return fn(t) })
+}
+
+// TransactContext is Transact with a context for fn. While fn runs, a write on a DB with that context
+// bypasses the transaction, and is logged. If it makes the transaction conflict, the write remains,
+// and the result is ErrFailedPrecondition with the reason WRITE_OUTSIDE_TRANSACTION.
+func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn) error) (Timestamp, error) {
 	c, id := db.newCall(ctx), NewTxnID()
 	slots, refusal := db.txns.enter(c, 1, nil)
 	if refusal != nil {
@@ -67,7 +80,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 			return 0, c.withLastFailure(err)
 		}
 		// A function that hangs, or waits for another transaction, must not keep the queue from moving.
-		t := &Txn{id: id, call: c, retry: retry, idle: time.AfterFunc(txnIdleMax, exit)}
+		t := &Txn{id: id, call: c, retry: retry, outer: enclosing(ctx), idle: time.AfterFunc(txnIdleMax, exit)}
 		response, failure, err := t.run(fn)
 		if failure != nil && t.commitSent && failure.inDoubt() {
 			if response, failure = t.resolve(failure); failure != nil && failure.retryable() {
@@ -78,6 +91,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 			db.txns.progress()
 			if err == nil && response != nil {
 				if err = public(db.outcome(response, len(t.conditions), t.guarded)); err == nil {
+					db.noticeBypass(ctx, t.nestedOps)()
 					return Timestamp(response.Timestamp), nil
 				}
 			}
@@ -85,6 +99,11 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 		}
 		if !failure.retryable() {
 			return 0, failure
+		}
+		if failure.Status == ErrAbortedRetry {
+			if own := t.checkBypasses(); own != nil {
+				return 0, own
+			}
 		}
 		if retry = t.retry; failure.action == pb.Action_ACTION_NEW_ID {
 			id = NewTxnID()
@@ -96,7 +115,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 }
 
 // run returns the commit's response, the attempt's own failure, and the function's error.
-func (t *Txn) run(fn func(*Txn) error) (response *pb.CommitResponse, failure *Error, err error) {
+func (t *Txn) run(fn func(context.Context, *Txn) error) (response *pb.CommitResponse, failure *Error, err error) {
 	c, outer := t.call, t.call.ctx
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithCancel(outer)
@@ -107,7 +126,7 @@ func (t *Txn) run(fn func(*Txn) error) (response *pb.CommitResponse, failure *Er
 		defer t.exchanging.Unlock()
 		c.ctx = outer
 	}()
-	err = fn(t)
+	err = fn(context.WithValue(outer, txnKey{}, t), t)
 	if failure = t.end(); failure == nil && err == nil && t.hasOps {
 		t.exchanging.Lock()
 		defer t.exchanging.Unlock()
@@ -281,6 +300,10 @@ func (t *Txn) read(ctx context.Context, request *pb.TransactRequest) (*pb.Transa
 		return nil, nil, err
 	}
 	t.idle.Reset(txnIdleMax)
+	for _, key := range request.GetGet().GetKeys() {
+		text := string(key)
+		t.reads = append(t.reads, span{text, text, true})
+	}
 	use := &pb.ScanUse{Scan: uint32(len(t.pages))}
 	if request.GetScan() != nil {
 		t.pages = append(t.pages, use)

@@ -364,6 +364,7 @@ export interface Database extends Resource {
    * Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
    * The function is retried after a conflict or node failure, so it should have no side effects.
    * If it returns while a read is pending, the transaction rolls back with FailedPrecondition.
+   * That also happens if it conflicts with a write that the function made on the database, and that write remains.
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition>; note?: string }): Promise<Result>;
   /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */
@@ -594,7 +595,7 @@ export function equals(key: Key, value: Data): Condition;
 /** The key is unchanged since it was read with this `Row.version`. */
 export function versionEquals(key: Key, version: bigint): Condition;
 
-/** Base class of all errors. Except for UnknownOutcome, the call wrote nothing. */
+/** Base class of all errors. Except for UnknownOutcome, the call wrote nothing. Other calls in a transaction's function may have. */
 export class LightconeError extends Error {
   /** As in `ErrorDetail.status`. */
   readonly status: string;

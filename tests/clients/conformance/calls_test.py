@@ -186,6 +186,54 @@ class Calls(Released):
             self.assertEqual(db.transact(body)[1], attempts, key)
         self.assertEqual(sum(step.HasField("begin") for it in relay.messages if it.is_request for step in it.steps()), 5)
 
+    def test_a_write_that_bypasses_its_transaction_is_not_repeated(self):
+        def nested(depth):
+            db.transact(lambda ask: nested(depth - 1) if depth else ask("write", mutations=[put(b"i1")]))
+
+        def body(ask):
+            runs.append(ask(read[0], **read[1]))
+            write()
+            ask("write", mutations=[put(b"x")])
+        db, get = self.connect(), ("get", {"key": b"i1"})
+        for number, (read, write) in enumerate((
+                (get, lambda: db.commit(put(b"i1"))), (get, lambda: nested(0)), (get, lambda: nested(1)),
+                (get, lambda: db.commit(item("delete_prefix", b"i"))), (get, lambda: db("clear", prefix=b"i")),
+                (("get", {"key": b"n"}), lambda: db.increment(b"n")),
+                (("scan", {"prefix": b"i", "take": 1}), lambda: db.commit(put(b"i1"))),
+                (("scan", {"prefix": b"", "take": 9}), lambda: db.commit(put(b"q"))))):
+            with self.subTest(number):
+                self.stored.write({b"i1": b"old"})
+                runs = []
+                error = self.fails("FAILED_PRECONDITION", db.transact, body)
+                self.assertIn("that write was committed", error.message)
+                self.assertEqual((len(runs), self.stored.get(b"x")), (1, None))
+        self.assertIn("bypasses the enclosing transaction", db.errors())
+
+    def test_a_harmless_bypass_is_not_blamed_for_a_conflict(self):
+        def body(ask):
+            db.commit(put(b"a", b"before the snapshot"))
+            ask("get", key=b"a")
+            ask("scan", prefix=b"i", take=1)
+            db.commit(put(b"b"), put(b"i2"), emit(b"a"))
+            self.fails("CONDITION_FAILED", db.commit, put(b"a"), when=[item("absent", b"a")])
+            if changes:
+                self.stored.write({changes.pop(): b"theirs"})
+            ask("write", mutations=[put(b"x")])
+        db, changes = self.connect(), [b"a"]
+        self.stored.write({b"i1": b"", b"i2": b""})
+        self.assertEqual(db.transact(body)[1], 2)
+
+    def test_locks_and_reads_in_a_transaction_are_no_bypass(self):
+        def body(ask):
+            db("lock", name="lock", key=b"lock", text="", ttl_ms=LONG, wait_ms=LONG)
+            db("close", on="lock")
+            db.transact(lambda inner: inner("get", key=b"a"))
+            ask("write", mutations=[put(b"x")])
+        db = self.connect()
+        db.transact(body)
+        db.commit(put(b"a"))
+        self.assertNotIn("bypass", db.errors())
+
     def test_a_queue_shows_its_length_and_dead_letters(self):
         db = self.connect()
         self.stored.alter_topic(refusals_max=1)

@@ -463,6 +463,8 @@ static enum status txn_write(struct lc_txn *txn) {
     return st;
 }
 
+static json_t *dispatch(void);
+
 static enum status attempt(struct lc_txn *txn, void *ctx) {
     lc_txn_set_note(txn, text(ctx, "note"));
     answer(json_pack("{sb}", "attempt", 1));
@@ -472,8 +474,12 @@ static enum status attempt(struct lc_txn *txn, void *ctx) {
         if (is(order, "op", "return")) { break; }
         if (is(order, "op", "get")) {
             st = txn_get(txn);
+        } else if (is(order, "op", "scan")) {
+            st = txn_scan(txn);
+        } else if (is(order, "op", "write")) {
+            st = txn_write(txn);
         } else {
-            st = is(order, "op", "scan") ? txn_scan(txn) : txn_write(txn);
+            answer(dispatch());
         }
     }
     return st;

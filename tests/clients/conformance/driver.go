@@ -233,7 +233,7 @@ func serve(o order) (_ answer, err error) {
 	case "collection":
 		return collection(o, nil)
 	case "transact":
-		if _, err = db.Transact(ctx, attempt); err == errRaised {
+		if _, err = db.TransactContext(ctx, attempt); err == errRaised {
 			return answer{"raised": true}, nil
 		}
 		return answer{"done": true}, err
@@ -323,9 +323,13 @@ func pack(items []order) (answer, error) {
 	return answer{"key": binary(key)}, err
 }
 
-func attempt(txn *lightcone.Txn) (err error) {
+func attempt(inner context.Context, txn *lightcone.Txn) (err error) {
+	defer func(outer context.Context) { ctx = outer }(ctx)
+	ctx = inner
+	var failure error // of a call on the database
 	for a := (answer{"attempt": true}); err == nil; {
-		write(a, nil)
+		write(a, failure)
+		failure = nil
 		switch o, _ := read(); o.Op {
 		case "get":
 			var options []lightcone.GetOption
@@ -345,8 +349,10 @@ func attempt(txn *lightcone.Txn) (err error) {
 			a, err = nil, txn.Write(ops(o)...)
 		case "return":
 			return nil
-		default:
+		case "raise", "":
 			return errRaised
+		default:
+			a, failure = serve(o)
 		}
 	}
 	return err

@@ -78,8 +78,10 @@ async function attempt(txn) {
     } else if (step.op === 'write') {
       for (const item of step.mutations) await mutate(txn, item);
       say({});
-    } else {
+    } else if (step.op === 'raise') {
       throw RAISED;
+    } else {
+      await obey(step);
     }
   }
 }
@@ -151,7 +153,7 @@ const calls = {
   },
 };
 
-for (let order = await readOrder(); order; order = await readOrder()) {
+async function obey(order) {
   try {
     say(await calls[camel(order.op)](order) ?? {});
   } catch (error) {
@@ -160,4 +162,6 @@ for (let order = await readOrder(); order; order = await readOrder()) {
     say({ error: status, message: error.message, key: hex(error.key), txn_id: hex(error.txnId) });
   }
 }
+
+for (let order = await readOrder(); order; order = await readOrder()) await obey(order);
 await calls.disconnect();

@@ -193,8 +193,10 @@ class Driver:
                     for item in step["mutations"]:
                         mutate(txn, item)
                     say({})
-                else:
+                elif step["op"] == "raise":
                     raise Raised
+                else:
+                    await self.obey(step)
         try:
             await result(self.db.transact(attempt if IS_ASYNC else lambda txn: finish(attempt(txn)), **optional(order, note=str)))
         except Raised:
@@ -238,13 +240,16 @@ class Driver:
         self.streams.pop(order["on"], None)
         await result(target.release() if hasattr(target, "release") else target.close())
 
+    async def obey(self, order):
+        try:
+            say(await getattr(self, order["op"])(order) or {})
+        except lightcone.LightconeError as error:
+            status = "LOCK_BUSY" if isinstance(error, lightcone.LockBusy) else error.status
+            say({"error": status, "message": str(error), "key": error.key.hex(), "txn_id": error.txn_id.hex()})
+
     async def serve(self):
         while order := await read_order():
-            try:
-                say(await getattr(self, order["op"])(order) or {})
-            except lightcone.LightconeError as error:
-                status = "LOCK_BUSY" if isinstance(error, lightcone.LockBusy) else error.status
-                say({"error": status, "message": str(error), "key": error.key.hex(), "txn_id": error.txn_id.hex()})
+            await self.obey(order)
         await self.disconnect({})
 
 

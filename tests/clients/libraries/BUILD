@@ -30,6 +30,7 @@ cluster_suite(
             "//:docs/how-to/collections.md",
             "//:docs/how-to/counters.md",
             "//:docs/how-to/outbox.md",
+            "//:docs/how-to/transactions.md",
             "//:docs/how-to/watch.md",
             "//:docs/reference/tuples.md",
         ],
@@ -80,12 +81,16 @@ cluster_suite(
             "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
             "JavaScriptTest.test_idioms",
         ],
+        "mistakes_test": ["BypassTest.test_a_write_to_a_key_that_the_transaction_has_locked_is_not_repeated"],
         "python_batching_test": ["ProcessTest"],
         "python_test": [
             "DefaultTtlTest",
             "ForkTest",
             "SlowTest",
         ],
-        "recipes_test": ["FaultTest"],
+        "recipes_test": [
+            "FaultTest",
+            "GunicornTest",
+        ],
     },
 )

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import * as lightcone from 'lightcone-db';
 import { ConditionFailed, FailedPrecondition, InvalidArgument, absent, add, emit, pack, put, unpack, versionEquals } from 'lightcone-db';
-import { open, startProxy, take, until } from './helpers.mjs';
+import { open, outside, startProxy, take, until } from './helpers.mjs';
 
 const db = await open();
 const keysOf = async (rows) => (await take(rows)).map((row) => String(row.key)).join(' ');
@@ -53,7 +53,7 @@ test('a limited scan conflicts only with the range that it read', async () => {
   for (const [inserted, expected] of [['q/9', ['q/2']], ['q/1', ['q/3', 'q/1']]]) {
     const seen = [];
     await db.transact(async (txn) => {
-      if (seen.push(await keysOf(txn.scan('q/', { limit: 1 }))) === 1) await fill([inserted]);
+      if (seen.push(await keysOf(txn.scan('q/', { limit: 1 }))) === 1) await outside(() => fill([inserted]));
       await txn.delete(seen.at(-1));
     });
     assert.deepEqual(seen.slice(0, 2), expected);
@@ -67,7 +67,7 @@ test('every row of a page that was received conflicts, but nothing beyond it', a
     await db.transact(async (txn) => {
       await txn.scanPages('s/', { limit: 2 }).next();
       await txn.put('s-done', '');
-      if ((count += 1) === 1) await fill([written]);
+      if ((count += 1) === 1) await outside(() => fill([written]));
     });
     assert.deepEqual([written, count], [written, runs]);
     await db.deletePrefix('s');
@@ -88,10 +88,48 @@ test('a scan that is left early conflicts only with the range that it read', asy
       await txn.put('r/3', 'own', { ttlMs: 3600000 });
       await txn.getMany(['r-read', 'r/3']);
       for (const row of await take(txn.scan('r/', options), count)) await txn.delete(row.key);
-      if ((runs += 1) === 1) await fill([written]);
+      if ((runs += 1) === 1) await outside(() => fill([written]));
     });
     assert.deepEqual([written, runs > 1, `${await db.get('r-sum')}`], [written, conflicts, '1']);
     await db.deletePrefix('r');
+  }
+});
+
+test('a bypassing write is blamed only within the rows that a reverse scan has yielded', async () => {
+  await fill(['by/1', 'by/2', 'by/3']);
+  const attempt = (written) => {
+    let runs = 0;
+    return db.transact(async (txn) => {
+      await take(txn.scan('by/', { reverse: true }), 2);
+      await db.put(written, '');
+      if ((runs += 1) === 1) await outside(() => fill(['by/3']));
+      await txn.put('by-done', '');
+    });
+  };
+  await attempt('by/1');
+  await assert.rejects(attempt('by/2'), { name: 'FailedPrecondition', reason: 'WRITE_OUTSIDE_TRANSACTION', key: Buffer.from('by/2') });
+  await db.deletePrefix('by');
+});
+
+test('work that outlives its transaction, or runs beside another, is no bypass', async () => {
+  let resume;
+  let late;
+  let runs = 0;
+  await db.transact(() => { late = new Promise((resolve) => { resume = resolve; }).then(() => db.put('late', '')); });
+  await db.transact(async (txn) => {
+    runs += 1;
+    await txn.get('late');
+    resume();
+    await late;
+    await txn.put('late-done', '');
+  });
+  assert.equal(runs, 2);
+  await db.deletePrefix('late');
+});
+
+test('errors show keys without control characters', async () => {
+  for (const [key, message] of [[['order', 17], /^\[ 'order', 17 \]: /], [Buffer.from([0x61, 0, 0xfe]), /^<Buffer 61 00 fe>: /], ['clé', /^"clé": /]]) {
+    await assert.rejects(db.put('k', '', { when: [versionEquals(key, await db.delete('k'))] }), { message });
   }
 });
 

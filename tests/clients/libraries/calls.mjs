@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import test from 'node:test';
 import * as lightcone from 'lightcone-db';
+import { outside } from './helpers.mjs';
 import { connect, consume, emit, put } from 'lightcone-db';
 
 const MIB = 1 << 20;
@@ -85,7 +86,7 @@ test('a transaction sees its writes in the order of the calls, and runs again af
   const seen = [];
   await db.put('t/x', 'old');
   const result = await db.transact(async (txn) => {
-    if (seen.push(await txn.get('t/a')) === 1) await db.put('t/a', 'theirs');
+    if (seen.push(await txn.get('t/a')) === 1) await outside(() => db.put('t/a', 'theirs'));
     const [before, , after] = await Promise.all([txn.get('t/i'), txn.put('t/i', 'mine'), txn.get('t/i')]);
     assert.deepEqual([before, after], [undefined, bytes('mine')]);
     await txn.delete('t/x');

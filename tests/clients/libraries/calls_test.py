@@ -10,7 +10,7 @@ import unittest
 
 import lightcone
 from cluster import get
-from library_case import HERE, NODE, LibraryCase, node_project, run
+from library_case import HERE, NODE, LibraryCase, node_project, outside, run
 from lightcone import emit, put
 from lightcone.url import parse
 
@@ -105,7 +105,7 @@ class CallsTest(LibraryCase):
 
         def always_loses(txn):
             txn.put("a", txn.get("i") or "never")
-            self.db.put("i", "theirs")
+            outside(self.db.put, "i", "theirs")
         self.assertRaisesRegex(KeyError, "never", self.db.transact, raises)
         self.assertRaises(lightcone.InvalidArgument, self.db.transact, swallows)
         self.assertRaises(TypeError, self.db.transact, yields)

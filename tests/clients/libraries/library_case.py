@@ -2,6 +2,7 @@
 """What the tests share: one cluster, one installation for Node, and for each test a keyspace of three shards with the topic `mails`."""
 import atexit
 import contextlib
+import contextvars
 import functools
 import itertools
 import os
@@ -34,6 +35,11 @@ def run(*words: Any, **more: Any) -> str:
     if done.returncode != 0:
         raise AssertionError(f"{' '.join(map(str, words))}: exit {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout
+
+
+def outside(function: Any, *arguments: Any) -> Any:
+    """Calls a function as another part of the program would, even from a transaction's function."""
+    return contextvars.Context().run(function, *arguments)
 
 
 @functools.cache

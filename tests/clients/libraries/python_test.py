@@ -24,7 +24,7 @@ import grpc
 import lightcone
 from cluster import cli, wait
 from job_case import JobCase
-from library_case import HERE, run
+from library_case import HERE, outside, run
 from lightcone import InvalidArgument, emit, pack, put, unpack
 from lightcone import lightcone_pb2 as pb
 from lightcone.leases import Leases
@@ -174,7 +174,7 @@ class ApiTest(JobCase):
 
         def take(txn):
             oldest, = txn.scan("q", limit=1)
-            self.db.put(f"q{next(numbers)}", "")
+            outside(self.db.put, f"q{next(numbers)}", "")
             txn.delete(oldest.key)
         self.db.commit(put("q0", ""), put("q1", ""))
         self.db.transact(take)
@@ -405,7 +405,7 @@ class EarlyExitTest(JobCase):
             for row in itertools.islice(txn.scan("q", **options), count):
                 txn.delete(row.key)
             if len(runs) == 1:
-                self.db.put(written, "")
+                outside(self.db.put, written, "")
         runs = []
         self.db.delete_range("a", "z")
         self.db.commit(*(put(key, "") for key in ("q2", "q4", "q6")))
@@ -423,7 +423,7 @@ class EarlyExitTest(JobCase):
             pages.append(next(txn.scan_pages("q", limit=2)))
             txn.put("a", "")
             if len(pages) == 1:
-                self.db.put(written, "")
+                outside(self.db.put, written, "")
         self.db.commit(*(put(key, "") for key in ("q2", "q4", "q6")))
         for written, runs in (("q4", 2), ("q7", 1)):
             pages: list[list[tuple[bytes, bytes]]] = []
@@ -441,7 +441,7 @@ class EarlyExitTest(JobCase):
                 if row.key == b"q1001":
                     break
             txn.put("a", "")
-            self.db.put(written.pop(0), "")
+            outside(self.db.put, written.pop(0), "")
 
         async def main():
             async with lightcone.aio.connect(self.url(), timeout=120) as db:

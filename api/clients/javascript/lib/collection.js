@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The calls on a collection.
 'use strict';
+const { trusted } = require('./bypass.js');
 const { Documents } = require('./documents.js');
 const { FailedPrecondition } = require('./errors.js');
 const { Indexer } = require('./indexer.js');
@@ -36,7 +37,7 @@ class Collection {
   }
 
   #transact(call, work) {
-    return this.#txn ? attemptOf(this.#txn).exclusively(() => work(this.#txn)) : this.#documents.db.transact(work, call);
+    return this.#txn ? attemptOf(this.#txn).exclusively(() => work(this.#txn)) : this.#documents.db.transact(trusted(work), call);
   }
 
   async get(key, ...rest) {

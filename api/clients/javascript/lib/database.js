@@ -3,6 +3,7 @@
 'use strict';
 const admin = require('./admin.js');
 const backlog = require('./backlog.js');
+const bypass = require('./bypass.js');
 const credentials = require('./credentials.js');
 const effects = require('./effects.js');
 const history = require('./history.js');
@@ -180,7 +181,7 @@ class Database {
     const conditions = mutations.toConditions(when);
     const request = { keyspace: this.keyspace, hlc: this.#nodes.newest, txnId: id, mutations: list, conditions, inOrder: list.length > 1 };
     if (options.note !== undefined) request.note = toNote(options.note);
-    if (list.length + conditions.length > 0) return send(call, request, txnId === undefined);
+    if (list.length + conditions.length > 0) return bypass.watching(call, list, () => send(call, request, txnId === undefined));
     call.signal?.throwIfAborted();
     this.#nodes.checkOpen();
     return this.#nodes.newest;

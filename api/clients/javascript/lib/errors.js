@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The errors, named after `ErrorDetail.status`.
 'use strict';
+const { inspect } = require('node:util');
 
 const NOTHING = Buffer.alloc(0);
 
@@ -87,9 +88,20 @@ function withMessage(error, message) {
   return copy;
 }
 
+// Returns a key as messages show it: as text, as a tuple, or as bytes.
+function named(key) {
+  const bytes = Buffer.from(key);
+  if (!/[\p{Cc}\ufffd]/u.test(bytes.toString())) return `"${bytes}"`;
+  const { unpack } = require('./tuple.js'); // It requires this module.
+  try {
+    if (bytes[0] !== 0) return inspect(unpack(bytes), { breakLength: Infinity, compact: true });
+  } catch { /* It is not a tuple. */ }
+  return inspect(bytes);
+}
+
 function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, homes, action, retry, reason }, address) {
   const Kind = BY_STATUS.get(status) ?? LightconeError;
-  const subject = field === 'key' && key.length > 0 ? `"${key}"` : field;
+  const subject = field === 'key' && key.length > 0 ? named(key) : field;
   const text = message.includes(subject) ? message : `${subject}: ${message}`;
   // An older node answers an unknown mutation by listing those that it knows.
   const hint = /mutations\[\d+\]$/.test(field) && message.includes('delete_range,') ? '; this write needs a newer release on the cluster' : '';
@@ -99,4 +111,4 @@ function fromDetail({ status, message, field, limit, retryAfterMs, key, txnId, h
   return error;
 }
 
-module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, onSameNode, retryOf, wantsFailover, withMessage };
+module.exports = { LightconeError, LockBusy, Duplicate, ...CLASSES, actionOf, fromDetail, named, onSameNode, retryOf, wantsFailover, withMessage };

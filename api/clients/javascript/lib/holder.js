@@ -3,7 +3,7 @@
 'use strict';
 const { sleep } = require('./abort.js');
 const { HEARTBEAT_MS } = require('./call.js');
-const { InvalidArgument, NotSupported } = require('./errors.js');
+const { InvalidArgument, NotSupported, named } = require('./errors.js');
 const { serializable } = require('./json.js');
 
 const POLL_MS = 100; // between reads, with a node that has neither Acquire nor Observe
@@ -17,7 +17,7 @@ async function read(call, key) {
   call.nodes.observe(header.certificate.timestamp);
   if (!row.found) return undefined;
   const [, owner, text = ''] = VALUE.exec(String(row.value)) ?? [];
-  if (!owner) throw new InvalidArgument(`"${key}": the key holds a value that is not a lock`, { key });
+  if (!owner) throw new InvalidArgument(`${named(key)}: the key holds a value that is not a lock`, { key });
   return leaderOf({ owner, text, expiresAt: row.expiresAt });
 }
 

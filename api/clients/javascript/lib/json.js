@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values that are stored as JSON in UTF-8, and the JSON form of the objects that calls return.
 'use strict';
-const { InvalidArgument } = require('./errors.js');
+const { InvalidArgument, named } = require('./errors.js');
 const { kindOf } = require('./options.js');
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -23,7 +23,7 @@ function decode(value, key) {
   try {
     return value === undefined ? undefined : JSON.parse(UTF8.decode(value));
   } catch (cause) {
-    throw new InvalidArgument(`the value${key ? ` of "${key}"` : ''} is not JSON: ${cause.message}`, { cause, ...(key && { key }) });
+    throw new InvalidArgument(`the value${key ? ` of ${named(key)}` : ''} is not JSON: ${cause.message}`, { cause, ...(key && { key }) });
   }
 }
 

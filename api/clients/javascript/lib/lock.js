@@ -10,7 +10,7 @@ const { sleep } = require('./abort.js');
 const { checkCallOptions, mayRepeat } = require('./call.js');
 const { clearTimeout, performance, setTimeout } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
-const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, UnknownOutcome } = require('./errors.js');
+const { Cancelled, ConditionFailed, DeadlineExceeded, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, UnknownOutcome, named } = require('./errors.js');
 const { toMs } = require('./expiry.js');
 const { CALL, optionsOf } = require('./options.js');
 
@@ -53,7 +53,7 @@ class Lock {
 
   get held() {
     if (!this.#isOver && this.#left() <= 0) {
-      this.#lose(new DeadlineExceeded(`"${this.key}": the lock could not be renewed within its TTL`, { key: this.key }));
+      this.#lose(new DeadlineExceeded(`${named(this.key)}: the lock could not be renewed within its TTL`, { key: this.key }));
     }
     return !this.#isOver;
   }
@@ -180,7 +180,7 @@ class Lock {
       if (this.held) this.#sent = sent; // An answer after the deadline revives nothing.
       this.#plan();
     } catch (error) {
-      if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`"${this.key}": the lock expired or has a new owner`, { key: this.key }));
+      if (error instanceof ConditionFailed) this.#lose(new ConditionFailed(`${named(this.key)}: the lock expired or has a new owner`, { key: this.key }));
       else if (error instanceof NotFound) this.#lose(error);
       else this.#plan(Math.min(PAUSE_MS, this.#ttlMs / 10));
     }
@@ -201,8 +201,8 @@ async function take(call, key, text, { ttlMs = 15000, waitMs = Infinity, signal 
       const { isHeld, rival } = await Lock.take(lock, { signal, polls, waitMs: Math.ceil(Math.min(Math.max(0, end - now()), SERVER_WAIT_MS)) });
       if (isHeld && !signal?.aborted) return lock;
       if (isHeld) await lock.release();
-      if (rival && now() >= end) throw new LockBusy(`"${key}" is held by ${rival.owner} ${rival.text}`.trimEnd(), { key });
-      if (lock.token && now() >= end) throw new LockBusy(`"${key}" expired before the node responded: the TTL is too short`, { key });
+      if (rival && now() >= end) throw new LockBusy(`${named(key)} is held by ${rival.owner} ${rival.text}`.trimEnd(), { key });
+      if (lock.token && now() >= end) throw new LockBusy(`${named(key)} expired before the node responded: the TTL is too short`, { key });
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof NotSupported && !polls) polls = true;

@@ -2,13 +2,11 @@
 // Commits, and what became of one whose answer was lost.
 'use strict';
 const { randomFillSync } = require('node:crypto');
-const { inspect } = require('node:util');
 const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled } = require('./call.js');
-const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome } = require('./errors.js');
+const { ConditionFailed, DeadlineExceeded, FailedPrecondition, Unavailable, UnknownOutcome, named } = require('./errors.js');
 const { keyOf } = require('./mutations.js');
-const { unpack } = require('./tuple.js');
 
 const COMMITTED = 'COMMIT_RESULT_COMMITTED';
 const ABORTED = 'COMMIT_RESULT_ABORTED';
@@ -60,20 +58,10 @@ function withoutDoubt(error) {
   return Object.assign(aborted, { address: error.address }); // The message already names it.
 }
 
-// Returns a key for a message: as text, as a tuple, or as bytes.
-function shown(key) {
-  const bytes = Buffer.from(key);
-  if (!/[\p{Cc}\ufffd]/u.test(bytes.toString())) return `"${bytes}"`;
-  try {
-    if (bytes[0] !== 0) return inspect(unpack(bytes), { breakLength: Infinity, compact: true });
-  } catch { /* It is not a tuple. */ }
-  return inspect(bytes);
-}
-
 // A transaction has no `mutations` here, but `guarded`: those of its writes that can fail like a condition.
 function conditionFailed({ failedCondition: position, failedKey, stockElsewhere = 0n }, { conditions = [], mutations = [], guarded = [] } = {}) {
   const shortage = stockElsewhere === 0n ? '' : `this home's share of the stock is too small, and it could not borrow enough; other homes hold ${stockElsewhere}`;
-  const failed = (key, what) => new ConditionFailed(`${shown(key)}: ${shortage || what}`, { key, stockElsewhere });
+  const failed = (key, what) => new ConditionFailed(`${named(key)}: ${shortage || what}`, { key, stockElsewhere });
   if (position < conditions.length) return failed(conditions[position].key, 'the condition does not hold');
   const mutation = mutations[position - conditions.length];
   const suspects = mutation ? [mutation] : guarded.filter((it) => !failedKey?.length || Buffer.from(keyOf(it)).equals(failedKey));

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Interactive transactions: one stream a try, and the loop that tries again.
 'use strict';
+const bypass = require('./bypass.js');
 const json = require('./json.js');
 const mutations = require('./mutations.js');
 const outcome = require('./outcome.js');
@@ -40,6 +41,8 @@ class Attempt {
   hasMergedReads = false;
   firsts = new Map(); // the first mutation of each kind: they decide on the home
   guarded = []; // the mutations that can fail like a condition
+  scope;
+  nestedWrites = []; // all mutations, if another transaction's function runs this one
   #call;
   #tries;
   #stream;
@@ -58,6 +61,7 @@ class Attempt {
   constructor(call, tries) {
     this.#call = call;
     this.#tries = tries;
+    this.scope = new bypass.Scope(call);
   }
 
   #check() {
@@ -87,6 +91,7 @@ class Attempt {
     const [kind] = Object.keys(mutation);
     if (!this.firsts.has(kind)) this.firsts.set(kind, mutation);
     if (mutation.merge || mutation.increment || mutation.consume) this.guarded.push(mutation);
+    if (this.scope.outer.length > 0) this.nestedWrites.push(mutation);
     this.#unsent.push(mutation);
     this.#unsentBytes += sizeOf(mutation);
     if (this.#unsentBytes >= UNSENT_BYTES_MAX || this.#unsent.length >= UNSENT_MAX) await this.#ask();
@@ -131,7 +136,10 @@ class Attempt {
     else requests.push({ get: { keys: [], forUpdate } });
     const request = requests.at(-1);
     const offset = request.get.keys.length;
-    for (const key of keys) request.get.keys.push(key);
+    for (const key of keys) {
+      request.get.keys.push(key);
+      this.scope.reads.push(bypass.spanOf(key));
+    }
     return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
   }
 
@@ -157,17 +165,25 @@ class Attempt {
       this.#used.set(number, 0);
       const { requests, responses } = this.#openBatch();
       requests.push({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
+      const { start, end, reverse } = requests.at(-1).scan;
       const page = await this.#read(responses, requests.at(-1));
+      const span = { start, end, isClosed: false }; // what the function has seen
+      const far = reverse ? 'start' : 'end';
+      const whole = { ...span, ...(page.more && { [far]: page.resume }) };
+      this.scope.reads.push(span);
       cursor.advance(page.scanned.length, page);
       const { scanned } = page;
       for (let seen = 0; seen < scanned.length;) {
         this.#checkReadable();
         seen = byPage ? scanned.length : seen + 1;
         this.#used.set(number, seen);
+        span[far] = scanned[seen - 1].key;
+        span.isClosed = !reverse;
         yield byPage ? scanned.map(({ key, value }) => [key, value]) : pairOf(scanned[seen - 1]);
       }
       this.#checkReadable();
       this.#used.delete(number);
+      Object.assign(span, whole);
     }
   }
 
@@ -342,11 +358,14 @@ async function run(call, fn, conditions, note) {
     const attempt = new Attempt(call, tries);
     const txn = new Transaction(attempt, tries.txnId);
     let result;
+    let record;
     let error;
     try {
-      result = await fn(txn);
+      result = await attempt.scope.run(fn, txn);
+      record = bypass.notice(call, attempt.nestedWrites);
       const committed = await attempt.commit(conditions, note);
       if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions, guarded: attempt.guarded });
+      record?.();
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -366,11 +385,14 @@ async function run(call, fn, conditions, note) {
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
         txn.timestamp = outcome.timestampOf(call, told, { conditions, guarded: attempt.guarded });
+        record?.();
         return result;
       }
       [tries.txnId, error] = [outcome.newTxnId(), outcome.withoutDoubt(error)];
     } else if (isSettled(error)) { // An operator has settled the id.
       [tries.txnId, error] = [outcome.newTxnId(), new AbortedRetry(error.message)];
+    } else if (error instanceof AbortedRetry) {
+      attempt.scope.check();
     }
     await call.recover(error);
   }

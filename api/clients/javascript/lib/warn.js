@@ -24,4 +24,7 @@ function fromNode({ header }, mutations = []) {
 
 const aboutArgument = (text) => once(text, 'LIGHTCONE_ARGUMENT');
 
-module.exports = { fromNode, aboutArgument };
+// The stack shows where the mistake is, with `node --trace-warnings`.
+const aboutBypass = (text) => once(text, 'LIGHTCONE_BYPASS');
+
+module.exports = { fromNode, aboutArgument, aboutBypass };

@@ -4,9 +4,9 @@ import dataclasses
 import inspect
 import itertools
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
-from typing import Any, Generic
+from typing import Any, Generic, NamedTuple
 
-from . import batched, fork, json_values, warn, wire
+from . import batched, bypass, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
@@ -39,6 +39,14 @@ class _Step:
     size: int = 0  # of the mutations
 
 
+class _Page(NamedTuple):
+    number: int  # of the scan request
+    rows: Sequence[pb.ScanRow]
+    start: bytes
+    end: bytes
+    reverse: bool
+
+
 class Attempt:
     def __init__(self, call: Call, history: History) -> None:
         self.id = history.txn_id
@@ -47,6 +55,8 @@ class Attempt:
         self.has_merged_reads = False
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
         self.guarded: list[pb.Mutation] = []  # those that can fail like a condition
+        self.scope = bypass.Scope(call)
+        self.nested_writes: list[pb.Mutation] = []  # all mutations, if another transaction's function runs this one
         self.coroutines: set[Coroutine[Any, Any, Any]] = set()  # reads that asyncio may not have started
         self._call, self._history = call, history
         self._monitor = call.nodes.runtime.monitor()
@@ -90,6 +100,8 @@ class Attempt:
             else:
                 step, offset = self._enqueue(pb.TransactRequest(get=pb.TransactGet(keys=wanted, for_update=for_update))), 0
             self._readers += 1
+            for key in wanted:
+                self.scope.reads[key] = key, key, True
         return list((await self._read(step)).rows[offset:offset + len(wanted)])
 
     async def get_json(self, key: Key, *, for_update: bool = False) -> Any:
@@ -125,6 +137,8 @@ class Attempt:
                 self.firsts.setdefault(kind := mutation.WhichOneof("kind"), mutation)
                 if kind in ("merge", "increment", "consume"):
                     self.guarded.append(mutation)
+            if self.scope.outer:
+                self.nested_writes.extend(mutations)
 
     async def exclusively(self, work: Callable[["Attempt"], Awaitable[T]]) -> T:
         """Runs one operation of several steps at a time. Two that interleave could both find a unique value free."""
@@ -153,14 +167,14 @@ class Attempt:
                 self._readers -= 1
 
     async def _fetch_rows(self, rest: Remainder) -> Iterator[Row]:
-        number, rows = await self._fetch(rest)
-        return self._reveal(number, (row_of(row.key, row) for row in rows), 1)
+        page = await self._fetch(rest)
+        return self._reveal(page, (row_of(row.key, row) for row in page.rows), 1)
 
     async def _fetch_pairs(self, rest: Remainder) -> Iterator[list[Pair]]:
-        number, rows = await self._fetch(rest)
-        return self._reveal(number, [[(row.key, row.value) for row in rows]] if rows else [], len(rows))
+        page = await self._fetch(rest)
+        return self._reveal(page, [[(row.key, row.value) for row in page.rows]] if page.rows else [], len(page.rows))
 
-    async def _fetch(self, rest: Remainder) -> tuple[int, Sequence[pb.ScanRow]]:
+    async def _fetch(self, rest: Remainder) -> _Page:
         scan = pb.TransactScan(start=rest.start, end=rest.end, limit=min(rest.limit, _PAGE_ROWS), reverse=rest.reverse)
         with self._monitor:
             self._check_open()
@@ -168,17 +182,23 @@ class Attempt:
             self._scans, self._readers, self._used[number] = number + 1, self._readers + 1, 0
         page = await self._read(step)
         rest.advance(len(page.scanned), page)
-        return number, page.scanned[:]
+        start = page.resume if page.more and scan.reverse else scan.start
+        end = page.resume if page.more and not scan.reverse else scan.end
+        return _Page(number, page.scanned[:], start, end, scan.reverse)
 
-    def _reveal(self, number: int, items: Iterable[T], rows_each: int) -> Iterator[T]:
+    def _reveal(self, page: _Page, items: Iterable[T], rows_each: int) -> Iterator[T]:
+        number, rows, start, end, reverse = page
         for item in itertools.chain(items, [None]):
             with self._monitor:
                 if self._has_returned and (self.is_commit_sent or not self._is_over):  # The commit does not validate unread rows.
                     self._check_open()
                 if item is None:
                     del self._used[number]
+                    self.scope.reads[number] = start, end, False
                     return
                 self._used[number] += rows_each
+                last = rows[self._used[number] - 1].key
+                self.scope.reads[number] = (last, end, False) if reverse else (start, last, True)
             yield item
 
     async def commit(self, when: list[pb.Condition], note: str) -> pb.CommitResponse | None:

@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import admin, backlog, batcher, clearing, credentials, encoding, fork, holder, homes, json_values, mutations, outcome, transaction
+from . import admin, backlog, batcher, bypass, clearing, credentials, encoding, fork, holder, homes, json_values, mutations, outcome, transaction
 from . import lightcone_pb2 as pb
 from .backlog import Backlog, DeadLetter
 from .call import Call, check_timeout
@@ -195,18 +195,20 @@ class Client:
 
     # --- Writes ---
 
-    async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None,
+    async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None, when: Iterable[pb.Condition] = (),
                   note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
-        """Writes a key. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
-        if ttl is None and expires_at is None and note == "":
+        """Writes a key if all conditions hold. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
+        if ttl is None and expires_at is None and when == () and note == "" and not bypass.enclosing():
             request = encoding.put(to_key(key), to_bytes(value, "value"), new_txn_id(), self.nodes.newest)
             return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=True)).timestamp
-        return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), note=note, timeout=timeout, traceparent=traceparent)
+        return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), when=when, note=note, timeout=timeout,
+                                 traceparent=traceparent)
 
     async def put_json(self, key: Key, value: object, *, ttl: Duration | None = None, expires_at: Instant | None = None,
-                       note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
+                       when: Iterable[pb.Condition] = (), note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `put`, but encodes the value as JSON."""
-        return await self.put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at, note=note, timeout=timeout, traceparent=traceparent)
+        return await self.put(key, json_values.encode(value), ttl=ttl, expires_at=expires_at, when=when, note=note, timeout=timeout,
+                              traceparent=traceparent)
 
     async def delete(self, key: Key, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         return await self.commit(mutations.delete(key), note=note, timeout=timeout, traceparent=traceparent)
@@ -242,7 +244,11 @@ class Client:
         mutation.increment.returns_value = True
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id(), mutations=[mutation], hlc=self.nodes.newest,
                                    note=expect(note, str, "the note"))
-        return await outcome.increment(self._call(timeout, traceparent), request)
+        call = self._call(timeout, traceparent)
+        record = bypass.notice(call, [mutation])
+        value = await outcome.increment(call, request)
+        record()
+        return value
 
     async def set_counter(self, key: Key, value: int, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Replaces any value with a counter that does not expire."""
@@ -265,7 +271,10 @@ class Client:
             if self.nodes.closed.is_set():
                 raise Cancelled("the database is closed")
             return self.nodes.newest
-        return (await outcome.commit(call, request, may_settle=txn_id is None)).timestamp
+        record = bypass.notice(call, parts)
+        committed = await outcome.commit(call, request, may_settle=txn_id is None)
+        record()
+        return committed.timestamp
 
     async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
                        note: str, timeout: Duration | None, traceparent: str | None) -> Any:

@@ -4,7 +4,7 @@ from . import lightcone_pb2 as pb
 
 
 class LightconeError(Exception):
-    """Base class of all errors. Except for UnknownOutcome, the call wrote nothing."""
+    """Base class of all errors. Except for UnknownOutcome, the call wrote nothing. Other calls in a transaction's function may have."""
 
     status = "UNKNOWN"
     _action: int = pb.ACTION_GIVE_UP  # Releases up to 0.3 send no action, so each class has a default.
@@ -132,10 +132,21 @@ class UnknownOutcome(LightconeError):
 _CLASSES = {kind.status: kind for kind in LightconeError.__subclasses__()} | {"NOT_LEADER": Unavailable, "STALE_SHARD_MAP": Unavailable}
 
 
+def named(key: bytes) -> str:
+    """Returns a key as messages show it: as text, as a tuple, or as bytes."""
+    from .tuples import unpack  # It imports this module.
+    if (text := key.decode(errors="replace")).isprintable() and text.encode() == key:
+        return f'"{text}"'
+    try:
+        return repr(unpack(key) if key[0] else key)  # A leading zero is more likely a big-endian number than a null.
+    except InvalidArgument:
+        return repr(key)
+
+
 def from_detail(detail: pb.ErrorDetail, address: str) -> LightconeError:
     message = detail.message if detail.field in detail.message else f"{detail.field}: {detail.message}"
     if detail.field == "key" and detail.key:
-        message = f'"{detail.key.decode(errors="backslashreplace")}": {detail.message}'
+        message = f"{named(detail.key)}: {detail.message}"
     error = _CLASSES.get(detail.status, LightconeError)(message, address=address, key=detail.key, txn_id=detail.txn_id)
     error.status, error.field, error.limit, error.retry_after_ms = detail.status, detail.field, detail.limit, detail.retry_after_ms
     error.from_node, error._homes = True, tuple(detail.homes)

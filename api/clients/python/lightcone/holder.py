@@ -6,7 +6,7 @@ from typing import NamedTuple
 from . import lightcone_pb2 as pb
 from .call import HEARTBEAT, Call
 from .cursor import Resumable
-from .errors import InvalidArgument, LightconeError, NotSupported
+from .errors import InvalidArgument, LightconeError, NotSupported, named
 
 POLL = 0.1  # seconds between reads, with a node that has neither Acquire nor Observe
 _VALUE = re.compile(rb"([0-9a-f]{32})(?: (.*))?", re.DOTALL)
@@ -16,10 +16,6 @@ class Leader(NamedTuple):
     owner: str
     text: str
     expires_at: int  # a timestamp that advances with each renewal
-
-
-def named(key: bytes) -> str:
-    return f'"{key.decode(errors="backslashreplace")}"'
 
 
 def leader_of(response: pb.AcquireResponse | pb.ObserveResponse) -> Leader | None:

@@ -4,7 +4,7 @@ import json
 from collections.abc import Coroutine
 from typing import Any, Protocol, overload
 
-from .errors import InvalidArgument
+from .errors import InvalidArgument, named
 from .values import PlainKey, T, TypedKey
 
 
@@ -23,7 +23,7 @@ def decode(value: bytes | None, key: bytes = b"") -> Any:
     try:
         return None if value is None else json.loads(value.decode(), parse_constant=_reject)
     except ValueError as error:
-        whose = f' of "{key.decode(errors="backslashreplace")}"' if key else ""
+        whose = f" of {named(key)}" if key else ""
         raise InvalidArgument(f"the value{whose} is not JSON: {error}", key=key) from None
 
 

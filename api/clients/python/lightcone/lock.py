@@ -12,7 +12,7 @@ from collections.abc import Callable
 from . import clock, fork, holder, mutations, outcome
 from . import lightcone_pb2 as pb
 from .call import Call, may_repeat
-from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported
+from .errors import ConditionFailed, InvalidArgument, LightconeError, LockBusy, NotFound, NotSupported, named
 from .expiry import Duration, to_seconds
 from .facade import blocking
 from .runtime import Flag
@@ -227,9 +227,9 @@ async def acquire(call: Call, key: bytes, text: str | None, *, ttl: Duration, wa
         try:
             if not await lock._take(min(max(0, end - _now()), _SERVER_WAIT), polls):
                 if lock.rival and _now() >= end:
-                    raise LockBusy(f"{holder.named(key)} is held by {lock.rival.owner} {lock.rival.text}".rstrip(), key=key)
+                    raise LockBusy(f"{named(key)} is held by {lock.rival.owner} {lock.rival.text}".rstrip(), key=key)
                 if lock.token and _now() >= end:
-                    raise LockBusy(f"{holder.named(key)} expired before the node responded: the TTL is too short", key=key)
+                    raise LockBusy(f"{named(key)} expired before the node responded: the TTL is too short", key=key)
                 continue
         except LightconeError as error:
             if isinstance(error, NotSupported) and not polls:

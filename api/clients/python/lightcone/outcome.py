@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from . import wire
 from . import lightcone_pb2 as pb
 from .call import Call, is_settled
-from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome
-from .tuples import unpack
+from .errors import ConditionFailed, DeadlineExceeded, FailedPrecondition, LightconeError, Unavailable, UnknownOutcome, named
 
 Outcome = pb.CommitResponse | pb.TxnStatusResponse
 _OUT_OF_BOUNDS = "the counter would go out of bounds"
@@ -74,17 +73,6 @@ def without_doubt(error: LightconeError) -> LightconeError:
     return error
 
 
-def _shown(key: bytes) -> str:
-    """Returns a key for a message: as text, as a tuple, or as bytes."""
-    with contextlib.suppress(UnicodeDecodeError):
-        if key.decode().isprintable():
-            return f'"{key.decode()}"'
-    with contextlib.suppress(LightconeError):
-        if key[0] != 0:  # which is more likely a big-endian number than a null
-            return repr(unpack(key))
-    return repr(key)
-
-
 def _condition_failed(outcome: Outcome, request: pb.CommitRequest, guarded: Sequence[pb.Mutation]) -> ConditionFailed:
     position, key, elsewhere = outcome.failed_condition, getattr(outcome, "failed_key", b""), getattr(outcome, "stock_elsewhere", 0)
     if position < len(request.conditions):
@@ -97,7 +85,7 @@ def _condition_failed(outcome: Outcome, request: pb.CommitRequest, guarded: Sequ
         what = ", or ".join(sorted(causes)) or _OUT_OF_BOUNDS
     if elsewhere:
         what = f"this home's share of the stock is too small, and it could not borrow enough; other homes hold {elsewhere}"
-    error = ConditionFailed(f"{_shown(key)}: {what}" if key else what, key=key)
+    error = ConditionFailed(f"{named(key)}: {what}" if key else what, key=key)
     error.stock_elsewhere = elsewhere
     return error
 

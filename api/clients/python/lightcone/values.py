@@ -43,6 +43,11 @@ def to_key(key: Key, name: str = "key") -> bytes:
 def to_keys(keys: Iterable[Key], name: str = "keys") -> list[bytes]:
     if isinstance(keys, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"the {name} must be a list, not a single string")
+    if isinstance(keys, tuple) and name == "keys":  # Releases accepted a tuple of keys.
+        if not all(isinstance(key, (str, bytes, bytearray, memoryview, tuple)) for key in keys):
+            raise TypeError("the keys must be a list, not a single tuple key")
+        if keys and not isinstance(keys[0], (tuple, Packed)):
+            warn.about_argument("a tuple is read as several keys, not as one tuple key; pass a list, such as [(a, b)] or [a, b]")
     return [to_key(key) for key in keys]
 
 

@@ -363,6 +363,13 @@ struct counting {
     uint64_t begins[RUNS_KEPT];
 };
 
+// On the body's own thread, this write would be a bypass.
+static void *disturb(void *ctx) {
+    const struct world *world = ctx;
+    (void)world_put(world->client, "a", "100");
+    return NULL;
+}
+
 // a = a + 1, by reading it.
 static enum status count_up(struct lc_txn *txn, void *ctx) {
     struct counting *self = ctx;
@@ -382,7 +389,11 @@ static enum status count_up(struct lc_txn *txn, void *ctx) {
         return st;
     }
     self->begins[self->runs++] = lc_txn_started(txn);
-    if (self->runs <= self->disturbed) { (void)world_put(self->world->client, "a", "100"); }
+    if (self->runs <= self->disturbed) {
+        pthread_t thread;
+        assert_int_equal(pthread_create(&thread, NULL, disturb, self->world), 0);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+    }
     (void)snprintf(text, sizeof(text), "%ld", strtol(text, NULL, 10) + 1);
     put(txn, "a", text);
     return self->result;
