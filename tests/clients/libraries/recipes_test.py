@@ -2,11 +2,18 @@
 """The manual's recipes as printed, from the installed packages, in both languages at once, under kills, freezes and splits."""
 import concurrent.futures
 import contextlib
+import http.client
 import itertools
 import json
+import os
+import pathlib
 import random
 import re
+import socket
+import subprocess
 import sys
+import tempfile
+import textwrap
 import threading
 import unittest
 
@@ -14,11 +21,12 @@ import lightcone
 from apart import cluster_apart
 from cluster import ROOT, cli, wait
 from job_case import Job
-from library_case import CLIENTS, HERE, NODE, node_project, run
+from library_case import CLIENTS, HERE, NODE, LibraryCase, node_project, run
 from stubs import pb, rpc
 
 SECTIONS = {
     "cache": ("how-to/watch.md", "Mirrors"),
+    "idempotent-requests": ("how-to/transactions.md", "Idempotent requests"),
     "job-queue": ("how-to/outbox.md", "Build a job queue"),
     "pagination": ("reference/tuples.md", "Paginate a list"),
     "rate-limiter": ("how-to/counters.md", "Build a rate limiter"),
@@ -53,6 +61,25 @@ class LengthTest(unittest.TestCase):
                 self.assertLessEqual(source(name, language).count("\n"), most, name)
 
 
+class GunicornTest(LibraryCase):
+    def test_the_job_queue_can_be_preloaded(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "site_app.py").write_text(source("job-queue", "python") + textwrap.dedent("""
+            def app(environ, start_response):
+                submit("7", "7")
+                start_response("200 OK", [])
+                return []
+            """))
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        server = self.enterContext(subprocess.Popen(
+            [sys.executable, "-m", "gunicorn", "--preload", "--log-level=error", f"--bind=fd://{listener.fileno()}", "site_app:app"],
+            cwd=folder, env={**os.environ, "LIGHTCONE_URL": self.url()}, pass_fds=[listener.fileno()]))
+        self.addCleanup(server.terminate)
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection(*listener.getsockname(), timeout=120)))
+        connection.request("POST", "/")
+        self.assertEqual((connection.getresponse().status, self.db.get("job/7")), (200, b"queued"))
+
+
 class FaultTest(unittest.TestCase):
     """Each workload is a generator that yields after a round, and makes its final checks once `stop` is set."""
 
@@ -64,9 +91,10 @@ class FaultTest(unittest.TestCase):
         self.site = node_project() / "site"
         run(sys.executable, "-m", "pip", "--isolated", "install", "--no-index", "--no-deps", "--target", self.site, CLIENTS / "python")
 
-    def load(self, name):
+    def load(self, name, languages=("python", "js")):
         recipes = []
-        for language, suffix, program in ("python", "py", [sys.executable, "-P"]), ("js", "mjs", [NODE]):
+        for language in languages:
+            suffix, program = ("py", [sys.executable, "-P"]) if language == "python" else ("mjs", [NODE])
             file = node_project() / f"{name}.{suffix}"
             if not file.exists():
                 file.write_text(source(name, language))
@@ -150,6 +178,19 @@ class FaultTest(unittest.TestCase):
                 self.assertEqual(recipe.call("in_city", city), [user for user in users.values() if user["city"] == city])
             yield
 
+    def idempotent_requests(self):
+        recipes, orders = self.load("idempotent-requests", ["python"] * 2), []
+        for number in self.rounds():
+            for recipe in recipes:
+                recipe.begin("place_order", number, f"item {number}")
+            order, = {recipe.result() for recipe in recipes}
+            orders.append(order)
+            self.assertEqual(recipes[0].call("place_order", number // 2, f"item {number // 2}"), orders[number // 2])
+            yield
+        self.assertEqual({lightcone.unpack(key)[1]: value.decode() for key, value in self.db.scan(("order",))},
+                         {order: f"item {number}" for number, order in enumerate(orders)})
+        self.assertTrue(all(row.expires_at for row in self.db.scan(("request",))))
+
     def split(self, key):
         def done():
             shard = [it for it in self.cluster.shards("app", self.cluster.nodes[0]) if it.start[4:] <= key][-1]
@@ -159,7 +200,7 @@ class FaultTest(unittest.TestCase):
         wait(done, 120, f"the split at {key}")
 
     def test_all_recipes_run_together_between_regions(self):
-        counts = dict.fromkeys([self.job_queue, self.pagination, self.rate_limiter, self.cache, self.secondary_indexes], 0)
+        counts = dict.fromkeys([self.job_queue, self.pagination, self.rate_limiter, self.cache, self.secondary_indexes, self.idempotent_requests], 0)
 
         def drive(workload):
             for _ in workload():
@@ -176,6 +217,8 @@ class FaultTest(unittest.TestCase):
         runs = [pool.submit(drive, workload) for workload in counts]
         faults = [(node.kill, node.start) for node in self.cluster.nodes] + [(node.pause, node.resume) for node in self.cluster.nodes]
         keys = [b"job/3", b"flag/3", lightcone.pack(("post", "ann", 4)), b"rate/2", lightcone.pack(("users", "index", 2, "Rome")), b"job/p"]
+        progress()
+        self.split(lightcone.pack(("order", "8")))
         for (harm, heal), key in zip(faults, keys, strict=True):
             progress()
             self.split(key)
