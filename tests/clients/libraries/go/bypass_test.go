@@ -33,5 +33,5 @@ func TestABypassIsBlamedOnlyForWhatWasRead(t *testing.T) {
 
 func TestErrorsShowTupleKeys(t *testing.T) {
 	_, err := fresh(t).Commit(ctx, lightcone.IfExists(lightcone.MustPack("order", 17)), lightcone.Put("a", nil))
-	fails(t, err, lightcone.ErrConditionFailed, `Tuple{"order", 17}: `)
+	fails(t, err, lightcone.ErrConditionFailed, "[order 17]: ")
 }
