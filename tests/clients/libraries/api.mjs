@@ -16,6 +16,7 @@ const settle = async (result) => (result?.[Symbol.asyncIterator] ? take(result) 
 
 // The positional arguments of each call.
 const CALLS = {
+  collection: ['c'],
   home: [], addElement: ['k', 'e'], removeElement: ['k', 'e'], elements: [Buffer.alloc(0)],
   getPartial: [['k']], scanPartial: [''], scanPages: ['k'], getJson: ['k'], putJson: ['k', 1], clearRange: ['k', 'l'], clearPrefix: ['k'], watchKey: ['k'],
   backlog: ['mails'], deadLetters: ['mails', 'k'], requeueDeadLetters: ['mails', 'k'], dropDeadLetters: ['mails', 'k'], cancelMessages: ['mails', 'k'],
@@ -226,7 +227,7 @@ test('a signal aborts every call, before it starts or while it waits', async (t)
   const controller = new AbortController();
   const { signal } = controller;
   const reason = new lightcone.DeadlineExceeded('retryable, like the reason of Lock.lost');
-  const run = (target) => Promise.all(methodsOf(db).map((name) => {
+  const run = (target) => Promise.all(methodsOf(db).filter((name) => name !== 'collection').map((name) => { // That one sends nothing.
     const result = settle(target[name](...(name === 'transact' ? [(txn) => txn.put('k', 'v')] : CALLS[name]), { signal, timeoutMs: Infinity }));
     return name === 'work' ? result : assert.rejects(result, (error) => error === reason, name);
   }));
