@@ -39,8 +39,7 @@ struct bucket {
     struct err no_turn;                 // OK while this process has the turn
     bool has_claimed;
     bool has_probed;
-    bool needs_mark;  // the service ignores conditions, so only one writer at a time may upload
-    bool has_mark;
+    bool has_mark;  // the service ignores conditions, so this writer must be the only one
     struct wait poll;
     struct {
         char path[LEDGER_PATH_SIZE];
@@ -109,56 +108,13 @@ static enum status confirm(struct ledger_store *store, struct err *err) {
     return turn_status(self, err);
 }
 
-// If this fails, the next release tries again.
-static void remove_mark(struct bucket *self) {
-    self->has_mark = false;
-    (void)self->s3->remove(self->s3, (struct backup_path){WRITERS_FOLDER, self->id},
-                           &(struct err){0});
-}
-
-// Of two writers that each leave a mark and then list the marks, at least one sees the other.
-// A mark never expires, because its writer's uploads may still arrive.
-static enum status exclude_others(struct bucket *self, struct err *err) {
-    const struct backup_path mark = {WRITERS_FOLDER, self->id};
-    json_t *names = json_object();
-    enum status st = backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err);
-    if (st == STATUS_OK) { st = self->s3->list(self->s3, WRITERS_FOLDER, names, err); }
-    (void)json_object_del(names, self->id);
-    if (st == STATUS_OK && json_object_size(names) > 0) {
-        st = err_set(
-            err, STATUS_FAILED_PRECONDITION,
-            "the S3 service ignores conditional uploads, so no writer can take over during "
-            "an upload: if the other one is dead, delete the object " WRITERS_FOLDER "/%.40s",
-            json_object_iter_key(json_object_iter(names)));
-    }
-    if (st != STATUS_OK) { remove_mark(self); }
-    json_decref(names);
-    return st;
-}
-
-// Precedes every upload. Nobody can take the turn between its confirmation and the mark's removal.
-static enum status begin_upload(struct bucket *self, struct err *err) {
-    if (!self->needs_mark || self->has_mark || self->no_turn.status != STATUS_OK) {
-        return turn_status(self, err);
-    }
-    struct wait patience = wait_start(POLL_MS, YIELD_POLL_MS);
-    enum status st = STATUS_OK;
-    while ((st = exclude_others(self, &self->no_turn)) == STATUS_FAILED_PRECONDITION &&
-           wait_again(&patience)) {}
-    // The mark of a newcomer must not end a follower.
-    self->no_turn.status =
-        st == STATUS_FAILED_PRECONDITION && self->has_claimed ? STATUS_UNAVAILABLE : st;
-    self->has_mark = confirm(&self->store, err) == STATUS_OK;
-    return turn_status(self, err);
-}
-
 // Sets a member of the state, and takes ownership of the value. A failure ends the turn.
 static enum status save(struct bucket *self, const char *name, json_t *value, struct err *err) {
     char nonce[BACKUP_SALT_TEXT_SIZE];
     backup_salt_make(nonce);
     (void)json_object_set_new(self->state, name, value);
     cli_json_string(self->state, "nonce", nonce);
-    if (begin_upload(self, err) != STATUS_OK) { return self->no_turn.status; }
+    if (self->no_turn.status != STATUS_OK) { return turn_status(self, err); }
     buf_reset(&self->text);
     (void)json_text_dump(&self->text, self->state, JSON_COMPACT);
     enum status st = self->s3->put_if(self->s3, object(LEDGER_NEXT_CHECKPOINT),
@@ -176,15 +132,36 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
 
 // --- Taking turns
 
+// Of two writers that each leave a mark and then list the marks, at least one sees the other.
+// A mark never expires, because its writer may only be frozen.
+static enum status exclude_others(struct bucket *self, struct err *err) {
+    const struct backup_path mark = {WRITERS_FOLDER, self->id};
+    json_t *names = json_object();
+    self->has_mark = true;
+    enum status st = backup_store_put(self->s3, mark, SLICE_LITERAL("\n"), err);
+    if (st == STATUS_OK) { st = self->s3->list(self->s3, WRITERS_FOLDER, names, err); }
+    (void)json_object_del(names, self->id);
+    if (st == STATUS_OK && json_object_size(names) > 0) {
+        st = err_set(err, STATUS_FAILED_PRECONDITION,
+                     "the S3 service ignores conditional uploads, so no writer can take over: stop "
+                     "the other one or, if it is dead, delete the object " WRITERS_FOLDER "/%.40s",
+                     json_object_iter_key(json_object_iter(names)));
+    }
+    json_decref(names);
+    return st;
+}
+
 // The first upload makes sure that the object exists, so the other conditions are false.
 static enum status probe(struct bucket *self, struct err *err) {
     static const char *const versions[] = {"", "", "\"00000000000000000000000000000000\""};
+    bool is_ignored = false;
     enum status st = STATUS_OK;
     for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]) && st == STATUS_OK; i++) {
         st = self->s3->put_if(self->s3, object(PROBE), SLICE_LITERAL("\n"), versions[i], err);
-        self->needs_mark |= i > 0 && st == STATUS_OK;
+        is_ignored |= i > 0 && st == STATUS_OK;
         if (st == STATUS_CONDITION_FAILED) { st = STATUS_OK; }
     }
+    if (st == STATUS_OK && is_ignored) { st = exclude_others(self, err); }
     self->has_probed = st == STATUS_OK;
     return st;
 }
@@ -267,14 +244,12 @@ static void release(struct ledger_store *store) {
     struct bucket *self = (struct bucket *)store;
     (void)save(self, "writing", json_false(), NULL);
     (void)lose_turn(self);
-    if (self->needs_mark) { remove_mark(self); }
     self->tile_count = 0;
 }
 
 static bool is_wanted(struct ledger_store *store) {
     struct bucket *self = (struct bucket *)store;
     bool is_erasing = false;
-    if (self->has_mark) { remove_mark(self); }
     if (!wait_is_over(&self->poll)) { return false; }
     if (confirm(store, NULL) == STATUS_OK) { (void)find_erase(self, &is_erasing, NULL); }
     self->poll = wait_start(POLL_MS, 0);
@@ -328,7 +303,7 @@ static enum status replace(struct ledger_store *store, const char *path, struct 
     struct bucket *self = (struct bucket *)store;
     for (int attempt = 0; attempt < PUT_ATTEMPTS; attempt++) {
         char version[BACKUP_VERSION_SIZE];
-        enum status st = begin_upload(self, err);
+        enum status st = turn_status(self, err);
         if (st == STATUS_OK) { st = get_version(self, path, version, err); }
         if (st == STATUS_OK) { st = confirm(store, err); }
         if (st == STATUS_OK) { st = self->s3->put_if(self->s3, object(path), bytes, version, err); }
@@ -369,7 +344,6 @@ static enum status upload_tiles(struct ledger_store *store, struct err *err) {
     const size_t count = self->tile_count;
     size_t pending = 0;
     self->tile_count = 0;
-    if (begin_upload(self, err) != STATUS_OK) { return self->no_turn.status; }
     for (size_t i = 0; i < count; i++) {
         s3->upload_new(s3, object(self->tiles[i].path), buf_slice(&self->tiles[i].bytes));
     }
@@ -425,6 +399,10 @@ static enum status publish(struct ledger_store *store, struct slice note, struct
 
 static void close_bucket(struct ledger_store *store) {
     struct bucket *self = (struct bucket *)store;
+    if (self->has_mark) {
+        (void)self->s3->remove(self->s3, (struct backup_path){WRITERS_FOLDER, self->id},
+                               &(struct err){0});
+    }
     self->s3->close(self->s3);
     for (size_t i = 0; i < TILES_MAX; i++) {
         buf_deinit(&self->tiles[i].bytes);

@@ -26,9 +26,6 @@ class MockCase(BucketCase):
     def checkpoint(self):
         return self.bucket.objects[PREFIX + "checkpoint"]
 
-    def marks(self):
-        return [key for key in list(self.bucket.objects) if "/writers/" in key]
-
     def refused(self, says, *words):
         done = self.attempt(*words)
         self.assertEqual(done.returncode, 1, done.stderr)
@@ -100,16 +97,18 @@ class BucketTest(MockCase):
             self.ledger(*words)
             self.assertFalse(barrier.broken)
 
-    def test_a_service_that_ignores_a_condition_allows_no_takeover_during_an_upload(self):
+    def test_a_service_that_ignores_a_condition_allows_no_takeover(self):
         for header in "if-match", "if-none-match":
             self.bucket.ignored = {header}
             self.add_rows(3)
-            proxy, frozen = self.freeze(self.follow, lambda number, path: path.endswith("/checkpoint"))
-            frozen.kill()
-            (mark,) = self.marks()
-            self.refused(f"no writer can take over.* {mark.removeprefix(PREFIX)}", *self.follow)
-            proxy.deliver()
-            self.refused("no writer can take over", *self.erase, "--force", "--moved")
+            self.ledger(*self.follow)
+            follower = self.running()
+            follower.send_signal(signal.SIGSTOP)
+            (mark,) = (key for key in self.bucket.objects if "/writers/" in key)
+            for words in self.follow, self.erase:
+                self.refused(f"no writer can take over.* {mark.removeprefix(PREFIX)}", *words)
+            follower.kill()
+            follower.wait()
             del self.bucket.objects[mark]
             self.add_rows(3)
             self.ledger(*self.follow)
@@ -146,52 +145,6 @@ class BucketTest(MockCase):
 
 
 class WriterTest(MockCase):
-    # Regression: a follower kept its mark between seals, so every crash needed an operator.
-    def test_an_idle_follower_is_replaced_although_conditions_are_ignored(self):
-        self.bucket.ignored = {"if-match", "if-none-match"}
-        for number in signal.SIGKILL, signal.SIGSTOP:
-            follower = self.running()
-            wait(lambda: not self.marks(), 30, "an idle follower")
-            follower.send_signal(number)
-            self.add_rows(3)
-            self.ledger(*self.follow)
-            self.audit()
-        follower.send_signal(signal.SIGCONT)
-        self.assertIn("has taken over", follower.communicate(timeout=90)[1])
-        self.assertEqual(self.marks(), [])
-        self.audit()
-
-    def test_a_follower_wakes_at_every_request_although_conditions_are_ignored(self):
-        self.bucket.ignored = {"if-match", "if-none-match"}
-        self.ledger(*self.follow)
-        for step in itertools.count():
-            self.add_rows(3)
-            proxy, frozen = self.freeze(self.follow, lambda number, path: number == step)
-            self.add_rows(3)
-            successor = self.attempt(*self.follow)
-            self.assertTrue(successor.returncode == 0 or "no writer can take over" in successor.stderr, successor.stderr)
-            sealed = self.checkpoint()
-            proxy.deliver()
-            errors = frozen.communicate(timeout=90)[1]
-            self.assertTrue(frozen.returncode == 0 or "has taken over" in errors, errors)
-            (self.folder / "seen").write_bytes(sealed)
-            self.audit()
-            if not proxy.held:
-                self.assertGreater(step, 10)
-                return
-
-    def test_a_follower_yields_to_an_erasure_although_conditions_are_ignored(self):
-        self.bucket.ignored = {"if-match", "if-none-match"}
-        self.write({SECRET_KEY: SECRET_VALUE})
-        follower = self.running()
-        self.write({SECRET_KEY: None})
-        self.ledger(*self.erase)
-        self.add_rows(3)
-        follower.terminate()
-        self.assertEqual(follower.wait(90), 0)
-        self.audit()
-        self.check_erased()
-
     def test_a_follower_wakes_at_every_request(self):
         self.check_waking_at_every_request()
 
