@@ -197,7 +197,6 @@ static void serve(struct sender *self) {
                                                  self->cli->args.operands[1], self->concurrency, 0};
     self->subscription = lc_subscribe(self->cli->session->client, &options);
     while (may_send(self) || self->count > 0) {
-        runner_heartbeat();
         take(self, wait_ms_of(self));
         step_all(self);
         self->sink->work(self->sink);

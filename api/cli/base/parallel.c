@@ -2,6 +2,7 @@
 #include "api/cli/base/parallel.h"
 
 #include "api/cli/base/arena.h"
+#include "api/cli/base/runner.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -29,7 +30,9 @@ static void run(struct job *self) {
 
 static void *run_worker(void *worker) {
     struct worker *self = worker;
+    runner_monitor_thread(true);
     run(self->job);
+    runner_monitor_thread(false);
     self->arena = arena_steal();
     return NULL;
 }

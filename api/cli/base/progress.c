@@ -2,7 +2,6 @@
 // The clock is read at each call, which a vDSO makes cheap against a row's own cost.
 #include "api/cli/base/progress.h"
 
-#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/system_time.h"
 
@@ -27,7 +26,6 @@ static void bar(FILE *out, uint32_t permille) {
 
 void progress_show(struct progress *self, uint64_t count, uint32_t permille) {
     struct cli *cli = self->cli;
-    runner_heartbeat();
     if (cli->quiet || !cli->err_terminal) { return; }
     uint64_t now = progress_now_ns();
     if (now - (self->shown_ns != 0 ? self->shown_ns : self->begin_ns) <

@@ -76,7 +76,6 @@ void retry_deinit(struct retry *self) {
 }
 
 void retry_expect_progress(struct retry *self, uint64_t progress, const char *cause) {
-    runner_heartbeat();
     if (self->progress_ns == 0) {
         self->progress_ns = progress_now_ns();
     } else if (progress != self->progress) {

@@ -1,27 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pipe carries lines: "position TIMESTAMP", "pin KEYSPACE ID", "problem TEXT" and "alive NS".
-// NS is the monotonic time of the oldest heartbeat among the monitored threads.
+// NS is the last monotonic time at which every monitored thread was alive.
 #include "api/cli/base/runner.h"
 
 #include "api/cli/base/progress.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/base/tables.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdarg.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
-enum { ALIVE_MS = 500 };
+enum { ALIVE_MS = 500, CALL_SIZE = 16 };
 
 struct thread {
     struct thread *next;
-    _Atomic uint64_t heartbeat_ns;  // 0 = it is not monitored
+    pid_t id;  // 0 = it is not monitored
+    clockid_t clock;  // of its CPU time
+    uint64_t cpu_ns;
+    uint64_t alive_ns;
 };
 
 static pthread_mutex_t threads_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -58,38 +64,52 @@ void runner_report_problem(const char *problem) {
     report("problem %s", problem);
 }
 
-bool runner_monitor_thread(bool is_on) {
-    const bool was_on = current.heartbeat_ns != 0;
+void runner_monitor_thread(bool is_on) {
     (void)pthread_mutex_lock(&threads_lock);
-    if (was_on) { LL_DELETE(threads, &current); }
-    if (is_on) { LL_PREPEND(threads, &current); }
-    current.heartbeat_ns = is_on ? progress_now_ns() : 0;
+    if (current.id != 0) { LL_DELETE(threads, &current); }
+    current = (struct thread){.alive_ns = progress_now_ns()};
+    if (is_on && pthread_getcpuclockid(pthread_self(), &current.clock) == 0) {
+        current.id = gettid();
+        LL_PREPEND(threads, &current);
+    }
     (void)pthread_mutex_unlock(&threads_lock);
-    return was_on;
 }
 
-void runner_lock_mutex(pthread_mutex_t *mutex) {
-    const bool was_on = runner_monitor_thread(false);
-    (void)pthread_mutex_lock(mutex);
-    runner_monitor_thread(was_on);
+// Waiting for another thread, a timer or a file lock may rightly take hours, and a restart would
+// not shorten it. A thread that cannot be inspected gets the benefit of the doubt.
+static bool is_blocked(const struct thread *self) {
+    char path[PATH_MAX];
+    char text[CALL_SIZE] = "";
+    (void)snprintf(path, sizeof(path), "/proc/self/task/%d/syscall", self->id);
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) { return false; }
+    (void)!read(fd, text, sizeof(text) - 1);
+    (void)close(fd);
+    char *end = NULL;
+    const long call = strtol(text, &end, 10);  // the text is "running" if it is not blocked
+    return end != text && call != SYS_futex && call != SYS_clock_nanosleep && call != SYS_fcntl;
 }
 
-void runner_heartbeat(void) {
-    if (current.heartbeat_ns != 0) { current.heartbeat_ns = progress_now_ns(); }
+static uint64_t sample_threads(void) {
+    const uint64_t now_ns = progress_now_ns();
+    uint64_t oldest_ns = now_ns;
+    (void)pthread_mutex_lock(&threads_lock);
+    for (struct thread *it = threads; it != NULL; it = it->next) {
+        const uint64_t cpu_ns = system_time_ns(it->clock);
+        if (cpu_ns != it->cpu_ns || !is_blocked(it)) { it->alive_ns = now_ns; }
+        it->cpu_ns = cpu_ns;
+        oldest_ns = min_u64(oldest_ns, it->alive_ns);
+    }
+    (void)pthread_mutex_unlock(&threads_lock);
+    return oldest_ns;
 }
 
 // It needs no help from a runner that is frozen or dead, and never blocks on a full pipe.
 static void *watch(void *ctx) {
     struct pollfd *fds = ctx;
     while (poll(fds, 2, ALIVE_MS) <= 0) {
-        uint64_t oldest_ns = progress_now_ns();
-        (void)pthread_mutex_lock(&threads_lock);
-        for (const struct thread *it = threads; it != NULL; it = it->next) {
-            oldest_ns = min_u64(oldest_ns, it->heartbeat_ns);
-        }
-        (void)pthread_mutex_unlock(&threads_lock);
         if (poll(&(struct pollfd){fds[1].fd, .events = POLLOUT}, 1, 0) > 0) {
-            report("alive %" PRIu64, oldest_ns);
+            report("alive %" PRIu64, sample_threads());
         }
     }
     _exit(CLI_FAILED);

@@ -4,7 +4,6 @@
 // See:        api/cli/job/README.md; tests/cluster/jobs/job_runners_test.py
 #pragma once
 
-#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -23,11 +22,6 @@ void runner_report_pin(uint32_t keyspace, uint64_t pin);
 // An empty problem means that there is none.
 void runner_report_problem(const char *problem);
 
-// Turns monitoring of the calling thread on or off, and returns the previous state. It must be off
-// when the thread ends.
-bool runner_monitor_thread(bool is_on);
-// Waits unmonitored for a mutex that another monitored thread may hold for long.
-void runner_lock_mutex(pthread_mutex_t *mutex);
-// The runner restarts a command if a monitored thread stops calling this. Pauses, progress lines
-// and the backup stores call it, so only other long loops need to.
-void runner_heartbeat(void);
+// Turns monitoring of the calling thread on or off. It must be off when the thread ends. The runner
+// restarts a command if a monitored thread stays blocked in a single I/O call without ever waking.
+void runner_monitor_thread(bool is_on);

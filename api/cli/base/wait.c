@@ -3,7 +3,6 @@
 
 #include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/runner.h"
 #include "dataplane/base/system_time.h"
 
 #include <string.h>
@@ -47,6 +46,5 @@ bool wait_again_because(struct wait *self, struct cli *cli, const char *reason) 
 }
 
 void wait_pause(uint64_t ms) {
-    runner_heartbeat();
     system_sleep_ns(ms * 1000000);
 }

@@ -113,7 +113,6 @@ static bool add(struct feed *self, struct slice key, json_t *event, uint32_t par
     if (self->fence != NULL) { cli_json_string(event, "fence", self->fence); }
     feed__batch_add(&self->batch, key, event, partition);
     self->progress++;
-    runner_heartbeat();
     retry_succeed(&self->cluster);
     return !feed__batch_is_full(&self->batch) || flush(self);
 }

@@ -37,7 +37,7 @@ struct child {
     pid_t pid;
     struct pipe output;
     struct pipe reports;
-    uint64_t alive_ns;  // its oldest heartbeat
+    uint64_t alive_ns;  // when all its threads were last alive
     bool is_hung;
     bool has_problem;  // the claim's problem is this child's, not an earlier one's
     bool is_changed;   // since the last save
@@ -159,7 +159,7 @@ static enum status start(struct child *self, struct err *err) {
     return session_spawn(worker->cli->session->addresses, &spawn, &self->pid, err);
 }
 
-// The doubling lets a slow step that has no heartbeats finish in the end.
+// The doubling lets a very slow system call finish in the end.
 static bool has_hung(const struct child *self) {
     struct job_worker *worker = self->worker;
     const uint64_t now_ns = progress_now_ns();

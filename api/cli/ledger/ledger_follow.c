@@ -99,7 +99,6 @@ static enum status seal(struct follower *self, struct ledger_source source, stru
 // --- A snapshot
 
 static enum status add_row(void *writer, const struct lc_row *row, struct err *err) {
-    runner_heartbeat();
     json_t *members =
         ledger_cluster_members(&(struct lc_change){.row = *row}, (struct lc_writers){0});
     return ledger_writer_add(writer, (struct ledger_entry){LEDGER_ROW, row->version}, members, err);

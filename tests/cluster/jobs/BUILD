@@ -17,8 +17,11 @@ cluster_suite(
             "RunnersTest.test_a_killed_runner_is_replaced",
             "RunnersTest.test_a_reset_of_all_nodes_ends_a_feed",
             "RunnersTest.test_a_sender_that_hangs_is_restarted",
+            "RunnersTest.test_a_slow_receiver_is_not_a_hang",
+            "RunnersTest.test_slow_responses_are_not_hangs",
             "RunnersTest.test_slow_work_and_outages_are_not_hangs",
             "RunnersTest.test_waiting_for_a_thread_that_retries_is_not_a_hang",
+            "RunnersTest.test_waiting_for_the_lock_of_a_ledger_is_not_a_hang",
         ],
     },
 )

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runners share the jobs, and take over from each other."""
+import fcntl
 import os
 import select
 import shutil
 import signal
+import time
 
 import s3_mock
 from cluster import Cluster, wait
@@ -137,6 +139,46 @@ class RunnersTest(JobCase):
         commands, self.bucket.before = children(runner.pid), refuse
         self.cli("keyspace create other")
         wait(lambda: len(refused) >= 9, 120, "retries")
+        self.assertEqual(children(runner.pid), commands)
+
+    def test_slow_responses_are_not_hangs(self):
+        def delay(request):
+            if request.method == "PUT" and not delayed:
+                delayed.append(request)
+                time.sleep(9)
+
+        delayed, self.bucket.before = [], delay
+        runner = self.runner("--hang-timeout", "5s")
+        self.cli(f"job create backup backup --keyspace shop --to {self.s3}/backups --s3-config s3.conf --interval 1s")
+        wait(lambda: delayed, 60, "the upload")
+        commands = children(runner.pid)
+        self.catch_up("backup")
+        self.assertEqual(children(runner.pid), commands)
+
+    def test_a_slow_receiver_is_not_a_hang(self):
+        def delay(*_):
+            if not commands:
+                commands.extend(children(runner.pid))
+                time.sleep(8)
+            return True
+
+        commands, self.receiver.verify_request = [], delay
+        runner = self.runner("--hang-timeout", "5s")
+        self.create_feed()
+        self.catch_up("feed")
+        self.assertEqual(children(runner.pid), commands)
+
+    def test_waiting_for_the_lock_of_a_ledger_is_not_a_hang(self):
+        """A long `ledger erase` holds it."""
+        runner = self.runner("--hang-timeout", "5s")
+        self.cli(f"job create ledger ledger --keyspace shop --to {self.folder}/ledger --signing-key shop.key --interval 1s")
+        self.catch_up("ledger")
+        commands = children(runner.pid)
+        with open(self.folder / "ledger/lock", "r+b") as lock:
+            for waiter_then_writer in (2, 1):
+                fcntl.lockf(lock, fcntl.LOCK_EX, 1, waiter_then_writer)
+            time.sleep(9)
+        self.catch_up("ledger")
         self.assertEqual(children(runner.pid), commands)
 
     def test_a_job_leaves_a_runner_that_lacks_its_secret(self):

@@ -5,7 +5,6 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/session/home.h"
 #include "api/cli/session/retain.h"
 #include "api/client/home_state.h"
@@ -76,7 +75,6 @@ static void add_change(struct segment *self, const struct lc_row *row) {
 
 static enum status add_changes(struct segment *self, struct lc_watch *watch, struct err *err) {
     struct lc_changes changes;
-    runner_heartbeat();
     const enum status st = lc_watch_next(watch, WAIT_MS, &changes, err);
     if (st != STATUS_OK) { return st; }
     for (uint32_t i = 0; i < changes.count; i++) {

@@ -156,7 +156,7 @@ static enum status take_backup(struct backup_follower *self,
     const struct backup_create spec = {&self->session, inventory, .resume = resume,
                                        .pin = self->log.pin, .timestamp = self->follow.base};
     self->backing_up = true;
-    runner_lock_mutex(&self->shared->backup_lock);
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
     const enum status st = backup_follow_create(self->follow.cli, spec, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     if (st == STATUS_OK) {
@@ -202,6 +202,7 @@ static void *check(void *ctx) {
     struct backup_inventory inventory;
     struct backup_log log = {0};
     struct err err = {0};
+    runner_monitor_thread(true);
     enum status st = open_inventory(self, &inventory, &err);
     const struct backup_manifest subject = subject_in(self, inventory.store);
     if (st == STATUS_OK) { st = backup_log_open(&log, &subject, &err); }
@@ -210,6 +211,7 @@ static void *check(void *ctx) {
         base != NULL && log.pin != 0 && probe_chain(&inventory, base, &err) == STATUS_OK;
     backup_log_deinit(&log);
     backup_inventory_deinit(&inventory);
+    runner_monitor_thread(false);
     self->checked = true;
     return NULL;
 }
@@ -292,7 +294,7 @@ static enum status check_later_backup(struct backup_follower *self,
         return st;
     }
     self->backing_up = true;
-    runner_lock_mutex(&self->shared->backup_lock);
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
     st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
     (void)pthread_mutex_unlock(&self->shared->backup_lock);
     self->follow.advanced_ns = progress_now_ns();

@@ -4,7 +4,6 @@
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/base/progress.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "api/cli/session/admin_json.h"
 #include "api/client/epoch.h"
@@ -264,7 +263,7 @@ static void confirm(struct backup_recorder *self) {
 }
 
 void backup_recorder_confirm(struct backup_recorder *self) {
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     confirm(self);
     (void)pthread_mutex_unlock(&self->lock);
 }
@@ -311,14 +310,14 @@ static enum status update(struct backup_recorder *self, struct err *err) {
 
 enum status backup_recorder_reach(struct backup_recorder *self, uint64_t timestamp,
                                   struct err *err) {
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     const enum status st = timestamp > self->reached ? update(self, err) : STATUS_OK;
     (void)pthread_mutex_unlock(&self->lock);
     return st;
 }
 
 enum status backup_recorder_list(struct backup_recorder *self, json_t **out, struct err *err) {
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     enum status st = update(self, err);
     if (st == STATUS_OK && self->is_behind) {
         st = err_set(err, STATUS_UNAVAILABLE, "the node's catalog is older than the saved one");
@@ -351,7 +350,7 @@ static enum status read_access(const struct backup_recorder *self, json_t *out, 
 // The calls may wait for a minute, so they do not hold the lock.
 enum status backup_recorder_save_access(struct backup_recorder *self, struct err *err) {
     struct cli *cli = self->session->cli;
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     const uint64_t watched = self->version;
     const bool is_stale = watched != 0 && json_object_get(self->names, "stale_since") != NULL;
     (void)pthread_mutex_unlock(&self->lock);
@@ -359,7 +358,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
     // Other nodes may have changes to access that the watched node has missed.
     uint64_t version =
         max_u64(watched, is_stale ? backup_catalog_version(self->session, CALL_PREFERS_FRESH) : 0);
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     const bool due = version != 0 && version != self->access_version;
     (void)pthread_mutex_unlock(&self->lock);
     if (!due) { return STATUS_OK; }
@@ -372,7 +371,7 @@ enum status backup_recorder_save_access(struct backup_recorder *self, struct err
         cli_warn_always(cli, "warning: this follower's node has lost the catalog's leader, so new "
                              "keyspaces are not being saved; see `lightcone cluster status`");
     }
-    runner_lock_mutex(&self->lock);
+    (void)pthread_mutex_lock(&self->lock);
     if (st == STATUS_OK && version >= backup_json_number(self->access, "version") &&
         has_changed(self->access, now)) {
         (void)json_object_update(now, marks);

@@ -2,7 +2,6 @@
 // Only the owner can read what is created here. A lock is the kernel's, on the folder itself, so it
 // ends with its process.
 #include "api/cli/backup/store/backup_store.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/formats/output.h"
 #include "dataplane/base/mem.h"
 
@@ -38,7 +37,6 @@ static bool is_missing(int error) {
 }
 
 static void resolve(const struct backup_store *store, struct backup_path path, char out[PATH_MAX]) {
-    runner_heartbeat();
     (void)snprintf(out, PATH_MAX, "%s%s%s%s%s", ((const struct directory *)store)->root,
                    path.folder[0] != '\0' ? "/" : "", path.folder, path.file[0] != '\0' ? "/" : "",
                    path.file);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Every attempt reads the credentials and is signed again, so a renewal takes effect at once.
 #include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/err.h"
@@ -392,7 +391,6 @@ static enum status attempt(struct s3_client *self, struct err *err) {
 
 static void back_off(const struct s3_client *self, long ms) {
     for (; ms > 0 && !is_cancelled(self); ms -= BACKOFF_MS_MIN) {
-        runner_heartbeat();
         (void)nanosleep(&(struct timespec){0, BACKOFF_MS_MIN * 1000000L}, NULL);
     }
 }
@@ -419,7 +417,6 @@ enum status s3_client_call(struct s3_client *self, const struct s3_request *requ
     buf_deinit(out);
     buf_init(out, request->size > 0 ? request->size + ERROR_SIZE_MAX : XML_SIZE_MAX);
     prepare(self);
-    runner_heartbeat();
     enum status st = STATUS_OK;
     while ((st = attempt(self, err)) != STATUS_OK) {
         if (self->corrected && corrections++ < CORRECTIONS_MAX) { continue; }

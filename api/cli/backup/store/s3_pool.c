@@ -2,7 +2,6 @@
 // Threads rather than libcurl's multi interface: transfers must advance while the caller waits for
 // the cluster, and hashing an upload takes as long as sending it.
 #include "api/cli/backup/store/s3_internal.h"
-#include "api/cli/base/runner.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -59,9 +58,7 @@ static void *work(void *ctx) {
         }
         self->first = it->next;
         (void)pthread_mutex_unlock(&self->mutex);
-        runner_monitor_thread(true);
         it->err.status = s3_client_call(worker->client, &it->request, &it->response, &it->err);
-        runner_monitor_thread(false);
         (void)pthread_mutex_lock(&self->mutex);
         it->done = true;
         self->unfinished--;
@@ -104,11 +101,9 @@ bool s3_pool_is_done(struct s3_pool *self, const struct s3_transfer *transfer) {
 }
 
 void s3_pool_wait(struct s3_pool *self, const struct s3_transfer *transfer) {
-    const bool is_monitored = runner_monitor_thread(false);  // the worker is instead
     (void)pthread_mutex_lock(&self->mutex);
     while (!transfer->done) {
         (void)pthread_cond_wait(&self->finished, &self->mutex);
     }
     (void)pthread_mutex_unlock(&self->mutex);
-    runner_monitor_thread(is_monitored);
 }
