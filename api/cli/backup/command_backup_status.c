@@ -37,8 +37,8 @@ static bool may_be_running(struct visit *self, const char *name, const json_t *i
     const char *words = arena_format("%s %s", name, backup_json_text(item, "id"));
     if (json_object_get(self->pins, words) == NULL) {
         cli_warn(self->cli,
-                 "waiting to see whether a follower of %s is running; `backup stop %s` "
-                 "does not wait",
+                 "waiting up to a minute plus two intervals to see whether a follower of %s is "
+                 "running; if it has ended, skip the wait with `lightcone backup stop %s`",
                  name, words);
         cli_json_timestamp(self->pins, words, until);
     }

@@ -24,7 +24,7 @@ enum { ALIVE_MS = 500, CALL_SIZE = 16 };
 
 struct thread {
     struct thread *next;
-    pid_t id;  // 0 = it is not monitored
+    pid_t id;         // 0 = it is not monitored
     clockid_t clock;  // of its CPU time
     uint64_t cpu_ns;
     uint64_t alive_ns;

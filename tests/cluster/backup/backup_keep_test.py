@@ -264,10 +264,24 @@ class JobTest(KeepCase):
         self.cli("backup", "stop", "a", killed["id"])
         self.assertEqual(self.ask("pin", "list", "a")["pins"], [])
 
+    # Regression: they did not renew their pins, so they looked dead.
+    def test_stop_skips_followers_that_take_or_await_their_first_backup(self):
+        self.create("a", "b")
+        for name in "ab":
+            self.write(name, "x" * 1000)
+        Follower(self, "--all", "--rate", "1")
+        wait(lambda: list(self.saved.glob("?-*/progress")), 60, "the start of a backup")
+        for name in "ab":
+            wait(lambda name=name: any("pinned_until" in it for it in self.ask("backup", "status", name)["backups"]), 60, "the pin")
+            stopped = cli("backup", "stop", name, address=self.node.rpc, check=False, timeout=180)
+            self.assertEqual(stopped.returncode, 4, stopped.stderr)
+            self.assertNotEqual(self.ask("pin", "list", name)["pins"], [])
+
     # Regression: it took a follower that had just been killed for a running one.
     def test_stop_releases_a_killed_follower(self):
         self.create("a")
         Follower(self, "a").saves("a", self.write("a", "first")).process.kill()
         stopped = cli("backup", "stop", "a", address=self.node.rpc, timeout=180)
         self.assertIn("continuous", stopped.stdout)
+        self.assertRegex(stopped.stderr, "whether a follower of a is running.*skip the wait.*backup stop a [0-9a-f]{16}")
         self.assertEqual(self.ask("pin", "list", "a")["pins"], [])

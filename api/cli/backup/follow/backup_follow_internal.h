@@ -145,6 +145,8 @@ struct backup_follower {
     uint64_t first_base;   // the timestamp of the first backup that it has begun
     bool announced;        // it has said that it is saving, and has not failed since
     bool was_interrupted;  // only an outage has ended the last attempt to write the log
+    atomic_bool is_renewing;
+    pthread_t renewer;  // renews the pin while it is backing up
     // The periodic check of the base backup, on a thread of its own.
     uint64_t check_ns;  // when the next is due
     pthread_t checker;

@@ -5,9 +5,11 @@
 #include "api/cli/backup/follow/backup_follow_internal.h"
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
+#include "api/cli/base/arena.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
+#include "api/cli/base/wait.h"
 #include "api/cli/session/retain.h"
 #include "api/client/epoch.h"
 #include "dataplane/hlc/hlc.h"
@@ -16,7 +18,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { SEAL_US = 1000000 };
+enum { SEAL_US = 1000000, TICK_MS = 50 };
 
 void backup_follower_init(struct backup_follower *self, struct backup_shared *shared, uint32_t id,
                           const char *name) {
@@ -151,14 +153,41 @@ enum status backup_follow_create(struct cli *cli, struct backup_create spec, str
     return st;
 }
 
+// `backup stop` takes a follower that does not renew its pin for dead. A failure can be ignored,
+// since the log checks the pin before it continues.
+static void *keep_renewing(void *ctx) {
+    ARENA_SCOPE;
+    struct backup_follower *self = ctx;
+    for (uint64_t renewed_ns = progress_now_ns(); self->is_renewing; wait_pause(TICK_MS)) {
+        if (progress_now_ns() < renewed_ns + self->follow.interval_ns) { continue; }
+        (void)!backup_follow_renew(&self->follow, &(struct err){0});
+        renewed_ns = progress_now_ns();
+    }
+    return NULL;
+}
+
+// Both the wait and the turn may take hours.
+static void begin_turn(struct backup_follower *self) {
+    self->backing_up = true;
+    self->is_renewing = true;
+    if (pthread_create(&self->renewer, NULL, keep_renewing, self) != 0) {
+        self->is_renewing = false;
+    }
+    (void)pthread_mutex_lock(&self->shared->backup_lock);
+}
+
+static void end_turn(struct backup_follower *self) {
+    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    if (atomic_exchange(&self->is_renewing, false)) { (void)pthread_join(self->renewer, NULL); }
+}
+
 static enum status take_backup(struct backup_follower *self,
                                const struct backup_inventory *inventory, bool resume) {
     const struct backup_create spec = {&self->session, inventory, .resume = resume,
                                        .pin = self->log.pin, .timestamp = self->follow.base};
-    self->backing_up = true;
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    begin_turn(self);
     const enum status st = backup_follow_create(self->follow.cli, spec, &self->err);
-    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    end_turn(self);
     if (st == STATUS_OK) {
         self->follow.advanced_ns = progress_now_ns();
         self->announced = false;
@@ -293,10 +322,9 @@ static enum status check_later_backup(struct backup_follower *self,
         backup->timestamp <= self->follow.saved) {
         return st;
     }
-    self->backing_up = true;
-    (void)pthread_mutex_lock(&self->shared->backup_lock);
+    begin_turn(self);
     st = backup_compare_live(self->follow.cli, &self->session, backup, &self->err);
-    (void)pthread_mutex_unlock(&self->shared->backup_lock);
+    end_turn(self);
     self->follow.advanced_ns = progress_now_ns();
     self->backing_up = false;
     return st == STATUS_CORRUPT ? STATUS_WRONG_CLUSTER : st;
