@@ -40,7 +40,7 @@ static bool data_transact_asks(const struct data_transact *state, struct slice k
 
 // One row: what the transaction did, or what the shard says, or both.
 static enum status data_transact_put_row(struct data_transact *state, struct slice key,
-                                         struct codec_reader *rows,
+                                         struct codec_reader *rows, struct hlc_ts *out_version,
                                          enum command_rejection *out_why) {
     struct command_row row = {0};
     struct slice value;
@@ -53,6 +53,7 @@ static enum status data_transact_put_row(struct data_transact *state, struct sli
     }
     if (found == INTERACTIVE_UNTOUCHED || found == INTERACTIVE_MERGED) {
         st = command_read_row_decode(rows, &row);
+        *out_version = row.version;
     }
     if (st == STATUS_OK && found == INTERACTIVE_MERGED) {
         buf_reset(&state->fold);
@@ -81,7 +82,8 @@ void data__transact_put_rows(struct data_transact *state, struct slice payload,
     for (uint32_t i = 0; i < state->request.key_count; i++) {
         const struct slice key = state->scratch->keys[i];
         enum command_rejection rejection = COMMAND_REJECTED_TYPE;
-        enum status st = data_transact_put_row(state, key, &rows, &rejection);
+        struct hlc_ts version = HLC_ZERO;
+        enum status st = data_transact_put_row(state, key, &rows, &version, &rejection);
         if (st != STATUS_OK) {
             data_transact_fail_rows(state, st, rejection);
             return;
@@ -92,6 +94,9 @@ void data__transact_put_rows(struct data_transact *state, struct slice payload,
             data__transact_refused(&state->refusal, st, "get.keys", &why);
             data__transact_refuse(state);
             return;
+        }
+        if (hlc_before(hlc_add_us(version, INTERACTIVE_RETRY_QUIET_US), state->begin)) {
+            interactive_note_quiet(&state->buffer, key);
         }
     }
     data_transact_send_rows(state, certificate);

@@ -91,7 +91,9 @@ NODISCARD enum status interactive_fold(struct slice merge, struct slice before, 
 // transaction without writes becomes read-only; any other gets INVALID_ARGUMENT.
 NODISCARD enum status interactive_note_key(struct interactive *self, struct slice key,
                                            struct interactive_refusal *out);
-// The same for a scan, after interactive_note_row for each row that it returned, in order.
+// Marks a noted key as unchanged for a long time, so that a retry is slow to lock it.
+void interactive_note_quiet(struct interactive *self, struct slice key);
+// Like interactive_note_key for a scan, after interactive_note_row for each row that it returned, in order.
 void interactive_note_row(struct interactive *self, struct slice key);
 NODISCARD enum status interactive_note_scan(struct interactive *self, struct command_span span,
                                             bool reverse, struct interactive_refusal *out);

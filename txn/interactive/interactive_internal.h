@@ -17,6 +17,7 @@ struct interactive_entry {
 
 struct interactive_read {
     struct command_span span;
+    bool is_quiet;  // see interactive_note_quiet
     uint8_t bytes[];
 };
 
@@ -45,7 +46,11 @@ NODISCARD enum status interactive__add_read(struct interactive *self, struct com
 void interactive__note_certain(struct interactive *self, struct command_span span);
 size_t interactive__uses_size(const struct interactive *self);
 void interactive__uses_destroy(struct interactive *self);
+// Returns the read set that narrowing must keep, or NULL.
+struct interactive *interactive__certain(struct interactive *self);
 // Visits the keys that were read, and then the used rows of scans, until `visit` returns false. It
-// may repeat keys, and omits rows that it has not kept.
+// may repeat keys, and omits rows that it has not kept. `spares_quiet` also omits quiet keys
+// that are not written.
 typedef bool (*interactive_key_fn)(void *ctx, struct slice key);
-void interactive__each_key(const struct interactive *self, interactive_key_fn visit, void *ctx);
+void interactive__each_key(const struct interactive *self, bool spares_quiet,
+                           interactive_key_fn visit, void *ctx);

@@ -118,6 +118,7 @@ static enum status insert(struct interactive *self, const struct command_span *s
     }
     read->span = (struct command_span){slice_make(read->bytes, span->start.size),
                                        slice_make(read->bytes + span->start.size, span->end.size)};
+    read->is_quiet = false;
     const uint32_t at = first_at(self, span->start);
     memmove((void *)&self->reads[at + 1], (void *)&self->reads[at],
             (self->read_count - at) * sizeof(self->reads[0]));
@@ -191,4 +192,13 @@ enum status interactive_note_key(struct interactive *self, struct slice key,
     const enum status st = add_key(self, key, out);
     interactive__note_certain(self, (struct command_span){key, SLICE_EMPTY});
     return st;
+}
+
+void interactive_note_quiet(struct interactive *self, struct slice key) {
+    for (; self != NULL; self = interactive__certain(self)) {
+        const uint32_t at = first_at(self, key);
+        if (at < self->read_count && slice_equal(self->reads[at]->span.start, key)) {
+            self->reads[at]->is_quiet = true;
+        }
+    }
 }

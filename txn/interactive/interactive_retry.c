@@ -2,7 +2,7 @@
 //   u64 begin | varint conflicts | varint count | slice user key ... | later additions | u32 crc32c
 //
 // Locks are exclusive, whereas readers share their turn in the commit queue. So a key that the
-// transaction only reads is locked late.
+// transaction only reads is locked late, and a quiet one last: all transactions may share it.
 #include "txn/interactive/interactive_retry.h"
 
 #include "dataplane/base/assert.h"
@@ -13,6 +13,7 @@
 enum {
     LOCKING_AFTER = 4,   // conflicts
     STARVING_AFTER = 8,  // conflicts
+    CONFLICTS_MAX = 12,
     SLOW_NS = 100000000,
     CHECKSUM_SIZE = 4,
 };
@@ -58,14 +59,16 @@ void interactive_retry_note(struct interactive_retry *self, const struct interac
     const uint32_t conflicts =
         self->conflicts + (conflict->elapsed_ns > SLOW_NS ? LOCKING_AFTER : 1);
     struct interactive_retry next = {
-        .begin = self->begin, .conflicts = conflicts < STARVING_AFTER ? conflicts : STARVING_AFTER};
+        .begin = self->begin, .conflicts = conflicts < CONFLICTS_MAX ? conflicts : CONFLICTS_MAX};
     if (conflicts >= LOCKING_AFTER || interactive__entry_of(attempt, key) != NULL) {
         (void)add_key(&next, key);
     }
     for (uint32_t i = 0; i < self->key_count; i++) {
         (void)add_key(&next, bytes_slice(self->keys[i]));
     }
-    if (conflicts >= STARVING_AFTER) { interactive__each_key(attempt, add_key, &next); }
+    if (conflicts >= STARVING_AFTER) {
+        interactive__each_key(attempt, conflicts < CONFLICTS_MAX, add_key, &next);
+    }
     interactive_retry_deinit(self);
     *self = next;
 }
@@ -93,7 +96,7 @@ enum status interactive_retry_decode(struct slice token, uint32_t keyspace,
     struct interactive_retry retry = {.begin = {codec_get_u64(&r)}};
     const uint64_t conflicts = codec_get_varint(&r);
     const uint64_t count = codec_get_varint(&r);
-    retry.conflicts = conflicts < STARVING_AFTER ? (uint32_t)conflicts : STARVING_AFTER;
+    retry.conflicts = conflicts < CONFLICTS_MAX ? (uint32_t)conflicts : CONFLICTS_MAX;
     if (count > INTERACTIVE_RETRY_KEYS_MAX || retry.begin.v == 0 ||
         crc32c_extend(0, body) != codec_load_u32(body.data + body.size)) {
         codec_fail(&r);

@@ -15,6 +15,7 @@ enum {
     INTERACTIVE_RETRY_KEYS_MAX = 100,
     INTERACTIVE_RETRY_KEYS_SIZE_MAX = 64 << 10,
     INTERACTIVE_RETRY_SIZE_MAX = INTERACTIVE_RETRY_KEYS_SIZE_MAX + 1024,  // of a token
+    INTERACTIVE_RETRY_QUIET_US = 10000000,  // without a write before `begin`, for a quiet key
 };
 
 // A zeroed struct is that of a first attempt.

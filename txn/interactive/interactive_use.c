@@ -78,6 +78,10 @@ void interactive__note_certain(struct interactive *self, struct command_span spa
     }
 }
 
+struct interactive *interactive__certain(struct interactive *self) {
+    return self->uses != NULL ? &self->uses->certain : NULL;
+}
+
 // Only the first scan opens the list: later, the read set may have absorbed certain reads.
 static void open_uses(struct interactive *self) {
     if (self->uses != NULL || self->has_scanned) { return; }
@@ -87,6 +91,7 @@ static void open_uses(struct interactive *self) {
     buf_init(&self->uses->rows, SCANS_SIZE_MAX / 2);
     for (uint32_t i = 0; i < self->read_count; i++) {
         interactive__note_certain(self, self->reads[i]->span);
+        if (self->reads[i]->is_quiet) { interactive_note_quiet(self, self->reads[i]->span.start); }
     }
 }
 
@@ -284,18 +289,22 @@ void interactive_narrow(struct interactive *self, uint32_t spare_count, size_t s
 
 // --- Keys ---
 
-static bool visit_keys(const struct interactive *set, interactive_key_fn visit, void *ctx) {
+static bool visit_keys(const struct interactive *self, const struct interactive *set,
+                       bool spares_quiet, interactive_key_fn visit, void *ctx) {
     for (uint32_t i = 0; i < set->read_count; i++) {
         const struct command_span *span = &set->reads[i]->span;
-        if (span->end.size == 0 && !visit(ctx, span->start)) { return false; }
+        const bool is_spared = spares_quiet && set->reads[i]->is_quiet &&
+                               interactive__entry_of(self, span->start) == NULL;
+        if (span->end.size == 0 && !is_spared && !visit(ctx, span->start)) { return false; }
     }
     return true;
 }
 
-void interactive__each_key(const struct interactive *self, interactive_key_fn visit, void *ctx) {
+void interactive__each_key(const struct interactive *self, bool spares_quiet,
+                           interactive_key_fn visit, void *ctx) {
     const struct interactive_uses *uses = self->uses;
-    if (!visit_keys(self, visit, ctx) || uses == NULL) { return; }
-    if (!visit_keys(&uses->certain, visit, ctx)) { return; }
+    if (!visit_keys(self, self, spares_quiet, visit, ctx) || uses == NULL) { return; }
+    if (!visit_keys(self, &uses->certain, spares_quiet, visit, ctx)) { return; }
     for (uint32_t i = 0; i < uses->count; i++) {
         struct codec_reader r;
         struct slice key;

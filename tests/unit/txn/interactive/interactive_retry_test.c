@@ -118,6 +118,22 @@ static void test_a_slow_attempt_counts_four_times(void **state) {
     expect_keys((uint32_t[]){2, 1}, 2);
 }
 
+static void test_a_quiet_key_is_locked_last_unless_it_is_written(void **state) {
+    (void)state;
+    for (uint32_t number = 1; number <= 4; number++) {
+        if (number == 3) { scan(10, 12, false); }
+        get(number);
+        if (number > 1) { interactive_note_quiet(&txn, key(number)); }
+    }
+    put(4);
+    interactive_narrow(&txn, 0, 0);
+    conflict(key(1), 101);
+    conflict(key(1), 101);
+    expect_keys((uint32_t[]){1, 4, 10}, 3);
+    conflict(key(1), 101);
+    expect_keys((uint32_t[]){1, 4, 10, 2, 3}, 5);
+}
+
 static void test_a_token_is_bounded_and_keeps_the_latest_conflict(void **state) {
     (void)state;
     for (uint32_t number = 0; number < 300; number++) {
@@ -148,6 +164,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_locks_escalate_with_conflicts),
         TEST(test_a_slow_attempt_counts_four_times),
+        TEST(test_a_quiet_key_is_locked_last_unless_it_is_written),
         TEST(test_a_token_is_bounded_and_keeps_the_latest_conflict),
         TEST(test_a_damaged_token_is_rejected),
     };
