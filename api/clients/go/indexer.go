@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	stepRows    = 100 // as many as a transaction locks after a conflict
+	stepRows    = 100
 	problemsMax = 1000
 	afterTuples = "\xff"
 )
@@ -54,7 +54,7 @@ func (c *Collection[T]) CreateIndex(ctx context.Context, declared Index) (create
 	if c.txn != nil {
 		return false, errWithin()
 	} else if !valid {
-		return false, invalid("an index needs one or more fields, each with a path and one of the four types")
+		return false, invalid("an index needs one or more fields, each with a path and a FieldType")
 	}
 	s, err := c.documents.alter(ctx, func(s *schema) (bool, error) {
 		if strings.Contains(c.documents.db.Keyspace(), "@") {
@@ -227,6 +227,8 @@ func (d *documents) backfill(ctx context.Context, txn *Txn, x *index, keys []str
 		var e entry
 		if e, err = x.entry(parseDocument(stored(rows[i])), keys[i][len(d.prefix):]); e.key != "" {
 			entries, ops = append(entries, e), append(ops, Put(e.key, []byte(e.primary), expiresWith(rows[i])))
+		} else if err == nil && rows[i] != nil {
+			err = x.errorf(ErrInvalidArgument, "WRONG_TYPE", "document %v is not a JSON object", fromPrimary(keys[i][len(d.prefix):]))
 		}
 	}
 	var held map[string]string

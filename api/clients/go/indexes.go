@@ -11,25 +11,31 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
 // FieldType is the JSON type of an indexed field.
 type FieldType string
 
-// An IntegerField lies within ±(2^53 - 1), because JavaScript rounds larger integers.
+// An IntegerField lies within ±(2^53 - 1), because JavaScript rounds larger integers. Use a
+// TimeField for a time.Time, whose JSON does not sort as a string.
 const (
 	StringField  FieldType = "string"
 	IntegerField FieldType = "integer"
 	NumberField  FieldType = "number"
 	BooleanField FieldType = "boolean"
+	TimeField    FieldType = "time"
 )
 
 const schemaFormat, indexesMax, integerMax = 1, 32, 1<<53 - 1
 
 var expectedTypes = map[FieldType]string{StringField: "a Unicode string", IntegerField: "an integer within ±(2^53 - 1)",
-	NumberField: "a number", BooleanField: "a boolean"}
+	NumberField: "a number", BooleanField: "a boolean", TimeField: "an RFC 3339 time with a zone"}
+
+var timeFormat = regexp.MustCompile(`^\d{4}-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`)
 
 // encodeJSON leaves <, > and & as they are, like the other clients.
 func encodeJSON(v any) ([]byte, error) {
@@ -59,9 +65,12 @@ func parseDocument(value []byte) map[string]any {
 }
 
 func toPrimary(key any) (string, error) {
-	elements, isTuple := key.(Tuple)
-	if !isTuple {
-		elements = Tuple{key}
+	elements := Tuple{key}
+	switch key := key.(type) {
+	case Tuple:
+		elements = key
+	case []any:
+		elements = key
 	}
 	if key == nil || len(elements) == 0 {
 		return "", invalid("the key of a document must not be nil or an empty tuple")
@@ -74,7 +83,9 @@ func fromPrimary(primary string) any {
 	if err != nil { // after a raw write
 		return []byte(primary)
 	} else if len(elements) == 1 {
-		return elements[0]
+		if _, nested := elements[0].(Tuple); !nested {
+			return elements[0]
+		}
 	}
 	return elements
 }
@@ -85,6 +96,10 @@ func toElement(kind FieldType, value any) (element any, ok bool) {
 	case nil:
 		return nil, true
 	case string:
+		if kind == TimeField && timeFormat.MatchString(value) {
+			t, err := time.Parse(time.RFC3339, value)
+			return t.UnixMicro(), err == nil && t.Year() > 0
+		}
 		return value, kind == StringField
 	case bool:
 		return value, kind == BooleanField
@@ -152,8 +167,10 @@ func (x *index) entry(document map[string]any, primary string) (entry, error) {
 	for i, field := range x.Fields {
 		values[i] = document
 		for _, name := range strings.Split(field[0], ".") {
-			object, _ := values[i].(map[string]any)
-			values[i] = object[name]
+			if _, isArray := values[i].([]any); !isArray { // An array stays, and fits no type.
+				object, _ := values[i].(map[string]any)
+				values[i] = object[name]
+			}
 		}
 	}
 	key, unique, err := x.key(values, primary)
@@ -171,6 +188,9 @@ func (x *index) entry(document map[string]any, primary string) (entry, error) {
 
 // bounds takes a query whose values are parsed JSON.
 func (x *index) bounds(q Query) (low, high string, err error) {
+	if _, unique, err := x.key(q.Values, ""); err == nil && !unique && x.Unique && len(q.Values) == len(x.Fields) {
+		return "", "", x.errorf(ErrInvalidArgument, "WRONG_TYPE", "nil is not a unique value, and would match every document that lacks one")
+	}
 	bound := func(value any, otherwise string) string {
 		values := q.Values
 		if value != nil {

@@ -299,7 +299,7 @@ export interface Documents<T, Options = {}> {
   /** Returns whether the document existed. */
   delete(key: DocumentKey, options?: Options): Promise<boolean>;
   /** Returns the documents whose first indexed fields have these values, in index order. */
-  find(index: string, ...values: FieldValue[] | [...FieldValue[], Options & FindOptions]): Promise<Document<T>[]>;
+  find(index: string, values: readonly FieldValue[], options?: Options & FindOptions): Promise<Document<T>[]>;
 }
 
 export interface Collection<T = Record<string, unknown>> extends Documents<T, CallOptions> {
@@ -311,7 +311,7 @@ export interface Collection<T = Record<string, unknown>> extends Documents<T, Ca
    * Creates an index on fields such as `{ 'address.city': 'string' }`, and waits until it is complete. Returns false if it existed.
    * After an interruption, call it again. If a document does not fit, the index is dropped again.
    */
-  createIndex(name: string, fields: Record<string, 'string' | 'integer' | 'number' | 'boolean'>,
+  createIndex(name: string, fields: Record<string, 'string' | 'integer' | 'number' | 'boolean' | 'time'>,
     options?: CallOptions & { unique?: boolean }): Promise<boolean>;
   /** Drops an index and deletes its entries. Returns false if there was none. After an interruption, call it again. */
   dropIndex(name: string, options?: CallOptions): Promise<boolean>;

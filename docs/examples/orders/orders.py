@@ -4,10 +4,9 @@
 
 usage: orders.py setup | join NAME EMAIL | place REQUEST EMAIL CENTS | history EMAIL | waiting | work
 """
-import contextlib
+import datetime
 import json
 import sys
-import time
 import uuid
 from typing import Any
 
@@ -24,8 +23,8 @@ class Shop:
         self.db.create_keyspace()
         self.db.create_topic("shipments", deliveries_max=5)
         self.customers.create_index("email", {"email": "string"}, unique=True)
-        self.orders.create_index("customer", {"customer": "string", "placed": "number"})
-        self.orders.create_index("status", {"status": "string", "placed": "number"})
+        self.orders.create_index("customer", {"customer": "string", "placed": "time"})
+        self.orders.create_index("status", {"status": "string", "placed": "time"})
 
     def join(self, name: str, email: str) -> None:
         """Raises Duplicate if the email is taken."""
@@ -38,8 +37,8 @@ class Shop:
                 return earlier.decode()
             if not (found := self.customers.within(txn).find("email", email)):
                 raise LookupError(f"no customer has the email {email}")
-            order = str(uuid.uuid4())
-            self.orders.within(txn).put(order, {"customer": found[0].key, "cents": int(cents), "status": "placed", "placed": time.time()})
+            order, now = str(uuid.uuid4()), datetime.datetime.now(datetime.timezone.utc).isoformat()
+            self.orders.within(txn).put(order, {"customer": found[0].key, "cents": int(cents), "status": "placed", "placed": now})
             txn.put(("request", request), order, ttl=DAY)
             txn.emit("shipments", order)
             return order
@@ -55,25 +54,25 @@ class Shop:
         return [order.key for order in self.orders.find("status", "placed", limit=20)]
 
     def ship(self, message: lightcone.Effect) -> None:
-        """Consuming the message in the same commit counts the revenue exactly once."""
+        """A message can arrive twice, so the order's status decides."""
         def ship(txn: lightcone.Transaction) -> None:
             order = self.orders.within(txn).get(key := message.key.decode())
-            self.orders.within(txn).put(key, order | {"status": "shipped"})
-            txn.add("revenue", order["cents"])
-            txn.consume(message)
-        with contextlib.suppress(lightcone.ConditionFailed):  # Another worker has shipped it.
-            self.db.transact(ship)
+            if order["status"] == "placed":
+                self.orders.within(txn).put(key, order | {"status": "shipped"})
+                txn.add("revenue", order["cents"])
+        self.db.transact(ship)
 
     def work(self) -> None:
         self.db.work("shipments", self.ship, concurrency=4)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 2 or f" {sys.argv[1]} " not in f" {__doc__.strip()} ":
+    command, *arguments = sys.argv[1:] or [""]
+    if {"setup": 0, "join": 2, "place": 3, "history": 1, "waiting": 0, "work": 0}.get(command) != len(arguments):
         sys.exit(__doc__)
-    with lightcone.connect() as database:
-        try:
-            if (result := getattr(Shop(database), sys.argv[1])(*sys.argv[2:])) is not None:
+    try:
+        with lightcone.connect() as database:
+            if (result := getattr(Shop(database), command)(*arguments)) is not None:
                 print(json.dumps(result))
-        except (lightcone.LightconeError, LookupError) as error:
-            sys.exit(str(error))
+    except (lightcone.LightconeError, LookupError, ValueError) as error:
+        sys.exit(str(error))

@@ -19,7 +19,7 @@ async function openLightcone() {
   const users = db.collection('users');
   await users.createIndex('email', { email: 'string' }, { unique: true });
   await users.createIndex('city', { city: 'string', age: 'integer' });
-  return { put: (key, user) => users.put(key, user), find: async (email) => (await users.find('email', email))[0].value, close: () => db.close() };
+  return { put: (key, user) => users.put(key, user), find: async (email) => (await users.find('email', [email]))[0].value, close: () => db.close() };
 }
 
 async function openPostgres() {

@@ -66,7 +66,9 @@ class Model:
         return existed
 
     def find(self, name, *values, start=None, end=None, reverse=False, limit=None):
-        columns = INDEXES[name][0]
+        columns, unique = INDEXES[name]
+        if unique and len(values) == len(columns) and None in values:
+            return "WRONG_TYPE"
         tests = [(f"{column} is ?", value) for column, value in zip(columns, values)]
         tests += [(f"{columns[len(values)]} {operator} ?", bound) for operator, bound in ((">=", start), ("<", end)) if bound is not None]
         order = ", ".join(f"{column} {'desc' if reverse else 'asc'}" for column in (*columns, "key"))
@@ -104,7 +106,7 @@ class ModelTest(Case):
                 result = getattr(users, method)(*arguments, **options)
             except Rejected as error:
                 result = error.reason
-            if method == "find":
+            if method == "find" and isinstance(result, list):
                 while options["limit"] and result and (page := users.find(*arguments, **options, after=result[-1][2])):
                     self.assertLessEqual(len(page), options["limit"])
                     result += page

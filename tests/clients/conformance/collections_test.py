@@ -79,6 +79,31 @@ class Cases:
             self.rejects("WRONG_TYPE", "whole", users.put, 2, {"n": value})
         self.rejects("WRONG_TYPE", "real", users.find, "real", "0")
 
+    def test_times_sort_by_their_instant(self):
+        users = self.open()
+        users.create_index("at", [["at", "time"]])
+        times = ["0001-01-01T00:00:00+01:00", "1969-12-31T23:59:59.9999999Z", "2026-01-01T13:00:00+02:00", "2026-01-01T12:00:00Z",
+                 "2026-01-01T12:00:00.000001Z", "2026-01-01T07:00:00.5-05:00"]
+        for number, time in enumerate(times):
+            users.put(-number, {"at": time})
+        self.assertEqual(users.keys("at"), [0, -1, -2, -3, -4, -5])
+        self.assertEqual(users.keys("at", start="2026-01-01T12:00:00.000+00:00", end="2026-01-01T12:00:00.500Z"), [-3, -4])
+        self.assertEqual(self.entries()[ENTRIES + b"\x15\x01\x13\xfe\x13\xfe"], b"\x13\xfe")  # one microsecond before 1970
+        for time in ("2026-01-01T12:00:00", "2026-02-30T12:00:00Z", "2026-01-01T24:00:00Z", "0000-01-01T00:00:00Z", "2026-01-01", "undefined", 5):
+            self.rejects("WRONG_TYPE", "at", users.put, 1, {"at": time})
+
+    def test_a_value_from_a_request_cannot_widen_a_lookup(self):
+        users = self.indexed()
+        users.put(1, {})
+        for value in ({}, [], {"start": ""}, None):
+            self.rejects("WRONG_TYPE", "email", users.find, "email", value)
+
+    def test_a_found_key_names_its_document(self):
+        users = self.indexed()
+        for key in (1, "a", ["a", 1], [["a", 1]]):
+            users.put(key, {"age": 1})
+            self.assertEqual([(found, users.delete(found)) for found in users.keys("city")], [(key, True)])
+
     def test_get_put_delete_and_find(self):
         users = self.indexed()
         for number, (city, age) in enumerate([("Oslo", 40), ("Oslo", 9), ("Os", 9), ("Oslo", None), ("Oslo", 9), ("Oslo", 10)], 1):
@@ -125,6 +150,7 @@ class Cases:
         self.rejects("DUPLICATE", "email", users.put, 3, user(1))
         self.rejects("DUPLICATE", "email", users.put, 2, user(1))
         self.rejects("WRONG_TYPE", "city", users.put, 3, user(3, age="30"))
+        self.rejects("WRONG_TYPE", "city", users.put, 3, {"address": [{"city": "Oslo"}]})
         self.rejects("TOO_LONG", "city", users.put, 3, user(3, city="x" * 5000))
         self.assertEqual((users.keys("city", "x" * 5000), users.keys("email", "x" * 5000)), ([], []))
 
@@ -173,8 +199,8 @@ class Cases:
     def test_an_index_that_does_not_fit_is_dropped_again(self):
         self.seed(250)
         users = self.open()
-        for reason, document in (("DUPLICATE", user(7)), ("DUPLICATE", user(249)), ("WRONG_TYPE", {"email": 1})):
-            users.put(251, document)
+        for reason, document in (("DUPLICATE", user(7)), ("DUPLICATE", user(249)), ("WRONG_TYPE", {"email": 1}), ("WRONG_TYPE", "text")):
+            self.stored.write({row_key(251): json.dumps(document).encode()})
             with self.assertRaisesRegex(Rejected, "251") as caught:
                 users.create_index("email", EMAIL, unique=True)
             self.assertEqual((caught.exception.reason, self.entries()), (reason, {}))

@@ -413,7 +413,7 @@ func primaryKey(v any) any {
 	case float64:
 		return int64(v)
 	case []any:
-		tuple := lightcone.Tuple{}
+		tuple := []any{}
 		for _, element := range v {
 			tuple = append(tuple, primaryKey(element))
 		}

@@ -55,6 +55,7 @@ async function collection({ name, calls }, txn) {
   const target = txn ? collections.get(name).within(txn) : collections.get(name);
   async function call({ method, arguments: list, ttl_ms: ttlMs, ...options }) {
     if (method === 'create_index') list[1] = Object.fromEntries(list[1]);
+    if (method === 'find') list.push(list.splice(1));
     try {
       const result = await target[camel(method)](...list, ttlMs ? { ttlMs } : options) ?? null;
       return { result: method === 'find' || method === 'verify' ? result.map(Object.values) : result };

@@ -66,9 +66,9 @@ test('a', async (t) => { await (await temporaryDatabase(t)).db.put('a', 'b'); })
 
 const people = db.collection<{ name: string }>('people');
 await people.createIndex('name', { name: 'string' }, { unique: true });
-const [person] = await people.find('name', 'Ann', { limit: 1, timeoutMs: 5 });
+const [person] = await people.find('name', ['Ann'], { limit: 1, timeoutMs: 5 });
 await db.transact((txn) => people.within(txn).put(person.key, { name: person.value.name }, { ttlMs: 5 }));
-await people.find('name', { after: person.cursor });
+await people.find('name', [], { after: person.cursor });
 // @ts-expect-error A document has the collection's type.
 await people.put(1, { name: 5 });
 // @ts-expect-error The transaction has the timeout.

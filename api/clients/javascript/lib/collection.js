@@ -7,7 +7,7 @@ const { FailedPrecondition } = require('./errors.js');
 const { Indexer } = require('./indexer.js');
 const { toFields, toPrimary } = require('./indexes.js');
 const { EXPIRY } = require('./mutations.js');
-const { CALL, NO_OPTIONS, checkType, isRecord, optionsOf, pick, toFlag, toInteger } = require('./options.js');
+const { CALL, NO_OPTIONS, checkType, kindOf, optionsOf, pick, toFlag, toInteger } = require('./options.js');
 const { SCAN } = require('./range.js');
 const { attemptOf } = require('./transaction.js');
 
@@ -57,9 +57,10 @@ class Collection {
     return this.#transact(call, (txn) => this.#documents.replace(txn, primary));
   }
 
-  async find(index, ...args) {
-    const hasOptions = isRecord(args.at(-1)) && !args.at(-1).toJSON;
-    const [values, [query, call]] = [hasOptions ? args.slice(0, -1) : args, this.#options('find', hasOptions ? args.slice(-1) : [], SCAN)];
+  // The values are always an array, so that an object or an array from a request cannot widen the query.
+  async find(index, list, ...rest) {
+    if (!Array.isArray(list)) throw new TypeError(`find expects an array of values, as in find('email', [email]), not ${kindOf(list)}`);
+    const [values, [query, call]] = [[...list], this.#options('find', rest, SCAN)];
     toFlag(query.reverse, 'reverse');
     if (query.limit !== Infinity) toInteger(query.limit, 'limit', 1);
     const isLookup = !this.#txn && query.start == null && query.end == null && query.after == null;

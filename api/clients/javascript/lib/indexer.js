@@ -6,7 +6,7 @@ const { FailedPrecondition, NotSupported } = require('./errors.js');
 const { Schema, fromPrimary, parseDocument } = require('./indexes.js');
 const { checkType } = require('./options.js');
 
-const STEP_ROWS = 100; // as many as a transaction locks after a conflict
+const STEP_ROWS = 100;
 const PROBLEMS_MAX = 1000;
 const END = Buffer.of(0xff); // after every tuple
 const FOREVER = { expiresAt: 0n };
@@ -112,7 +112,7 @@ class Indexer {
     const [stored, position] = await txn.getMany([this.#documents.schemaKey, index.prefix]);
     if (checkSame(index, this.#documents.schemaOf(stored).named(index.name)).ready) return END;
     if (position?.compare(keys.at(-1)) >= 0) return position;
-    const loaded = (await this.#load(txn, keys)).filter((it) => it.document);
+    const loaded = await this.#load(txn, keys);
     const entries = loaded.map(({ document, primary }) => index.entry(document, primary));
     await this.#documents.checkUnique(txn, entries);
     await Promise.all(entries.map(({ key, primary }, i) => txn.put(key, primary, { expiresAt: loaded[i].row.expiresAt })));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The stored form of a collection's indexes, which all clients share. See docs/internals/protocols/collections.md.
 'use strict';
-const { inspect } = require('node:util');
+const { inspect, types } = require('node:util');
 const json = require('./json.js');
 const { FailedPrecondition, InvalidArgument, NotFound, NotSupported } = require('./errors.js');
 const { checkType, isRecord } = require('./options.js');
@@ -11,6 +11,13 @@ const { pack, unpack } = require('./tuple.js');
 const FORMAT = 1;
 const INDEXES_MAX = 32;
 const NOTHING = Buffer.alloc(0);
+const TIME = /^(?!0000)(\d{4}-\d\d-\d\d)(T(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(?:\.(\d{1,9}))?(Z|[+-](?:[01]\d|2[0-3]):[0-5]\d)$/;
+
+function toMicroseconds(value) {
+  const [, day, time, fraction = '', zone] = (typeof value === 'string' && TIME.exec(value)) || [];
+  if (!new Date(day).toJSON()?.startsWith(day)) return undefined; // Date accepts February 30.
+  return BigInt(Date.parse(day + time + zone)) * 1000n + BigInt(fraction.padEnd(6, '0').slice(0, 6));
+}
 
 // Each type converts a value to its tuple element, or to undefined. JSON does not tell 1 from 1.0, so the declaration decides.
 const TYPES = new Map([
@@ -18,6 +25,7 @@ const TYPES = new Map([
   ['integer', { expected: 'an integer within ±(2^53 - 1)', convert: (value) => (Number.isSafeInteger(value) ? value : undefined) }],
   ['number', { expected: 'a number', convert: (value) => (Number.isFinite(value) ? { double: value + 0 } : undefined) }], // -0 + 0 is 0.
   ['boolean', { expected: 'a boolean', convert: (value) => (typeof value === 'boolean' ? value : undefined) }],
+  ['time', { expected: 'an RFC 3339 time with a zone', convert: toMicroseconds }],
 ]);
 
 const show = (value) => inspect(value, { maxStringLength: 60, maxArrayLength: 8, depth: 1, breakLength: Infinity });
@@ -40,7 +48,7 @@ function toPrimary(key) {
 // After a raw write, the bytes may not be a tuple.
 function fromPrimary(primary) {
   const elements = ifValid(() => unpack(primary));
-  return elements?.length === 1 ? elements[0] : elements ?? primary;
+  return elements?.length === 1 && !Array.isArray(elements[0]) ? elements[0] : elements ?? primary;
 }
 
 // Returns undefined if there is no value, or a raw write has stored something else.
@@ -49,7 +57,11 @@ function parseDocument(value) {
   return isRecord(document) ? document : undefined;
 }
 
-const fieldOf = (document, path) => path.reduce((it, name) => (isRecord(it) && Object.hasOwn(it, name) ? it[name] : null), document);
+// An array along the path stays, and fits no type.
+function memberOf(value, name) {
+  if (Array.isArray(value)) return value;
+  return isRecord(value) && Object.hasOwn(value, name) ? value[name] : null;
+}
 
 const sameBytes = (a, b) => (a && b ? a.equals(b) : a === b);
 
@@ -76,7 +88,7 @@ class Index {
     const elements = values.map((value, i) => {
       const [path, type] = this.fields[i];
       const { expected, convert } = TYPES.get(type);
-      const element = value === null ? null : convert(value?.toJSON?.() ?? value); // A Date is stored as a string.
+      const element = value === null ? null : convert(types.isDate(value) ? value.toJSON() : value); // A Date is stored as a string.
       if (element !== undefined) return element;
       const whose = primary ? ` of document ${show(fromPrimary(primary))}` : '';
       throw this.error(InvalidArgument, 'WRONG_TYPE', `"${path}"${whose} must be ${expected}, not ${show(value)}`);
@@ -92,7 +104,8 @@ class Index {
 
   // `primary` is the packed key of the document, and the entry's value.
   entry(document, primary) {
-    const values = this.#paths.map((path) => fieldOf(document, path));
+    if (!document) throw this.error(InvalidArgument, 'WRONG_TYPE', `document ${show(fromPrimary(primary))} is not a JSON object`);
+    const values = this.#paths.map((path) => path.reduce(memberOf, document));
     const isUnique = this.unique && !values.includes(null);
     const key = this.#key(values, primary, isUnique ? NOTHING : primary);
     if (key.length < KEY_MAX) return { key, primary, isUnique, index: this };
@@ -104,6 +117,9 @@ class Index {
   }
 
   range(values, { start, end, after, reverse }) {
+    if (this.unique && values.length === this.fields.length && values.includes(null)) {
+      throw this.error(InvalidArgument, 'WRONG_TYPE', 'null is not a unique value, and would match every document that lacks one');
+    }
     const bound = (more, suffix) => this.#key([...values, ...more], undefined, suffix).subarray(0, KEY_MAX); // All entries are shorter.
     const low = start == null ? bound([], end == null ? NOTHING : Buffer.of(1)) : bound([start]); // A bound excludes null.
     const high = end == null ? bound([], Buffer.of(0xff)) : bound([end]);

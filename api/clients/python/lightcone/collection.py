@@ -16,7 +16,7 @@ from .transaction import BaseTransaction
 from .tuples import pack
 from .values import expect
 
-_STEP_ROWS = 100  # as many as a transaction locks after a conflict
+_STEP_ROWS = 100
 _PROBLEMS_MAX = 1000
 _END = b"\xff"  # after every tuple
 _Self = TypeVar("_Self", bound="BaseCollection")
@@ -122,7 +122,7 @@ class Indexer(Documents):
             return _END
         if position is not None and position >= keys[-1]:
             return position
-        entries = [(index.entry(document, primary), row.expires_at) for primary, row, document in await self._load(txn, keys) if document is not None]
+        entries = [(index.entry(document, primary), row.expires_at) for primary, row, document in await self._load(txn, keys)]
         await self.check_unique(txn, [entry for entry, _ in entries])
         txn.write(*(mutations.put(entry.key, entry.primary, expires_at=expires_at) for entry, expires_at in entries),
                   mutations.put(index.prefix, keys[-1], expires_at=0))

@@ -10,8 +10,8 @@ Duration = float | datetime.timedelta  # A number is seconds.
 Instant = int | datetime.datetime  # A number is a cluster timestamp.
 End = Instant  # its name in release 0.2
 
-_EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
-_MICROSECOND = datetime.timedelta(microseconds=1)
+EPOCH = datetime.datetime.fromtimestamp(0, datetime.timezone.utc)
+MICROSECOND = datetime.timedelta(microseconds=1)
 _TTL_DAYS_MAX = 3660
 _YEAR_2001 = 978307200_000000 << 12  # Unix times are smaller, even in nanoseconds.
 
@@ -46,7 +46,7 @@ def to_end(end: Instant, name: str = "expires_at") -> int:
         if end.utcoffset() is None:
             warn.about_argument(f"{name} is a datetime without a time zone, and is read as local time, which is wrong for utcnow(); "
                                 "pass one with a zone, such as datetime.now(timezone.utc)")
-        end = max(1, (end.astimezone() - _EPOCH) // _MICROSECOND << 12)  # 0 would mean never.
+        end = max(1, (end.astimezone() - EPOCH) // MICROSECOND << 12)  # 0 would mean never.
     elif isinstance(end, bool) or not isinstance(end, int):
         raise TypeError(f"{name} must be a timestamp or a datetime, not {type(end).__name__}")
     if not 0 <= end < 2**64:
@@ -65,4 +65,4 @@ def to_timestamp(instant: Instant | None, name: str, sentinel_max: int = 0) -> i
 def time_of(timestamp: int) -> datetime.datetime | None:
     """Converts a timestamp to a UTC datetime. Returns None for 0 (no expiry)."""
     timestamp = to_timestamp(timestamp, "timestamp", sentinel_max=1)
-    return _EPOCH + (timestamp >> 12) * _MICROSECOND if timestamp else None
+    return EPOCH + (timestamp >> 12) * MICROSECOND if timestamp else None

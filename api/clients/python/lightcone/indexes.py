@@ -1,21 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """The stored form of a collection's indexes, which all clients share. See docs/internals/protocols/collections.md."""
 import contextlib
+import datetime
+import re
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal, NamedTuple, TypeVar, get_args
 
 from . import json_values
 from .errors import FailedPrecondition, InvalidArgument, LightconeError, NotFound, NotSupported
+from .expiry import EPOCH, MICROSECOND
 from .tuples import pack, unpack
 from .values import KEY_SIZE_MAX, expect, key_after
 
-FieldType = Literal["string", "integer", "number", "boolean"]
+FieldType = Literal["string", "integer", "number", "boolean", "time"]
 Failure = TypeVar("Failure", bound=LightconeError)
 
 _FORMAT = 1
 _INDEXES_MAX = 32
 _INTEGER_MAX = 2**53 - 1  # JavaScript rounds larger ones.
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)", re.ASCII)
+_EXPECTED = {"string": "a Unicode string", "integer": "an integer within ±(2^53 - 1)", "time": "an RFC 3339 time with a zone"}
 
 
 class Entry(NamedTuple):
@@ -36,7 +41,7 @@ def from_primary(primary: bytes) -> Any:
         elements = unpack(primary)
     except InvalidArgument:  # after a raw write
         return primary
-    return elements[0] if len(elements) == 1 else elements
+    return elements[0] if len(elements) == 1 and not isinstance(elements[0], tuple) else elements
 
 
 def parse_document(value: bytes | None) -> dict[str, Any] | None:
@@ -51,6 +56,8 @@ def _element(kind: str, value: object) -> object:
     """Converts by the declared type, because JSON does not tell 1 from 1.0. Raises ValueError for another type."""
     if value is None or isinstance(value, {"string": str, "boolean": bool}.get(kind, ())):
         return value
+    if kind == "time" and isinstance(text := value.isoformat() if isinstance(value, datetime.datetime) else value, str) and _TIME.fullmatch(text):
+        return (datetime.datetime.fromisoformat(text) - EPOCH) // MICROSECOND
     if isinstance(value, (int, float)) and not isinstance(value, bool):
         if kind == "integer" and abs(value) <= _INTEGER_MAX and value == int(value):
             return int(value)
@@ -60,8 +67,9 @@ def _element(kind: str, value: object) -> object:
 
 
 def _field(document: Any, path: str) -> object:
+    """Returns any array along the path, which fits no type."""
     for name in path.split("."):
-        document = document.get(name) if isinstance(document, dict) else None
+        document = document.get(name) if isinstance(document, dict) else document if isinstance(document, list) else None
     return document
 
 
@@ -89,7 +97,7 @@ class Index:
             try:
                 key += pack((_element(kind, value),))
             except ValueError:
-                expected = {"string": "a Unicode string", "integer": "an integer within ±(2^53 - 1)"}.get(kind, f"a {kind}")
+                expected = _EXPECTED.get(kind, f"a {kind}")
                 whose = f" of document {from_primary(primary)!r}" if primary else ""
                 raise self.error(InvalidArgument, "WRONG_TYPE", f'"{path}"{whose} must be {expected}, not {value!r:.60}') from None
         return key
@@ -101,7 +109,9 @@ class Index:
                 return key if len(key := self.key(values)) < KEY_SIZE_MAX else None
         return None
 
-    def entry(self, document: dict[str, Any], primary: bytes) -> Entry:
+    def entry(self, document: dict[str, Any] | None, primary: bytes) -> Entry:
+        if document is None:
+            raise self.error(InvalidArgument, "WRONG_TYPE", f"document {from_primary(primary)!r} is not a JSON object")
         values = [_field(document, path) for path, _ in self.fields]
         is_unique = self.is_unique and None not in values
         if len(key := self.key(values, primary) + (b"" if is_unique else primary)) >= KEY_SIZE_MAX:
@@ -116,6 +126,8 @@ class Index:
             return None
 
     def range(self, values: Sequence[object], start: object, end: object, after: str | None, reverse: bool) -> tuple[bytes, bytes]:
+        if self.is_unique and len(values) == len(self.fields) and None in values:
+            raise self.error(InvalidArgument, "WRONG_TYPE", "None is not a unique value, and would match every document that lacks one")
         prefix = self.key(values)
         low = self.key([*values, start]) if start is not None else prefix if end is None else prefix + b"\x01"  # A bound excludes null.
         high = prefix + b"\xff" if end is None else self.key([*values, end])
