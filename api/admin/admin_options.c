@@ -51,8 +51,8 @@ enum status admin__take_options(const Lightcone__V1__KeyspaceOptions *given,
 
 static void warn_of_history(struct admin_call *call, const struct catalog_keyspace *keyspace,
                             char ***warnings, size_t *count) {
-    const uint64_t used = node_history_uncompacted_size(admin__core(call), keyspace->id);
-    if (used == 0 || !node_history_dominates(admin__core(call), keyspace->id)) { return; }
+    const uint64_t used = node_history_dominated_size(admin__core(call), keyspace->id);
+    if (used == 0) { return; }
     char size[UNITS_TEXT_SIZE];
     char text[2 * ERR_MESSAGE_SIZE];
     (void)snprintf(text, sizeof(text),

@@ -157,6 +157,7 @@ void node_metrics_turn(struct node_metrics *self, struct node *node, uint64_t no
     set_transport(node);
     set_clock(self, node, now_ns);
     set_core(node);
+    set(METRIC_etcd_uncompacted_bytes, NULL, node_history_dominated_total(node->core));
     node_memory_publish(node->core);
     set_peers(self, node);
     node_home_status_publish(node->core);

@@ -46,7 +46,9 @@ void node_history_report(struct node_core *self, struct node_history history);
 // Returns the keyspace's size if it is large, and has not been compacted for a whole retention
 // period. Otherwise returns 0.
 uint64_t node_history_uncompacted_size(struct node_core *self, uint32_t keyspace);
-bool node_history_dominates(const struct node_core *self, uint32_t keyspace);
+// The same, but only if history dominates the keyspace; and the sum of that for all keyspaces.
+uint64_t node_history_dominated_size(struct node_core *self, uint32_t keyspace);
+uint64_t node_history_dominated_total(struct node_core *self);
 
 // --- Fair sharing and rate limits
 // Gives the replica table its quantum, and the gateway its rate limits.

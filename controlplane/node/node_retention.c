@@ -78,8 +78,16 @@ uint64_t node_history_uncompacted_size(struct node_core *self, uint32_t id) {
     return size >= LARGE_SIZE || (quota != 0 && size >= quota / 2) ? size : 0;
 }
 
-bool node_history_dominates(const struct node_core *self, uint32_t keyspace) {
-    return history_of(self, keyspace).dominates;
+uint64_t node_history_dominated_size(struct node_core *self, uint32_t keyspace) {
+    return history_of(self, keyspace).dominates ? node_history_uncompacted_size(self, keyspace) : 0;
+}
+
+uint64_t node_history_dominated_total(struct node_core *self) {
+    uint64_t total = 0;
+    for (uint32_t i = 0; i < self->retain.history_count; i++) {
+        total += node_history_dominated_size(self, self->retain.histories[i].keyspace);
+    }
+    return total;
 }
 
 // Leases write all the time, and nobody reads their history. In a shard of their own they need only

@@ -97,6 +97,7 @@ X(GAUGE, certificate_lifetime_seconds, "Length of the validity period.", "certif
 X(GAUGE, process_start_time_seconds, "Process start, as Unix time.", NULL)                         \
 X(GAUGE, quota_used_bytes, "Size of each keyspace that has a storage quota.", "keyspace")          \
 X(GAUGE, quota_limit_bytes, "The storage quota, set with --max-size.", "keyspace")                 \
+X(GAUGE, etcd_uncompacted_bytes, "Size of the etcd keyspaces that are mostly history.", NULL)      \
 X(GAUGE, job_lag_seconds, "Lag of each job, and of the slowest pinned follower.", "name")          \
 X(GAUGE, backup_lag_seconds, "Continuous backup lag on shards this node leads.", NULL)             \
 X(GAUGE, backup_overdue_seconds, "Time by which a scheduled backup is overdue.", NULL)             \

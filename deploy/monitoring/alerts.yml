@@ -147,3 +147,10 @@ groups:
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has used {{ $value | humanizePercentage }} of its storage quota"
           runbook: docs/OPERATIONS.md#quotafills
+      - alert: HistoryGrows
+        expr: max(lightcone_etcd_uncompacted_bytes) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "etcd keyspaces of {{ $value | humanize1024 }}B are mostly history that nobody compacts"
+          runbook: docs/OPERATIONS.md#historygrows

@@ -484,8 +484,7 @@ static enum command_txn_reason reason_of(enum status verdict) {
 static bool is_renewal(struct command_commit_reader reader, struct slice commit) {
     struct command_span read;
     if (reader.read_count == 0 || command_commit_next_read(&reader, &read) != STATUS_OK ||
-        !command_key_is_reserved(read.start) || read.start.size == COMMAND_RESERVED_SIZE ||
-        read.start.data[COMMAND_RESERVED_SIZE] != COMMAND_RESERVED_RENEWAL) {
+        command_reserved_kind(read.start) != COMMAND_RESERVED_RENEWAL) {
         return false;
     }
     struct command_mutation first;

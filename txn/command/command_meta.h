@@ -68,14 +68,25 @@ struct hlc_ts command_revision_ts(int64_t revision);
 
 #define COMMAND_RESERVED_PREFIX SLICE_LITERAL("\xFF\xFF")  // of user keys
 
-// These follow the prefix in the keys of a lease and of its deadline.
-enum { COMMAND_RESERVED_LEASE = 'm', COMMAND_RESERVED_RENEWAL = 'n' };
+// These follow the prefix. api/etcd/core/etcd_layout.h describes them.
+enum {
+    COMMAND_RESERVED_COMPACTED = 'c',
+    COMMAND_RESERVED_HISTORY = 'h',
+    COMMAND_RESERVED_LEASE = 'm',
+    COMMAND_RESERVED_RENEWAL = 'n',
+};
 
 // Takes a full key or bound.
 static inline bool command_key_is_reserved(struct slice key) {
     return shard_key_has_record(key) && key.size >= COMMAND_RESERVED_SIZE &&
            key.data[SHARD_KEYSPACE_PREFIX_SIZE] == 0xFF &&
            key.data[SHARD_KEYSPACE_PREFIX_SIZE + 1] == 0xFF;
+}
+
+// Returns the byte after the prefix of a reserved key, or 0 for any other key.
+static inline uint8_t command_reserved_kind(struct slice key) {
+    const bool has_kind = command_key_is_reserved(key) && key.size > COMMAND_RESERVED_SIZE;
+    return has_kind ? key.data[COMMAND_RESERVED_SIZE] : 0;
 }
 
 // Returns the first reserved key, which is the prefix of all others.

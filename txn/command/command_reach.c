@@ -4,6 +4,7 @@
 
 #include "dataplane/base/assert.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_meta.h"
 
 #include <string.h>
 
@@ -45,6 +46,10 @@ bool command_commit_fits(struct slice payload, const struct shard_descriptor *de
 bool command_commit_adds_data(struct slice payload) {
     struct command_commit_reader reader = command_commit_mutations(payload);
     for (struct command_mutation mutation; command_commit_each(&reader, &mutation);) {
+        const uint8_t reserved = command_reserved_kind(mutation.key);
+        if (reserved == COMMAND_RESERVED_COMPACTED || reserved == COMMAND_RESERVED_HISTORY) {
+            continue;
+        }
         if (!command_is_delete(&mutation) && mutation.kind != COMMAND_DELETE_RANGE &&
             mutation.kind != COMMAND_CONSUME) {
             return true;

@@ -12,11 +12,10 @@ static bool removes(const struct command_mutation *mutation) {
 
 // Replication between homes, and etcd's reserved rows. As in etcd, no new lease is granted.
 static bool is_upkeep(const struct command_mutation *mutation) {
-    const struct slice key = mutation->key;
     if (mutation->kind == COMMAND_PUT) {
-        return shard_key_is_progress(key) ||
-               (command_key_is_reserved(key) && key.size > COMMAND_RESERVED_SIZE &&
-                key.data[COMMAND_RESERVED_SIZE] != COMMAND_RESERVED_LEASE);
+        const uint8_t kind = command_reserved_kind(mutation->key);
+        return shard_key_is_progress(mutation->key) ||
+               (kind != 0 && kind != COMMAND_RESERVED_LEASE);
     }
     struct command_merge merge;
     return command_merge_of(mutation, &merge) &&

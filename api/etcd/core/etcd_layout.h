@@ -29,12 +29,14 @@ enum {
     ETCD_KEY_LEASE = COMMAND_RESERVED_LEASE,
     // + lease: holds its deadline on the lease clock
     ETCD_KEY_RENEWAL = COMMAND_RESERVED_RENEWAL,
-    ETCD_KEY_COMPACTED = 'c',  // holds the compacted revision, as a number
-    ETCD_KEY_HISTORY = 'h',    // holds the last measured size, negated unless it was mostly history
-    ETCD_KEY_QUEUE = 'q',      // + deadline + lease: empty
-    ETCD_KEY_REPAIRED = 'r',   // holds the time of the last recovery whose leases were repaired
-    ETCD_KEY_CLOCK = 't',      // holds the lease clock, in milliseconds
-    ETCD_KEY_INDEX = 'x',      // + lease + key: empty; the key may have that lease
+    // holds the compacted revision, as a number
+    ETCD_KEY_COMPACTED = COMMAND_RESERVED_COMPACTED,
+    // holds the last measured size, negated unless it was mostly history
+    ETCD_KEY_HISTORY = COMMAND_RESERVED_HISTORY,
+    ETCD_KEY_QUEUE = 'q',     // + deadline + lease: empty
+    ETCD_KEY_REPAIRED = 'r',  // holds the time of the last recovery whose leases were repaired
+    ETCD_KEY_CLOCK = 't',     // holds the lease clock, in milliseconds
+    ETCD_KEY_INDEX = 'x',     // + lease + key: empty; the key may have that lease
 };
 
 // Returns the revision of a commit, or the newest one that a snapshot can contain. At least 1.

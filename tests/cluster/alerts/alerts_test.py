@@ -242,7 +242,7 @@ class IncidentTest(unittest.TestCase):
         for query in queries:
             query = query.replace("$job", "lightcone").replace("$instance", ".*").replace("$__rate_interval", "1m")
             wait(lambda: self.prometheus.query(query), 30, f"a result of {query}")
-        for alert in ("ReplicasDiffer", "DiskReadErrors", "TwoVersions", "QueueStalled", "QuotaFills"):
+        for alert in ("ReplicasDiffer", "DiskReadErrors", "TwoVersions", "QueueStalled", "QuotaFills", "HistoryGrows"):
             self.shows(alert, r"\w")
 
 

@@ -189,6 +189,14 @@ tests:
       - {expr: &QuotaFills 'count by (keyspace) (ALERTS{alertname="QuotaFills",alertstate="firing"})', eval_time: 5m, exp_samples: []}
       - {expr: *QuotaFills, eval_time: 9m, exp_samples: [{labels: '{keyspace="shop"}', value: 1}]}
       - {expr: *QuotaFills, eval_time: 12m, exp_samples: []}
+  - name: HistoryGrows
+    interval: 1m
+    input_series:
+      - {series: 'lightcone_etcd_uncompacted_bytes{instance="a"}', values: '0x10 300000000x15 0x5'}
+    promql_expr_test:
+      - {expr: &HistoryGrows 'count(ALERTS{alertname="HistoryGrows",alertstate="firing"})', eval_time: 15m, exp_samples: []}
+      - {expr: *HistoryGrows, eval_time: 25m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *HistoryGrows, eval_time: 30m, exp_samples: []}
   - name: QueueStalled
     interval: 30s
     input_series:

@@ -2,8 +2,11 @@
 """How long an etcd keyspace keeps its history, and the limit on the operations of a transaction."""
 import json
 import os
+import re
+import shutil
 import tempfile
 import unittest
+import urllib.request
 
 import grpc
 
@@ -146,8 +149,24 @@ class HistoryTest(Case):
         self.client.LeaseRevoke(ID=lease)
         self.assertEqual(self.client.Range(key=b"z").count, 0)
 
-    def test_status_warns_of_history_until_a_compaction_frees_it(self):
+    def test_a_full_disk_does_not_prevent_compaction(self):
         self.start()
+        revision, (node,) = self.put(b"a"), self.cluster.nodes
+        node.stop()
+        node.config.write_text(f"{node.config.read_text()}\ndisk: {{reserve_mb: {int(1.3 * shutil.disk_usage(node.data).free) >> 20}}}\n")
+        node.start()
+
+        def is_full():
+            try:
+                return not self.put(b"b")
+            except grpc.RpcError as error:
+                return "database space exceeded" in error.details()
+        wait(is_full, 90, "the full disk")
+        self.client.Compact(revision=revision)
+        self.assert_compacted(revision - 1)
+
+    def test_status_warns_of_history_until_a_compaction_frees_it(self):
+        self.start(http=True)
         self.cli("keyspace create full --etcd --max-size 2MiB")
         for name in ("etcd", "full"):
             self.cli(f"keyspace alter {name} --retention 10s --max-size 2MiB")
@@ -155,16 +174,21 @@ class HistoryTest(Case):
         def fill(name, key):
             done = self.cluster.lightcone("kv", "put", name, key, os.urandom(50_000).hex(), check=False)
             return "quota exceeded" in done.stderr
+
+        def uncompacted():
+            with urllib.request.urlopen(f"http://{self.cluster.nodes[0].http}/metrics", timeout=DEADLINE) as page:
+                return float(re.search(rb"(?m)^lightcone_etcd_uncompacted_bytes (.*)", page.read())[1])
         wait(lambda: fill("full", os.urandom(8).hex()), 90, "the quota")
         wait(lambda: fill("etcd", "a"), 90, "the quota")
         self.assertIn("etcdctl compact", self.cli("kv put etcd a b", check=False))
         wait(lambda: NOTE in self.cli("cluster status"), 90, "the warning")
         self.assertEqual(self.cli("cluster status").count("mostly for history"), 1)
+        wait(lambda: uncompacted() > 1 << 20, DEADLINE, "the metric")
         self.assertEqual(len(self.shards()), 2)  # it has no leases
 
         self.client.Compact(revision=self.client.Range(key=b"a").header.revision)
         wait(lambda: not self.cli("kv put etcd a b", check=False).count("quota"), 4 * DEADLINE, "free space")
-        wait(lambda: NOTE not in self.cli("cluster status"), DEADLINE, "the end of the warning")
+        wait(lambda: NOTE not in self.cli("cluster status") and uncompacted() == 0, DEADLINE, "the end of the warning")
 
 
 if __name__ == "__main__":
