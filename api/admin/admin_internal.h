@@ -166,6 +166,9 @@ bool admin__full_key(struct admin_call *call, uint32_t keyspace, ProtobufCBinary
                      const char *field, struct slice *out);
 // Takes the answer to admin__propose, and sets call->result_id. NULL: the call has failed.
 struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result);
+// The same, but ALREADY_EXISTS waits for is_visible, because the caller will use what exists.
+struct admin_call *admin__created(struct router_call *router, const struct router_result *result,
+                                  bool (*is_visible)(struct admin_call *call));
 // Returns whether every node has call->version of the catalog.
 bool admin__all_hold(struct admin_call *call);
 // admin_actions.c: logs a successful call if it was destructive.

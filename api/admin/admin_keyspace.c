@@ -58,32 +58,44 @@ static void mark_creation(struct admin_call *call) {
     admin__mark_created(call, catalog_siblings(catalog, keyspace->id), reply_created);
 }
 
+static void refuse_existing(struct admin_call *call) {
+    admin__fail(call, STATUS_ALREADY_EXISTS, NULL, call->progress);
+}
+
 struct admin_call *admin__proposed(struct router_call *router, const struct router_result *result) {
+    return admin__created(router, result, NULL);
+}
+
+struct admin_call *admin__created(struct router_call *router, const struct router_result *result,
+                                  bool (*is_visible)(struct admin_call *call)) {
     struct admin_call *call =
         (struct admin_call *)(void *)((char *)router - offsetof(struct admin_call, router));
     struct catalog_result decoded = {0};
     if (result->payload.size > 0 && catalog_result_decode(result->payload, &decoded) != STATUS_OK) {
         decoded.detail = SLICE_EMPTY;
     }
-    if (result->status != STATUS_OK) {
-        struct rpc_error error = {.status = result->status,
-                                  .message =
-                                      decoded.detail.size > 0 ? decoded.detail : result->detail};
-        struct err err;
-        if (router->maybe_applied && result->status != STATUS_INVALID_ARGUMENT &&
-            decoded.detail.size > 0) {
-            (void)err_set(
-                &err, result->status,
-                "%.*s (an earlier attempt of this request got no response, and may have succeeded)",
-                (int)decoded.detail.size, (const char *)decoded.detail.data);
-            error.message = slice_from_string(err.message);
-        }
-        if (result->status == STATUS_INVALID_ARGUMENT) { error.field = "keyspace"; }
-        admin__fail_with(call, error);
+    call->result_id = decoded.id;
+    if (result->status == STATUS_OK) { return call; }
+    const struct slice detail = decoded.detail.size > 0 ? decoded.detail : result->detail;
+    const bool is_in_doubt = router->maybe_applied && result->status != STATUS_INVALID_ARGUMENT &&
+                             decoded.detail.size > 0;
+    struct err err;
+    (void)err_set(
+        &err, result->status, "%.*s%s", (int)detail.size, (const char *)detail.data,
+        is_in_doubt
+            ? " (an earlier attempt of this request got no response, and may have succeeded)"
+            : "");
+    if (result->status == STATUS_ALREADY_EXISTS && is_visible != NULL) {
+        call->progress = admin__text(call, err.message);
+        admin__wait(call, is_visible, refuse_existing);
         return NULL;
     }
-    call->result_id = decoded.id;
-    return call;
+    const char *field = result->status == STATUS_INVALID_ARGUMENT ? "keyspace" : NULL;
+    admin__fail_with(
+        call, (struct rpc_error){.status = result->status,
+                                 .field = field,
+                                 .message = is_in_doubt ? slice_from_string(err.message) : detail});
+    return NULL;
 }
 
 bool admin__all_hold(struct admin_call *call) {
@@ -103,7 +115,7 @@ void admin__change(struct admin_call *call, void (*reply)(struct admin_call *cal
 }
 
 static void created(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__proposed(router, result);
+    struct admin_call *call = admin__created(router, result, is_known);
     if (call != NULL) { admin__wait(call, is_known, mark_creation); }
 }
 

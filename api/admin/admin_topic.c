@@ -76,7 +76,7 @@ static void reply_created(struct admin_call *call) {
 }
 
 static void created(struct router_call *router, const struct router_result *result) {
-    struct admin_call *call = admin__proposed(router, result);
+    struct admin_call *call = admin__created(router, result, is_known);
     if (call != NULL) { admin__wait(call, is_known, reply_created); }
 }
 

@@ -55,16 +55,7 @@ func (db *DB) CreateTopic(ctx context.Context, topic string, options TopicOption
 	if err != nil || options == (TopicOptions{}) {
 		return created, err
 	}
-	for c := db.newCall(ctx); ; {
-		failure := c.ask("Admin/TopicAlter", alter, new(pb.TopicAlterResponse))
-		if failure == nil || failure.Status != ErrNotFound {
-			return created, public(failure)
-		}
-		// Another client has just created it, and this node has not heard of it yet.
-		if final := c.recover(failure.then(pb.Action_ACTION_SAME_NODE)); final != nil {
-			return created, final
-		}
-	}
+	return created, public(db.newCall(ctx).ask("Admin/TopicAlter", alter, new(pb.TopicAlterResponse)))
 }
 
 func (db *DB) create(ctx context.Context, method string, request, response proto.Message) (bool, error) {

@@ -3,12 +3,8 @@
 import itertools
 import unittest
 
-import grpc
-
-import lightcone
 from cluster import cli
 from job_case import JobCase
-from stubs import pb
 
 NOT_SERVING = b"\x10\x01"  # HelloResponse{node: 1}
 
@@ -52,17 +48,6 @@ class AdminTest(JobCase):
         self.assertEqual(first.calls["KeyspaceAlter"], 0)
         second.rules["Hello"] = first.rules["Hello"]
         cli(*words, address=address)
-
-    # Regression: processes that started together failed, because the loser's node had not heard of the topic yet.
-    def test_python_waits_for_a_topic_that_another_client_has_just_created(self):
-        def lags(forward, context):
-            context.set_trailing_metadata([("lightcone-error-bin", pb.ErrorDetail(status="NOT_FOUND", message="no such topic").SerializeToString())])
-            context.abort(grpc.StatusCode.NOT_FOUND, "no such topic")
-        relay = self.relay()
-        relay.rules["TopicAlter"] = iter([lags])
-        with lightcone.connect(self.url(relay.address), timeout=120) as db:
-            self.assertFalse(db.create_topic("mails", deliveries_max=5))
-        self.assertEqual(relay.calls["TopicAlter"], 2)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node whose catalog may be out of date hides nothing from clients or backups."""
+import concurrent.futures
 import contextlib
 import json
 import pathlib
@@ -70,6 +71,17 @@ class StaleCatalogTest(unittest.TestCase):
         sleeper.resume()
         self.assertNotIn(grpc.StatusCode.NOT_FOUND, [it.code() for it in reads])
         wait_for_code(sleeper, grpc.StatusCode.NOT_FOUND)
+
+    def test_the_losers_of_a_race_to_create_find_what_exists(self):
+        def create(node, name):
+            steps = [(node.admin.KeyspaceCreate, pb.KeyspaceCreateRequest(name=name)),
+                     (node.admin.TopicCreate, pb.TopicCreateRequest(keyspace=name, name="jobs")),
+                     (node.admin.TopicAlter, pb.TopicAlterRequest(keyspace=name, name="jobs", deliveries_max=5))]
+            return [method.future(request, timeout=60).code() for method, request in steps]
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            for number in range(20):
+                codes = [code for result in pool.map(create, 2 * self.nodes, 6 * [f"race{number}"]) for code in result]
+                self.assertEqual(set(codes), {grpc.StatusCode.OK, grpc.StatusCode.ALREADY_EXISTS})
 
     def test_an_isolated_node_denies_no_keyspace(self):
         for node in self.nodes[:2]:

@@ -5,7 +5,7 @@ from typing import Any
 
 from . import lightcone_pb2 as pb
 from .call import Call
-from .errors import FailedPrecondition, LightconeError, NotFound, NotSupported, Unavailable
+from .errors import FailedPrecondition, LightconeError, NotFound, NotSupported
 
 
 async def _create(call: Call, method: str, request: Any) -> bool:
@@ -31,18 +31,12 @@ async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_
 
 
 async def create_topic(call: Call, name: str, settings: dict[str, Any]) -> bool:
-    while True:
-        is_new = await _create(call, "TopicCreate", pb.TopicCreateRequest(keyspace=call.keyspace, name=name))
-        if not settings:
-            return is_new
-        try:
-            response = await call.ask("TopicAlter", pb.TopicAlterRequest(keyspace=call.keyspace, name=name, **settings))
-        except NotFound as error:  # Another client has just created it.
-            await call.recover(Unavailable("the topic has not reached this node yet", address=error.address))
-            continue
+    is_new = await _create(call, "TopicCreate", pb.TopicCreateRequest(keyspace=call.keyspace, name=name))
+    if settings:
+        response = await call.ask("TopicAlter", pb.TopicAlterRequest(keyspace=call.keyspace, name=name, **settings))
         if settings.get("deliveries_max") and not response.topic.deliveries_max:
             raise NotSupported(f'topic "{name}" exists, but has no delivery limit: deliveries_max requires cluster version 11')
-        return is_new
+    return is_new
 
 
 async def delete_topic(call: Call, name: str, force: bool) -> bool:
