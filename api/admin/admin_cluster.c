@@ -317,6 +317,7 @@ static Lightcone__V1__PeerLink *link_of(struct admin_call *call, const struct su
 }
 
 struct tally {
+    const struct catalog *catalog;
     uint64_t replicas;
     uint64_t leaders;
 };
@@ -324,7 +325,10 @@ struct tally {
 static void tally_replica(void *ctx, struct replica *replica) {
     struct tally *tally = ctx;
     tally->replicas++;
-    tally->leaders += replica_is_leader(replica);
+    // Like the shard count of the cluster's status, this leaves out deleted keyspaces.
+    const struct shard_descriptor *shard = catalog_shard(tally->catalog, replica_shard(replica));
+    tally->leaders += replica_is_leader(replica) &&
+                      (shard == NULL || !catalog_shard_is_deleted(tally->catalog, shard));
 }
 
 // LIMIT: a node answers for itself only; the command asks each node at its own address.
@@ -336,7 +340,7 @@ void admin__node_show(struct admin_call *call) {
         admin__fail(call, STATUS_NOT_FOUND, "node", "send this request directly to that node");
         return;
     }
-    struct tally tally = {0};
+    struct tally tally = {.catalog = node_core_catalog(core)};
     replica_table_each(node_core_table(core), tally_replica, &tally);
     struct router_stats stats = router_stats(node_core_router(core));
     const struct support *support = node_core_support(core);

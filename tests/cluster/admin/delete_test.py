@@ -87,6 +87,13 @@ class DeleteTest(unittest.TestCase):
         self.assertEqual([self.command("kv", "get", name, "key").stdout.strip() for name in ("t", "second")], ["old", "new"])
         self.assertIn("mail", self.command("outbox", "topics", "list").stdout)
 
+    # Regression: `dev up` compares the two counts, and took leaders of deleted shards for those of live ones.
+    def test_leaders_add_up_to_the_shard_count(self):
+        self.cluster.create("gone", shards=4).wait_until_whole()
+        self.command("keyspace", "delete", "gone")
+        wait(lambda: sum(node.admin.NodeShow(pb.NodeShowRequest(), timeout=10).leader_count for node in self.cluster.nodes)
+             == self.ask("cluster", "status")["shard_count"], 30, "one leader for each counted shard")
+
     def test_space_returns_on_every_node_and_no_neighbour_notices(self):
         nodes = self.cluster.nodes
         self.cluster.create("big", shards=2)
