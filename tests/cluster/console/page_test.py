@@ -254,6 +254,7 @@ class OtherClustersTest(PageCase):
         starts = ['["order"]', '["order",-300]', '["order",0]', '["order",300]', '["order",{"uuid":"00112233-4455-6677-8899-aabbccddeeff"}]', "&"]
         cli("keyspace", "create", "shop", "--tuples", *(f"--split-at={it}" for it in starts), address=cluster.addresses)
         self.open(cluster.addresses)
+        browser.shows("#shard-rows", "shop")
         for key, start in [*zip(starts, starts), ('["order", -301]', starts[0]), ('["order", -1]', starts[1]), ('["order", 299]', starts[2])]:
             browser.type("#find", f"shop {key}")
             wait(lambda: browser.texts("[data-shard] td:nth-child(3)") == [start], 30, f"the shard of {key}")
