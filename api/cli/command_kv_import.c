@@ -17,6 +17,8 @@
 
 #include <inttypes.h>
 
+enum { PROBE_MS = 1000 };
+
 struct import {
     struct rows_file file;
     struct pipeline *pipeline;
@@ -51,7 +53,8 @@ static bool note_key(struct import *self, const struct rows_row *row) {
     const bool repeats = !keyset_add(&self->keys, row->key);
     self->repeated_count += repeats;
     if (self->last_wins || rows_are_puts(&self->file.rows)) { return repeats; }
-    const uint64_t content = hash64(row->value, hash64(row->key, row->type));
+    const uint64_t content =
+        hash64(row->value, hash64(row->key, row->type ^ self->file.rows.fields_hash));
     if (keyset_add(&self->contents, slice_make(&content, sizeof(content))) && repeats &&
         self->replacing_count++ == 0) {
         self->replacing_line = row->line;
@@ -120,22 +123,22 @@ static void warn_of_existing(struct cli *cli, struct import *self) {
                                             .start = buf_slice(&range.start),
                                             .end = buf_slice(&range.end),
                                             .limit = 1,
-                                            .keys_only = true};
+                                            .keys_only = true,
+                                            .timeout_ms = PROBE_MS};
     struct lc_scan *scan = NULL;
     const struct lc_row *row = NULL;
     struct err err = {0};
     enum status st = lc_scan_open(cli->session->client, &options, &scan, &err);
-    if (st == STATUS_OK) {
-        lc_scan_set_page_timeout(scan, cli->timeout_ms);
-        st = lc_scan_next(scan, &row, &err);
-    }
+    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, &err); }
     if (st != STATUS_OK || row != NULL) {
         self->existing =
             arena_format("%s %s; rows with the same key will be replaced. Keep tables apart with "
-                         "--key 'PREFIX/{id}', or accept this with --replace",
+                         "%s, or accept this with --replace",
                          st == STATUS_OK ? "the keyspace already has keys, such as"
                                          : "cannot check for existing keys:",
-                         st == STATUS_OK ? key_quote(row->key) : err.message);
+                         st == STATUS_OK ? key_quote(row->key) : err.message,
+                         self->file.rows.options.key.count > 0 ? "a different prefix in --key"
+                                                               : "--key 'PREFIX/{id}'");
         cli_warn(cli, "warning: %s", self->existing);
     }
     lc_scan_close(scan);

@@ -26,7 +26,7 @@ struct key_template {
 struct key_template_value {
     struct slice text;
     // The element that it becomes in a tuple, unless the template quotes it.
-    enum { KEY_TEMPLATE_INTEGER, KEY_TEMPLATE_STRING, KEY_TEMPLATE_BOOLEAN } type;
+    enum { KEY_TEMPLATE_INTEGER, KEY_TEMPLATE_STRING } type;
 };
 
 // INVALID_ARGUMENT. The syntax of a tuple is checked only when a key is built.

@@ -7,6 +7,7 @@
 #include "api/cli/base/text.h"
 #include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
+#include "dataplane/base/checksum.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -69,8 +70,7 @@ static bool is_debian(struct input *input, size_t at) {
 }
 
 static bool implies_table(const struct rows_options *options) {
-    return options->delimiter != 0 || options->no_header ||
-           options->backslashes == ROWS_BACKSLASHES_COPY;
+    return options->delimiter != 0 || options->no_header;
 }
 
 // Returns ROWS_AUTO for a file without content.
@@ -84,7 +84,8 @@ static enum rows_format detect(struct rows *self) {
     if (first == EOF) { return ROWS_AUTO; }
     if (implies_table(&self->options)) { return ROWS_CSV; }
     if (first == '{' || first == '[') { return ROWS_JSONL; }
-    return is_debian(input, at) ? ROWS_DEBIAN : ROWS_CSV;
+    const bool is_copy = self->options.backslashes == ROWS_BACKSLASHES_COPY;
+    return !is_copy && is_debian(input, at) ? ROWS_DEBIAN : ROWS_CSV;
 }
 
 static enum status read_row(struct rows *self, struct rows_row *row, struct err *err) {
@@ -97,7 +98,7 @@ static enum status read_row(struct rows *self, struct rows_row *row, struct err 
     const bool picks =
         options->key_column != NULL || options->value_column != NULL || options->key.count > 0;
     if (implies_table(options) || options->quotes != ROWS_QUOTES_AUTO ||
-        (picks && self->format == ROWS_DEBIAN)) {
+        ((picks || options->backslashes == ROWS_BACKSLASHES_COPY) && self->format == ROWS_DEBIAN)) {
         row->line = self->lines.input.line;
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "CSV and TSV options cannot be used with the format %s",
@@ -111,8 +112,19 @@ enum status rows__build_key(struct rows *self, const struct key_template_value *
                             uint64_t line, struct err *err) {
     const struct key_template *key = &self->options.key;
     const enum status st = key_template_build(key, values, &self->key, err);
+    self->fields_hash = 0;
     for (size_t i = 0; i < key->count && st == STATUS_OK; i++) {
+        const struct key_template_field *field = &key->fields[i];
+        const bool is_string = values[i].type == KEY_TEMPLATE_STRING;
+        if (self->count == 0) { self->is_string[i] = is_string; }
+        if (key->is_tuple && !field->quoted && is_string != self->is_string[i]) {
+            return err_set(err, STATUS_INVALID_ARGUMENT,
+                           "--key: {%.*s} mixes strings and numbers; quote it in the template "
+                           "for strings, or write {\"int\": \"{NAME}\"} for integers",
+                           rows__shown(field->name), (const char *)field->name.data);
+        }
         const struct slice text = values[i].text;
+        self->fields_hash = hash64(text, self->fields_hash);
         warnings_check_key(&self->warnings, line,
                            self->options.keep_spaces ? csv_trim(text) : text);
     }

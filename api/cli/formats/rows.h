@@ -65,7 +65,9 @@ struct rows {
     struct lines lines;
     uint64_t count;          // read-only
     uint64_t ends_left_out;  // read-only: objects whose "expires_at" a value column has passed over
+    uint64_t fields_hash;    // read-only: of the fields that the template made the last key from
     // private
+    bool is_string[KEY_TEMPLATE_FIELDS_MAX];  // those fields in the first row
     struct buf key;
     struct buf value;
     struct buf scratch;

@@ -8,6 +8,7 @@
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
+#include "api/cli/formats/csv.h"
 #include "api/cli/formats/rows_internal.h"
 #include "dataplane/base/mem.h"
 
@@ -238,35 +239,16 @@ static struct slice find_path(struct slice object, struct slice *path, struct bu
     }
 }
 
-// DynamoDB and MongoDB wrap a value in an object that names its type, and write numbers as strings.
-static const struct {
-    const char *name;
-    bool is_number;
-} wrappers[] = {
-    {"S", false}, {"N", true}, {"$oid", false}, {"$numberInt", true}, {"$numberLong", true}};
-
-// Returns the member if it is the object's only one.
-static struct slice unwrap(struct slice object, struct slice name, struct buf *scratch) {
-    struct slice rest = object;
-    if (!pass(&rest, '{')) { return SLICE_EMPTY; }
-    (void)cut(&rest, json_text_span(rest));
-    (void)pass(&rest, ':');
-    (void)cut(&rest, json_text_span(rest));
-    return pass(&rest, '}') ? find_member(object, name, scratch) : SLICE_EMPTY;
+// DynamoDB and MongoDB write a number as a string, in an object that names its type.
+static bool is_number_tag(struct slice name) {
+    return slice_equal(name, SLICE_LITERAL("N")) ||
+           slice_has_prefix(name, SLICE_LITERAL("$number"));
 }
 
 static enum status find_value(struct rows *self, struct slice object, struct slice path,
                               struct key_template_value *out, struct err *err) {
     struct slice name = path;
-    struct slice text = find_path(object, &name, &self->scratch);
-    bool is_number = false;
-    for (size_t i = 0; i < sizeof(wrappers) / sizeof(wrappers[0]); i++) {
-        const struct slice wrapper = slice_from_string(wrappers[i].name);
-        const struct slice inner = unwrap(text, wrapper, &self->scratch);
-        if (inner.size > 0) { text = inner; }
-        is_number |= wrappers[i].is_number &&
-                     (inner.size > 0 || (name.size < path.size && slice_equal(name, wrapper)));
-    }
+    const struct slice text = find_path(object, &name, &self->scratch);
     const uint8_t first = text.size > 0 ? text.data[0] : 'n';
     if (first == '{' || first == '[') {
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -274,14 +256,14 @@ static enum status find_value(struct rows *self, struct slice object, struct sli
                        rows__shown(path), (const char *)path.data);
     }
     *out = (struct key_template_value){first == 'n' ? SLICE_EMPTY : text, KEY_TEMPLATE_INTEGER};
-    if (first == 't' || first == 'f') { out->type = KEY_TEMPLATE_BOOLEAN; }
     if (first != '"') { return STATUS_OK; }
     struct buf string;
     buf_init(&string, TEXT_BUF_MAX);
     (void)json_text_unquote(&string, text);
     (void)text_string(&string);
     out->text = slice_make(arena_own(string.data, mem_free), string.size);
-    out->type = is_number ? KEY_TEMPLATE_INTEGER : KEY_TEMPLATE_STRING;
+    out->type =
+        name.size < path.size && is_number_tag(name) ? KEY_TEMPLATE_INTEGER : KEY_TEMPLATE_STRING;
     return STATUS_OK;
 }
 
@@ -325,9 +307,24 @@ static enum status read_record(struct rows *self, struct slice text, uint64_t li
                                             : st;
 }
 
+static bool is_put(struct rows *self, struct slice text) {
+    struct object object = {.names = put_names};
+    const bool parsed = take_members(self, text, &object);
+    buf_reset(&self->key);
+    return parsed && object.other.size == 0 &&
+           object.members[VALUE].size + object.members[VALUE_BASE64].size > 0 &&
+           object.members[KEY].size + object.members[KEY_BASE64].size > 0;
+}
+
 // The first object decides whether the file holds puts or records.
 static enum status read_object(struct rows *self, struct slice text, struct rows_row *row,
                                struct err *err) {
+    if (self->count == 0 && self->options.key.count > 0 && self->options.value_column == NULL &&
+        is_put(self, text)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--key would store this whole line of `kv export` as the value; "
+                       "add --value-column value, which ignores types and expiry times");
+    }
     if (self->options.key_column != NULL || self->options.key.count > 0) {
         return read_record(self, text, row->line, err);
     }
@@ -377,12 +374,35 @@ static enum status seek(struct rows *self, struct err *err) {
     }
 }
 
+// Reads a line that PostgreSQL's COPY has escaped.
+static enum status read_copied(struct rows *self, struct rows_row *row, struct err *err) {
+    struct csv_dialect dialect = {'\t', ROWS_QUOTES_NONE, .copy = true};
+    struct csv_record *record = mem_alloc(sizeof(*record));
+    buf_init(&record->text, TEXT_BUF_MAX);
+    size_t size = 0;
+    enum status st = csv_read(&self->lines.input, &dialect, &size, record, err);
+    input_take(&self->lines.input, st == STATUS_OK ? size : 0);
+    const struct slice text = text_trim(buf_slice(&record->text));
+    if (st == STATUS_OK && record->count == 0) {
+        row->line = 0;
+    } else if (st == STATUS_OK) {
+        st = record->count == 1 && text.size > 0 && json_text_span(text) == text.size
+                 ? read_object(self, text, row, err)
+                 : err_set(err, STATUS_INVALID_ARGUMENT,
+                           "expected one JSON object per line; for a table, add --no-header");
+    }
+    buf_deinit(&record->text);
+    mem_free(record);
+    return st;
+}
+
 enum status rows__next_json(struct rows *self, struct rows_row *row, struct err *err) {
     struct input *input = &self->lines.input;
     const enum status st = seek(self, err);
     if (st == STATUS_OK && input_byte(input, 0) == EOF) { return STATUS_OK; }
     row->line = input->line;
     if (st != STATUS_OK) { return st; }
+    if (self->options.backslashes == ROWS_BACKSLASHES_COPY) { return read_copied(self, row, err); }
     size_t size = 0;
     while ((size = json_text_span(input_view(input))) == 0 && input_more(input)) {}
     if (input->failure.status == STATUS_RESOURCE_EXHAUSTED && self->count == 0 && !self->in_array) {

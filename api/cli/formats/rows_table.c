@@ -290,6 +290,31 @@ static enum status find_dialect(struct rows *self, struct err *err) {
     return STATUS_OK;
 }
 
+// A key column named by a number suggests that the line is a row, and --no-header was forgotten.
+static bool has_numeric_name(const struct rows_table *table, struct slice name) {
+    ARENA_SCOPE;
+    const char *text = arena_escape(name);
+    return name.size > 0 && text[strspn(text, "0123456789")] == '\0' &&
+           find_column(table, text) != NO_COLUMN;
+}
+
+static enum status check_header(struct rows *self, uint64_t line, struct err *err) {
+    const char *column = self->options.key_column;
+    if (column != NULL && has_numeric_name(self->table, slice_from_string(column))) {
+        warnings_add(&self->warnings, WARNINGS_HEADER, line, slice_from_string(column));
+    }
+    for (size_t i = 0; i < self->options.key.count; i++) {
+        const struct slice name = self->options.key.fields[i].name;
+        if (!has_numeric_name(self->table, name)) { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--key: {%.*s} matches a field of this line. If it is a row, add "
+                       "--no-header; if it is the header, add --no-header --skip-lines 1 and "
+                       "name columns by position",
+                       rows__shown(name), (const char *)name.data);
+    }
+    return STATUS_OK;
+}
+
 static enum status read_header(struct rows *self, struct rows_row *row, struct err *err) {
     struct rows_table *table = self->table;
     const enum status st = read_record(self, &table->names, row, err);
@@ -301,7 +326,7 @@ static enum status read_header(struct rows *self, struct rows_row *row, struct e
         warnings_add(&self->warnings, WARNINGS_EXPIRY_COLUMN, row->line,
                      SLICE_LITERAL("expires_at"));
     }
-    return st;
+    return st == STATUS_OK ? check_header(self, row->line, err) : st;
 }
 
 // Recognizes the line under the header of a Markdown table, or of an SQL shell's output.
@@ -475,7 +500,8 @@ enum status rows__next_table(struct rows *self, struct rows_row *row, struct err
     if (st != STATUS_OK || row->line == 0) { return st; }
     const struct rows_table *table = self->table;
     if (table->is_export) { return read_exported(self, row, err); }
-    if (self->format == ROWS_TSV && self->options.backslashes == ROWS_BACKSLASHES_AUTO) {
+    if (table->dialect.delimiter != ',' && !table->dialect.padded &&
+        self->options.backslashes == ROWS_BACKSLASHES_AUTO) {
         warn_of_escapes(self, row->line);
     }
     if (table->value != NO_COLUMN) {

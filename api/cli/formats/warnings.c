@@ -118,6 +118,7 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
                           "import it again with --backslashes copy, and otherwise pass "
                           "--backslashes literal",
         [WARNINGS_NULL] = "is NULL, and was imported as an empty value",
+        [WARNINGS_HEADER] = "was read as a column name; if this line is a row, add --no-header",
     };
     const struct warnings_entry *entry = &self->entries[kind];
     if (entry->count == 0 || (kind == WARNINGS_COPY && self->is_not_copy) ||

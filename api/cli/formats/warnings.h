@@ -22,6 +22,7 @@ enum warnings_kind {
     WARNINGS_TIME,
     WARNINGS_COPY,
     WARNINGS_NULL,
+    WARNINGS_HEADER,
     WARNINGS_COUNT
 };
 
@@ -43,7 +44,7 @@ void warnings_add(struct warnings *self, enum warnings_kind kind, uint64_t line,
                   struct slice example);
 // Inspects a key that came from a person or from another program.
 void warnings_check_key(struct warnings *self, uint64_t line, struct slice key);
-// Inspects a TSV field whose backslashes were taken literally. Returns whether it has an escape.
+// Inspects a field whose backslashes were taken literally. Returns whether it has an escape.
 bool warnings_check_escapes(struct warnings *self, struct slice field);
 // Appends the warning of this kind, and returns whether there is one.
 bool warnings_describe(const struct warnings *self, enum warnings_kind kind, struct buf *out);

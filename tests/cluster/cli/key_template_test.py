@@ -7,7 +7,7 @@ import shlex
 import unittest
 import uuid
 
-from cluster import cli
+from cluster import Cluster, cli
 from command_case import CommandCase
 from lightcone import pack
 
@@ -29,7 +29,7 @@ class TemplateTest(CommandCase):
         order = b'{"customer":"1","status":"paid"}'
         self.assertEqual(self.rows(), {pack(("customer", 1)): b"Ada", pack(("order", 1)): order, b"order/1": order})
         self.sh(key('("order", {id})'), orders, says=r'already has keys, such as \["order",1\]; .*replaced.*--key.*--replace')
-        self.sh(key("order/{id}"), orders, says="already has keys, such as 'order/1'")
+        self.sh(key("order/{id}"), orders, says="already has keys, such as 'order/1'.*a different prefix")
         self.sh(key("order/{id}") + "--replace", orders)
         summary = json.loads(self.sh("lightcone --format json kv import $KS -", orders, says="already has keys"))
         self.assertRegex(*summary["warnings"], "already has keys")
@@ -41,11 +41,11 @@ class TemplateTest(CommandCase):
                 ('["o", {id}, "{id}", \'z{zip}\', ["{A.B}"]]', row, pack(("o", -12, "-12", "z007", ("x",)))),
                 ('[{"uuid": "{uuid}"}, UUID("{uuid}"), {"double": {id}}, {"int": "5"}]', row, pack((uuid.UUID(UUID), uuid.UUID(UUID), -12.0, 5))),
                 (r"\x5b{zip}:{id}\x7b}\x00", row, b"[007:-12{}\0"),
-                ('[{id}, {s}, {"int": {s}}, "{a.b}", {a.c.d}, {é}]', record, pack((2 ** 64, "7", 7, "1", True, "\0"))),
+                ('[{id}, {s}, {"int": {s}}, "{a.b}", "{a.c.d}", {é}]', record, pack((2 ** 64, "7", 7, "1", "true", "\0"))),
                 ("{s}/{a.c.d}", record, b"7/true"),
-                ("[{Item.pk}, {Item.sk}, {Item.sk.N}]", b'{"Item":{"pk":{"S":"1"},"sk":{"N":"2"}}}', pack(("1", 2, 2))),
-                ("[{_id}, {a}, {b}, {N}]", b'{"_id":{"$oid":"65a1"},"a":{"$numberLong":"3"},"b":{"$numberInt":"4"},"N":"5"}',
-                 pack(("65a1", 3, 4, "5")))]:
+                ("[{Item.pk.S}, {Item.sk.N}]", b'{"Item":{"pk":{"S":"1"},"sk":{"N":"2"}}}', pack(("1", 2))),
+                ("[{_id.$oid}, {a.$numberLong}, {b.$numberInt}, {N}]",
+                 b'{"_id":{"$oid":"65a1"},"a":{"$numberLong":"3"},"b":{"$numberInt":"4"},"N":"5"}', pack(("65a1", 3, 4, "5")))]:
             with self.subTest(template=template):
                 self.renew()
                 self.sh(key(template), text, says=r"\A\Z|control character")
@@ -61,10 +61,43 @@ class TemplateTest(CommandCase):
 
     def test_values(self):
         self.sh(key("a/{1}/{2}") + "--no-header", b"1,2,3\n")
-        self.sh(key("b/{Item.id}") + "--value-column Item", b'{"Item":{"id":{"N":"1"}}}')
+        self.sh(key("b/{Item.id.N}") + "--value-column Item", b'{"Item":{"id":{"N":"1"}}}')
         self.sh(key("c/{id}"), b'{"id": 1}')
         self.assertEqual(self.rows(), {b"a/1/2": b"3", b"b/1": b'{"id":{"N":"1"}}', b"c/1": b'{"id": 1}'})
         self.sh(key("d/{id}"), b'{"id": 1}\n{"id": 1, "v": 2}', 1, "line 2: overwrote")
+
+    # Regression: a first row with the ID 1 was taken for the header.
+    def test_a_forgotten_no_header(self):
+        self.sh(key("t/{1}"), b"1,a\n2,b\n", 1, "line 1: .*add --no-header;.*--skip-lines 1")
+        self.assertEqual(self.rows(), {})
+        self.sh(IMPORT + "--key-column 1", b"1,a\n2,b\n", says="line 1: .*--no-header")
+        self.sh(key("t/{1}") + "--no-header --skip-lines 1", b"1,a\n2,b\n")
+        self.sh(key("pandas/{1}"), b",v\n0,c\n")
+        self.assertEqual(self.rows(), {b"2": b"b", b"t/2": b"b", b"pandas/0": b"c"})
+
+    # Regression: they counted as the same row.
+    def test_different_fields_make_the_same_key(self):
+        self.sh(key("a/{user}/{tag}"), b"user,tag\nann,a/b\nann/a,b\n", 1, "line 3: overwrote")
+        self.sh(key("b/{user}/{tag}"), b"user,tag\nann,a/b\nann,a/b\n")
+
+    def test_a_field_keeps_one_type(self):
+        rows = b'{"id": 1}\n{"id": "2"}\n'
+        self.sh(key('["a", {id}]'), rows, 1, "line 2: .*mixes strings and numbers")
+        self.sh(key('["b", {"int": "{id}"}]'), rows)
+        self.sh(key("c/{id}"), rows)
+        self.assertEqual(set(self.rows()), {pack(("a", 1)), pack(("b", 1)), pack(("b", 2)), b"c/1", b"c/2"})
+
+    # Regression: the whole line became the value.
+    def test_an_export_needs_its_value_named(self):
+        self.sh(key("copy/{key}"), b'{"key":"k","value":"v"}', 1, "--value-column value")
+        self.sh(key("copy/{key}") + "--value-column value", b'{"key":"k","value":"v"}')
+        self.sh(key("row/{key}"), b'{"key":"k","value":"v","n":1}')
+        self.assertEqual(self.rows(), {b"copy/k": b"v", b"row/k": b'{"key":"k","value":"v","n":1}'})
+
+    def test_quiet_keeps_the_warning_in_the_summary(self):
+        self.sh(IMPORT, b"id\n1\n")
+        summary = json.loads(self.sh("lightcone --quiet --format json kv import $KS - 2>&1", b"id\n1\n"))
+        self.assertRegex(*summary["warnings"], "already has keys")
 
     def test_refusals(self):
         for template, text, code, says in [
@@ -94,6 +127,21 @@ class TemplateTest(CommandCase):
                     r'(?s)key \["stock",7\].*changed: the counter would go out of bounds\n')
 
 
+class OutageTest(unittest.TestCase):
+    # Regression: the check for existing keys waited for an unrelated shard until --timeout.
+    def test_an_import_needs_only_its_own_shards(self):
+        cluster = self.enterContext(Cluster(3)).found()
+        cli("keyspace", "create", "s", "--replicas", "1", "--split-at", "h", "--split-at", "p", address=cluster.addresses)
+        cluster.wait_until_whole()
+        shards = json.loads(cli("--format", "json", "shard", "list", "s", address=cluster.addresses).stdout)["shards"]
+        (dead,) = (node for node in cluster.nodes if node.number == shards[0]["leader"])
+        row = next(it["start"] for it in shards if it["leader"] != dead.number)
+        dead.stop()
+        alive = next(node for node in cluster.nodes if node is not dead)
+        done = cli("--timeout", "1h", "kv", "import", "s", "-", address=alive.rpc, stdin=f"id\n{row}\n")
+        self.assertIn("cannot check for existing keys", done.stderr)
+
+
 class CopyTest(CommandCase):
     # Regression: escapes were imported as text, without a warning.
     def test_escapes_and_nulls(self):
@@ -105,6 +153,16 @@ class CopyTest(CommandCase):
             self.sh(f"{IMPORT} --backslashes copy {options}", text, says="including the whitespace")
             self.assertEqual({name: json.loads(value) for name, value in self.rows().items()},
                              {name: dict(zip(names, fields)) for name, fields in wanted.items()})
+
+    def test_json_lines(self):
+        row = json.dumps({"id": 1, "item": '27" \\ screen\n'}).encode()
+        self.sh(key("t/{id}") + "--backslashes copy", row.replace(b"\\", b"\\\\") + b'\n{"id":\\n2}\n\\.\n')
+        for line in b'{"id": 3}\tx\n', b'{"id": 3} {"id": 4}\n':
+            self.sh(IMPORT + "--backslashes copy", line, 1, "line 1: expected one JSON object")
+        self.assertEqual(self.rows(), {b"t/1": row, b"t/2": b'{"id":\n2}'})
+
+    def test_another_delimiter_is_warned_of(self):
+        self.sh(IMPORT, b"id|v\n1|\\N\n", says="line 2: .*--backslashes copy")
 
     def test_a_null_value_is_empty(self):
         self.sh(IMPORT + "--backslashes copy --delimiter '|'", b"id|v\na\\|b|\\N\n", says='line 2: "v" is NULL')
