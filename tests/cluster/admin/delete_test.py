@@ -89,10 +89,14 @@ class DeleteTest(unittest.TestCase):
 
     # Regression: `dev up` compares the two counts, and took leaders of deleted shards for those of live ones.
     def test_leaders_add_up_to_the_shard_count(self):
-        self.cluster.create("gone", shards=4).wait_until_whole()
+        def leaders():
+            return sum(node.admin.NodeShow(pb.NodeShowRequest(), timeout=10).leader_count for node in self.cluster.nodes)
+
+        live = self.ask("cluster", "status")["shard_count"]
+        self.cluster.create("gone", shards=4)
+        wait(lambda: leaders() == live + 4, 30, "the new leaders")
         self.command("keyspace", "delete", "gone")
-        wait(lambda: sum(node.admin.NodeShow(pb.NodeShowRequest(), timeout=10).leader_count for node in self.cluster.nodes)
-             == self.ask("cluster", "status")["shard_count"], 30, "one leader for each counted shard")
+        wait(lambda: leaders() == self.ask("cluster", "status")["shard_count"] == live, 15, "one leader for each counted shard")
 
     def test_space_returns_on_every_node_and_no_neighbour_notices(self):
         nodes = self.cluster.nodes
