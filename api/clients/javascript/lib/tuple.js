@@ -13,7 +13,10 @@ const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 const packed = new WeakSet();
 const invert = (bytes) => bytes.map((byte) => ~byte);
 const flipSign = (bytes) => bytes.map((byte, i) => (i === 0 ? byte ^ 0x80 : byte));
-const escape = (code, bytes) => [code, ...[...bytes].flatMap((byte) => (byte === 0 ? [0, ESCAPE] : byte)), 0];
+
+// The encoder builds a string with one character per byte, which is far cheaper than arrays or buffers.
+const chars = String.fromCharCode;
+const escape = (code, text) => `${chars(code)}${text.replaceAll('\0', chars(0, ESCAPE))}\0`;
 
 // Buffer.from would map different strings to the same bytes.
 function toUtf8(text, name) {
@@ -37,26 +40,26 @@ function encodeDouble(number) {
 }
 
 function encode(item) {
-  if (item === null) return [CODE.null];
-  if (isUint8Array(item)) return escape(CODE.bytes, item);
-  if (typeof item === 'string') return escape(CODE.string, toUtf8(item, 'tuple element'));
-  if (Array.isArray(item)) return [CODE.nested, ...[...item].flatMap((inner) => (inner === null ? [0, ESCAPE] : encode(inner))), 0];
-  if (typeof item === 'boolean') return [item ? CODE.true : CODE.false];
-  if (typeof item === 'bigint' || Number.isSafeInteger(item)) return encodeInteger(BigInt(item));
+  if (typeof item === 'string') return escape(CODE.string, /^[\0-\x7f]*$/.test(item) ? item : toUtf8(item, 'tuple element').toString('latin1'));
+  if (item === null) return chars(CODE.null);
+  if (isUint8Array(item)) return escape(CODE.bytes, Buffer.from(item).toString('latin1'));
+  if (Array.isArray(item)) return `${chars(CODE.nested)}${Array.from(item, (inner) => (inner === null ? chars(0, ESCAPE) : encode(inner))).join('')}\0`;
+  if (typeof item === 'boolean') return chars(item ? CODE.true : CODE.false);
+  if (typeof item === 'bigint' || Number.isSafeInteger(item)) return chars(...encodeInteger(BigInt(item)));
   if (typeof item === 'number') { // Choosing the type by value would sort 9.5 after 10.
     throw new TypeError(`${item} is not a safe integer: use a BigInt, or { double: number } for every number in this position of the tuple`);
   }
   const { double, uuid } = isRecord(item) && Object.keys(item).length === 1 ? item : {};
-  if (typeof double === 'number') return encodeDouble(double);
+  if (typeof double === 'number') return chars(...encodeDouble(double));
   if (typeof uuid !== 'string') throw new TypeError(`a tuple cannot contain ${kindOf(item)}`);
   if (!UUID.test(uuid)) throw new InvalidArgument(`"${uuid}" is not a valid UUID`);
-  return [CODE.uuid, ...Buffer.from(uuid.replaceAll('-', ''), 'hex')];
+  return chars(CODE.uuid, ...Buffer.from(uuid.replaceAll('-', ''), 'hex'));
 }
 
 function pack(tuple, ...rest) {
   if (!Array.isArray(tuple)) throw new TypeError(`pack expects an array, not ${kindOf(tuple)}`);
   optionsOf('pack', rest);
-  const key = Buffer.from([...tuple].flatMap(encode));
+  const key = Buffer.from([...tuple].map(encode).join(''), 'latin1');
   packed.add(key);
   return key;
 }
