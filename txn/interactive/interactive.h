@@ -91,12 +91,12 @@ NODISCARD enum status interactive_fold(struct slice merge, struct slice before, 
 // transaction without writes becomes read-only; any other gets INVALID_ARGUMENT.
 NODISCARD enum status interactive_note_key(struct interactive *self, struct slice key,
                                            struct interactive_refusal *out);
-// Marks a noted key as unchanged for a long time, so that a retry is slow to lock it.
-void interactive_note_quiet(struct interactive *self, struct slice key);
-// Like interactive_note_key for a scan, after interactive_note_row for each row that it returned, in order.
+// The same for a scan, after interactive_note_row for each row that it returned, in order.
 void interactive_note_row(struct interactive *self, struct slice key);
 NODISCARD enum status interactive_note_scan(struct interactive *self, struct command_span span,
                                             bool reverse, struct interactive_refusal *out);
+// Marks a noted key as unchanged for a long time, so that a retry is slow to lock it.
+void interactive_note_quiet(struct interactive *self, struct slice key);
 // The application has seen only the first `rows` of the scan with this index, from 0. Of several
 // calls, the largest number counts. Returns false if there is no such scan.
 NODISCARD bool interactive_use(struct interactive *self, uint32_t index, uint32_t rows);
