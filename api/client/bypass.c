@@ -115,11 +115,15 @@ void lc__scope_write(struct lc_scope *self, const struct lc_mutation *mutations,
     }
 }
 
-void lc__scope_report(const struct lc_scope *self, bool may_be_committed) {
-    if (current == NULL || !self->has_mutations) { return; }
+void lc__bypass_warn(void) {
+    if (current == NULL) { return; }
     lc__warn(SLICE_LITERAL("a write bypasses the enclosing transaction, so it is not rolled back, "
                            "and a retry repeats it: " ADVICE));
-    for (struct lc_scope *it = current; it != NULL && may_be_committed; it = it->outer) {
+}
+
+void lc__scope_report(const struct lc_scope *self, bool is_committed) {
+    if (self->has_mutations) { lc__bypass_warn(); }
+    for (struct lc_scope *it = current; it != NULL && is_committed; it = it->outer) {
         // A write before the first read is part of the snapshot, so it cannot conflict.
         if (it->reads.size == 0 || it->keyspace != self->keyspace ||
             !lc__cluster_is_same(it->client->credentials.cluster,
@@ -135,12 +139,12 @@ void lc__scope_report(const struct lc_scope *self, bool may_be_committed) {
 }
 
 void lc__bypass_report(struct lc_client *client, const struct lc_commit *commit,
-                       bool may_be_committed) {
+                       bool is_committed) {
     if (current == NULL || commit->mutations == NULL) { return; }
     struct lc_scope scope;
     lc__scope_init(&scope, client, commit->keyspace);
     lc__scope_write(&scope, commit->mutations, commit->mutation_count);
-    lc__scope_report(&scope, may_be_committed);
+    lc__scope_report(&scope, is_committed);
     lc__scope_deinit(&scope);
 }
 
@@ -175,22 +179,4 @@ bool lc__scope_blame(const struct lc_scope *self, struct lc_reply *reply) {
         return true;
     }
     return false;
-}
-
-struct lc_scope *lc__bypass_suspend(void) {
-    struct lc_scope *scope = current;
-    current = NULL;
-    return scope;
-}
-
-void lc__bypass_resume(struct lc_scope *scope) {
-    current = scope;
-}
-
-enum status lc__commit_own_wait(struct lc_client *client, const struct lc_commit *commit,
-                                uint32_t timeout_ms, struct lc_reply *out) {
-    struct lc_scope *scope = lc__bypass_suspend();
-    const enum status st = lc_commit_wait(client, commit, timeout_ms, out);
-    lc__bypass_resume(scope);
-    return st;
 }

@@ -35,18 +35,19 @@ void lc__scope_scan(struct lc_scope *self, const struct lc_txn_scan *scan,
 void lc__scope_scan_used(struct lc_scope *self, uint32_t rows);
 void lc__scope_write(struct lc_scope *self, const struct lc_mutation *mutations, uint32_t count);
 
+// Warns if this thread is running a body.
+void lc__bypass_warn(void);
 // Reports a scope's own writes to the bodies that this thread is running. Warns if there are any.
-void lc__scope_report(const struct lc_scope *self, bool may_be_committed);
+void lc__scope_report(const struct lc_scope *self, bool is_committed);
 // The same for a commit.
-void lc__bypass_report(struct lc_client *client, const struct lc_commit *commit,
-                       bool may_be_committed);
+void lc__bypass_report(struct lc_client *client, const struct lc_commit *commit, bool is_committed);
 // After a conflict: if the body itself has changed what it read, replaces the reply with an error
 // that says so, and returns true.
 bool lc__scope_blame(const struct lc_scope *self, struct lc_reply *reply);
 
+// Like lc_commit_noted, but reports nothing.
+NODISCARD enum status lc__commit_start(struct lc_client *self, const struct lc_commit *commit,
+                                       const char *note, const struct lc_call *call);
 // Like lc_commit_wait, for the library's own writes, which are never reported.
-NODISCARD enum status lc__commit_own_wait(struct lc_client *client, const struct lc_commit *commit,
+NODISCARD enum status lc__commit_own_wait(struct lc_client *self, const struct lc_commit *commit,
                                           uint32_t timeout_ms, struct lc_reply *out);
-// Hides this thread's bodies until the result is passed to lc__bypass_resume.
-struct lc_scope *lc__bypass_suspend(void);
-void lc__bypass_resume(struct lc_scope *scope);

@@ -436,14 +436,18 @@ enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
 
 enum status lc_commit_noted(struct lc_client *self, const struct lc_commit *commit,
                             const char *note, const struct lc_call *call) {
+    if (commit->mutation_count > 0) { lc__bypass_warn(); }  // the outcome comes on another thread
+    return lc__commit_start(self, commit, note, call);
+}
+
+enum status lc__commit_start(struct lc_client *self, const struct lc_commit *commit,
+                             const char *note, const struct lc_call *call) {
     if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
         return STATUS_INVALID_ARGUMENT;
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);
     if (request == NULL) { return STATUS_OVERLOADED; }
-    const enum status encoded = lc__encode_commit(request, commit, note);
-    if (encoded == STATUS_OK) { lc__bypass_report(self, commit, true); }
-    return lc_launch(request, encoded);
+    return lc_launch(request, lc__encode_commit(request, commit, note));
 }
 
 enum status lc__ask(struct lc_client *self, const struct lc_question *question,

@@ -99,6 +99,6 @@ typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 // returned as it is, with LC_ABORTED.
 // A commit that the body's thread makes outside `txn` causes a warning. If it makes the transaction
 // conflict, it remains, and the result is FAILED_PRECONDITION with the reason
-// WRITE_OUTSIDE_TRANSACTION.
+// WRITE_OUTSIDE_TRANSACTION. An asynchronous commit, or one with an unknown outcome, only warns.
 NODISCARD enum status lc_txn_run(struct lc_client *self, const struct lc_txn_options *options,
                                  lc_txn_fn body, void *ctx, struct lc_reply *out);

@@ -355,7 +355,7 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
         result.message = slice_from_string(status_text(result.status));
     }
     result.home = buf_slice(&self->home);
-    lc__scope_report(&self->scope, result.outcome != LC_ABORTED);
+    lc__scope_report(&self->scope, result.outcome == LC_COMMITTED);
     lc__reply_fill(out, &result);
     lc_reply_free(&memory);
     if (!self->over) {

@@ -133,14 +133,19 @@ enum status lc_commit_noted_wait(struct lc_client *self, const struct lc_commit 
     }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
-    struct lc_scope *scope = lc__bypass_suspend();  // until the outcome is known
-    const enum status launched = lc_commit_noted(self, commit, note, &call);
+    const enum status launched = lc__commit_start(self, commit, note, &call);
     const enum status st = lc_waiter_end(&waiter, launched);
-    lc__bypass_resume(scope);
     if (launched == STATUS_OK) {
-        lc__bypass_report(self, commit, out->result.outcome != LC_ABORTED);
+        lc__bypass_report(self, commit, out->result.outcome == LC_COMMITTED);
     }
     return st;
+}
+
+enum status lc__commit_own_wait(struct lc_client *self, const struct lc_commit *commit,
+                                uint32_t timeout_ms, struct lc_reply *out) {
+    struct lc_waiter waiter;
+    struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
+    return lc_waiter_end(&waiter, lc__commit_start(self, commit, NULL, &call));
 }
 
 enum status lc_txn_status_wait(struct lc_client *self, uint32_t keyspace, const uint8_t *txn,

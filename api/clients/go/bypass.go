@@ -42,8 +42,8 @@ func enclosing(ctx context.Context) (running []*Txn) {
 }
 
 // noticeBypass warns if a transaction function is about to commit mutations. Call the result once they are committed.
-func (db *DB) noticeBypass(ctx context.Context, ops []Op) (record func()) {
-	bypassed, writes := enclosing(ctx), []span(nil)
+func (db *DB) noticeBypass(bypassed []*Txn, ops []Op) (record func()) {
+	var writes []span
 	for i := 0; i < len(ops) && len(bypassed) > 0; i++ {
 		switch kind := ops[i].mutation.GetKind().(type) {
 		case nil:

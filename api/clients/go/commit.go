@@ -127,7 +127,7 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 	}
 	record := func() {}
 	if c.mayBypass {
-		record = c.db.noticeBypass(c.ctx, ops)
+		record = c.db.noticeBypass(enclosing(c.ctx), ops)
 	}
 	for response := new(pb.CommitResponse); ; {
 		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {

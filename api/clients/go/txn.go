@@ -57,7 +57,8 @@ type Txn struct {
 // read. After a conflict or a failover it runs fn again, so fn must have no other side effects. If
 // fn returns an error, nothing is written and Transact returns that error.
 //
-// Prefer TransactContext, which notices if fn writes through the DB instead of the Txn.
+// Transact cannot detect that fn writes through the DB instead of the Txn. Prefer TransactContext,
+// which can if fn uses the context that it is given, and not the outer one.
 func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
 	return db.TransactContext(ctx, func(_ context.Context, t *Txn) error { return fn(t) })
 }
@@ -66,7 +67,7 @@ func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, err
 // bypasses the transaction, and is logged. If it makes the transaction conflict, the write remains,
 // and the result is ErrFailedPrecondition with the reason WRITE_OUTSIDE_TRANSACTION.
 func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn) error) (Timestamp, error) {
-	c, id := db.newCall(ctx), NewTxnID()
+	c, id, outer := db.newCall(ctx), NewTxnID(), enclosing(ctx)
 	slots, refusal := db.txns.enter(c, 1, nil)
 	if refusal != nil {
 		return 0, refusal
@@ -80,7 +81,7 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 			return 0, c.withLastFailure(err)
 		}
 		// A function that hangs, or waits for another transaction, must not keep the queue from moving.
-		t := &Txn{id: id, call: c, retry: retry, outer: enclosing(ctx), idle: time.AfterFunc(txnIdleMax, exit)}
+		t := &Txn{id: id, call: c, retry: retry, outer: outer, idle: time.AfterFunc(txnIdleMax, exit)}
 		response, failure, err := t.run(fn)
 		if failure != nil && t.commitSent && failure.inDoubt() {
 			if response, failure = t.resolve(failure); failure != nil && failure.retryable() {
@@ -91,7 +92,7 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 			db.txns.progress()
 			if err == nil && response != nil {
 				if err = public(db.outcome(response, len(t.conditions), t.guarded)); err == nil {
-					db.noticeBypass(ctx, t.nestedOps)()
+					db.noticeBypass(outer, t.nestedOps)()
 					return Timestamp(response.Timestamp), nil
 				}
 			}

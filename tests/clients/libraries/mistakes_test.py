@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python client's answers to common mistakes. The conformance suite has the bypassing writes that all languages share."""
 import asyncio
+import contextvars
 import itertools
 import unittest
 import warnings
@@ -48,6 +49,45 @@ class BypassTest(LibraryCase):
         other.keyspace += "-other"
         other.create_keyspace()
         self.attempt(other, "q2")
+
+    def test_a_nested_transaction_that_outlives_the_function_warns_even_if_it_retries(self):
+        async def main():
+            async def inner(txn):
+                runs.append(await txn.get("a"))
+                await resume.wait()
+                txn.put("b", "")
+
+            async def outer(txn):
+                tasks.append(asyncio.create_task(db.transact(inner)))
+                while not runs:
+                    await asyncio.sleep(0.01)
+            resume, tasks = asyncio.Event(), []
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                await db.transact(outer)
+                await db.put("a", "")
+                resume.set()
+                await tasks[0]
+        runs = []
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.filterwarnings("always", "a write bypasses")
+            asyncio.run(main())
+        self.assertEqual(runs, [None, b""])
+        self.assertEqual(sum("bypasses" in str(it.message) for it in caught), 2)
+
+    def test_a_task_with_its_own_context_is_no_bypass(self):
+        async def main():
+            async def body(txn):
+                runs.append(await txn.get("a"))
+                if len(runs) == 1:
+                    await asyncio.create_task(db.put("a", ""), context=contextvars.Context())
+                txn.put("b", "")
+            async with lightcone.aio.connect(self.url(), timeout=120) as db:
+                await db.transact(body)
+        runs = []
+        with warnings.catch_warnings():
+            warnings.simplefilter("error", RuntimeWarning)
+            asyncio.run(main())
+        self.assertEqual(runs, [None, b""])
 
     def test_a_task_that_outlives_its_transaction_is_not_blamed(self):
         async def main():

@@ -18,20 +18,21 @@ const spanOf = (key) => ({ start: key, end: key, isClosed: true });
 const reaches = ({ end, isClosed }, key) => (isClosed ? key.compare(end) <= 0 : end.length === 0 || key.compare(end) < 0);
 
 function enclosing() {
-  const scope = current.getStore();
+  const scope = running > 0 && current.getStore();
   return scope ? [scope, ...scope.outer].filter(({ isOpen }) => isOpen) : [];
 }
 
 // One run of a transaction's function, including the work that it starts, until it returns.
 class Scope {
   reads = []; // spans
-  outer = enclosing();
+  outer;
   isOpen = true;
   #call;
   #writes = [];
 
-  constructor(call) {
+  constructor(call, outer) {
     this.#call = call;
+    this.outer = outer;
   }
 
   async run(fn, txn) {
@@ -64,10 +65,8 @@ class Scope {
 }
 
 // Warns if a transaction's function is about to commit the mutations. If so, returns a function to call once they are committed.
-function notice(call, mutations) {
-  if (running === 0 || mutations.length === 0) return undefined;
-  const scopes = enclosing();
-  if (scopes.length === 0) return undefined;
+function notice(call, mutations, scopes = enclosing()) {
+  if (scopes.length === 0 || mutations.length === 0) return undefined;
   warn.aboutBypass(`a write bypasses the enclosing transaction, so it is not rolled back, and a retry repeats it: ${ADVICE}`);
   return () => scopes.forEach((scope) => scope.record(call, mutations));
 }
@@ -81,4 +80,4 @@ function watching(call, mutations, commit) {
 // Marks a transaction function of this package, which needs no tracking.
 const trusted = (fn) => Object.assign(fn, { [IS_TRUSTED]: true });
 
-module.exports = { Scope, notice, spanOf, trusted, watching };
+module.exports = { Scope, enclosing, notice, spanOf, trusted, watching };

@@ -61,7 +61,7 @@ class Attempt {
   constructor(call, tries) {
     this.#call = call;
     this.#tries = tries;
-    this.scope = new bypass.Scope(call);
+    this.scope = new bypass.Scope(call, tries.outer);
   }
 
   #check() {
@@ -352,7 +352,7 @@ class Transaction {
 
 async function run(call, fn, conditions, note) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. The node's token, `retry`, replaces it.
-  const tries = { txnId: outcome.newTxnId(), begin: undefined, retry: undefined, mergesReads: true };
+  const tries = { txnId: outcome.newTxnId(), begin: undefined, retry: undefined, mergesReads: true, outer: bypass.enclosing() };
   for (;;) {
     call.signal?.throwIfAborted();
     const attempt = new Attempt(call, tries);
@@ -362,7 +362,7 @@ async function run(call, fn, conditions, note) {
     let error;
     try {
       result = await attempt.scope.run(fn, txn);
-      record = bypass.notice(call, attempt.nestedWrites);
+      record = bypass.notice(call, attempt.nestedWrites, tries.outer);
       const committed = await attempt.commit(conditions, note);
       if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions, guarded: attempt.guarded });
       record?.();

@@ -30,6 +30,7 @@ class History:
     begin: int = 0  # of the first attempt: the older of two conflicting transactions wins
     retry: bytes = b""  # the node's token, which replaces `begin`
     merges_reads: bool = True
+    outer: list[bypass.Scope] = dataclasses.field(default_factory=bypass.enclosing)  # their functions may return before this one
 
 
 @dataclasses.dataclass
@@ -55,7 +56,7 @@ class Attempt:
         self.has_merged_reads = False
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
         self.guarded: list[pb.Mutation] = []  # those that can fail like a condition
-        self.scope = bypass.Scope(call)
+        self.scope = bypass.Scope(call, history.outer)
         self.nested_writes: list[pb.Mutation] = []  # all mutations, if another transaction's function runs this one
         self.coroutines: set[Coroutine[Any, Any, Any]] = set()  # reads that asyncio may not have started
         self._call, self._history = call, history

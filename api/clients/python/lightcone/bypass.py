@@ -23,9 +23,9 @@ def _reaches(span: Span, key: bytes) -> bool:
 class Scope:
     """One run of a transaction's function, including the tasks that it starts, until it returns."""
 
-    def __init__(self, call: Call) -> None:
+    def __init__(self, call: Call, outer: list["Scope"]) -> None:
         self.reads: dict[bytes | int, Span] = {}  # by key, or by the number of a scan request
-        self.outer, self.is_open = enclosing(), False
+        self.outer, self.is_open = outer, False
         self._call = call
         self._writes: list[Span] = []
 
@@ -60,9 +60,9 @@ def enclosing() -> list[Scope]:
     return [] if scope is None else [it for it in (scope, *scope.outer) if it.is_open]
 
 
-def notice(call: Call, mutations: Sequence[pb.Mutation]) -> Callable[[], None]:
+def notice(call: Call, mutations: Sequence[pb.Mutation], outer: list[Scope] | None = None) -> Callable[[], None]:
     """Warns if a transaction's function is about to commit the mutations. Returns a function to call once they are committed."""
-    if scopes := enclosing() if mutations else []:
+    if scopes := (outer or enclosing()) if mutations else []:
         warn.about_argument(f"a write bypasses the enclosing transaction, so it is not rolled back, and a retry repeats it: {_ADVICE}")
 
     def record() -> None:

@@ -91,7 +91,7 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
         try:
             with attempt.scope:
                 result = await call.nodes.runtime.invoke(function, txn)
-            record = bypass.notice(call, attempt.nested_writes)
+            record = bypass.notice(call, attempt.nested_writes, history.outer)
             if (committed := await attempt.commit(when, note)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested, attempt.guarded)
                 record()

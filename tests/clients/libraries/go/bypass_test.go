@@ -4,6 +4,8 @@ package idioms
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 
 	"lightcone"
@@ -29,6 +31,26 @@ func TestABypassIsBlamedOnlyForWhatWasRead(t *testing.T) {
 	}
 	equal(t, attempt("q1"), nil)
 	fails(t, attempt("q2"), lightcone.ErrFailedPrecondition, `"q2": the transaction conflicts with a write`)
+}
+
+func TestANestedTransactionThatOutlivesTheFunctionIsLogged(t *testing.T) {
+	logged := make(chan string, 10)
+	db := fresh(t, lightcone.WithLogger(func(format string, args ...any) { logged <- fmt.Sprintf(format, args...) }))
+	started, resume, done := make(chan bool, 100), make(chan bool), make(chan error)
+	must(db.TransactContext(ctx, func(inner context.Context, _ *lightcone.Txn) error {
+		go func() {
+			done <- failure(db.Transact(inner, func(txn *lightcone.Txn) error {
+				started <- true
+				<-resume
+				return txn.Put("a", nil)
+			}))
+		}()
+		<-started
+		return nil
+	}))
+	close(resume)
+	equal(t, <-done, nil)
+	equal(t, len(logged) == 1 && strings.Contains(<-logged, "bypasses"), true)
 }
 
 func TestErrorsShowTupleKeys(t *testing.T) {
