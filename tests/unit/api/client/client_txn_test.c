@@ -706,10 +706,10 @@ static void test_client_txn_run_locks_its_reads_when_starving(void **state) {
     const uint8_t key[] = {0, 0, 0, FAKE_KEYSPACE, 'a'};
     struct lc_reply reply;
     fake_node_conflict(starving.world->node, slice_make(key, sizeof(key)), (struct txn_id){0});
-    fake_node_fail(starving.world->node, COMMAND_COMMIT, STATUS_ABORTED_RETRY, 8);
+    fake_node_fail(starving.world->node, COMMAND_COMMIT, STATUS_ABORTED_RETRY, 12);
     assert_int_equal(lc_txn_run(starving.world->client, &options, read_many, &starving, &reply),
                      STATUS_OK);
-    assert_int_equal(reply.result.attempts, 9);
+    assert_int_equal(reply.result.attempts, 13);
     assert_int_equal(starving.locked, 100);
     lc_reply_free(&reply);
 }
