@@ -6,6 +6,7 @@ const { ConditionFailed, Duplicate } = require('./errors.js');
 const { endOf } = require('./expiry.js');
 const { Schema, fromPrimary, parseDocument, sameBytes, show } = require('./indexes.js');
 const { absent, equals, put } = require('./mutations.js');
+const { NO_OPTIONS } = require('./options.js');
 const { keyAfter } = require('./range.js');
 const { Subspace } = require('./subspace.js');
 const { pack } = require('./tuple.js');
@@ -32,6 +33,7 @@ function match(index, [key, primary], stored) {
 
 class Documents {
   #schema; // the latest one seen, which each call validates
+  #nextRead; // of the schema, not yet started
   #isInserting = false; // the last put found no document
 
   constructor(db, name) {
@@ -118,17 +120,27 @@ class Documents {
     return value !== undefined;
   }
 
-  // Finds a unique value with two plain reads, or returns undefined. A document that has the value is the only one at that moment.
+  // Finds a unique value with plain reads, or returns undefined. A document that has the value is the only one at that moment.
   async lookUp(name, values, options) {
     const schema = this.#schema;
     const index = schema.named(name);
     const key = index?.uniqueKey(values);
     if (!key) return undefined;
-    const [stored, primary] = await this.db.getMany([this.schemaKey, key], options);
+    const primary = await this.db.get(key, options);
+    const [stored, value] = await Promise.all([this.#storedSchema(options), primary && this.db.get(this.keyOf(primary), options)]);
     if (!sameBytes(stored, schema.stored)) return undefined;
-    if (!primary) return [];
-    const found = match(index, [key, primary], await this.db.get(this.keyOf(primary), options));
-    return found.length > 0 ? found : undefined;
+    const found = primary ? match(index, [key, primary], value) : [];
+    return primary && found.length === 0 ? undefined : found;
+  }
+
+  // Starts a read after this call. Concurrent lookups share it, unless they have their own options.
+  #storedSchema(options) {
+    if (options !== NO_OPTIONS) return this.db.get(this.schemaKey, options);
+    this.#nextRead ??= Promise.resolve().then(() => {
+      this.#nextRead = undefined;
+      return this.db.get(this.schemaKey);
+    });
+    return this.#nextRead;
   }
 
   async search(txn, name, values, query) {
