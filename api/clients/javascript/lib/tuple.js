@@ -99,13 +99,16 @@ class Decoder {
   }
 
   #bytes() {
-    return Buffer.from(this.#terminated((byte) => byte));
+    const size = this.#key.indexOf(0, this.#offset) - this.#offset;
+    const isPlain = size >= 0 && this.#key[this.#offset + size + 1] !== ESCAPE;
+    return isPlain ? this.#take(size + 1).subarray(0, size) : Buffer.from(this.#terminated((byte) => byte));
   }
 
   #string() {
     const bytes = this.#bytes();
-    if (!bytes.equals(Buffer.from(String(bytes)))) throw this.#invalid('a string is not valid UTF-8');
-    return String(bytes);
+    const text = String(bytes);
+    if (text.includes('\ufffd') && !bytes.equals(Buffer.from(text))) throw this.#invalid('a string is not valid UTF-8');
+    return text;
   }
 
   #integer(signedSize) {
