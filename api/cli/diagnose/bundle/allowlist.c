@@ -76,7 +76,8 @@ static const struct rule MESSAGE_TEXTS[] = {
     {NULL, NULL},
 };
 
-static const char SETTING_NUMBERS[] = "latitude longitude dev_max_cluster_version limits.* read.*";
+static const char SETTING_NUMBERS[] =
+    "latitude longitude dev_max_cluster_version etcd.max_txn_ops limits.* read.*";
 static const char SETTING_WORDS[] = "true false on off auto log";
 static const char SETTING_TEXTS[] =
     "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level "
