@@ -95,13 +95,6 @@ static unsigned char prefix_in_domain(void *state, const char *key, size_t size)
     return size > 0;
 }
 
-static unsigned char prefix_in_range(void *state, const char *key, size_t size) {
-    (void)state;
-    (void)key;
-    (void)size;
-    return 0;  // never asked since RocksDB 4
-}
-
 static void prefix_destroy(void *state) {
     (void)state;
 }
@@ -110,6 +103,26 @@ static void prefix_destroy(void *state) {
 static const char *prefix_name(void *state) {
     (void)state;
     return "lightcone.prefix.1";
+}
+
+// Older versions take one more predicate, which they never call. The C header has no version macro.
+static rocksdb_slicetransform_t *make_prefix_extractor(void) {
+    typedef __typeof__(prefix_in_domain) *test_fn;
+    typedef rocksdb_slicetransform_t *(*new_fn)(
+        void *, void (*)(void *), __typeof__(prefix_transform) *, test_fn, const char *(*)(void *));
+    typedef rocksdb_slicetransform_t *(*old_fn)(void *, void (*)(void *),
+                                                __typeof__(prefix_transform) *, test_fn, test_fn,
+                                                const char *(*)(void *));
+#define CREATE_IF(type)                               \
+    _Generic(rocksdb_slicetransform_create, type      \
+             : rocksdb_slicetransform_create, default \
+             : (type)NULL)
+    const new_fn create = CREATE_IF(new_fn);
+    const old_fn create_old = CREATE_IF(old_fn);
+    return create != NULL
+               ? create(NULL, prefix_destroy, prefix_transform, prefix_in_domain, prefix_name)
+               : create_old(NULL, prefix_destroy, prefix_transform, prefix_in_domain,
+                            prefix_in_domain, prefix_name);
 }
 
 // --- Options ---
@@ -217,9 +230,7 @@ static void set_data_options(rocksdb_options_t *options, const char *path) {
 static void set_common_options(const struct rocksdb_engine *self, rocksdb_options_t *options) {
     rocksdb_options_set_paranoid_checks(options, 1);
     // A log has no filters, but its point cursors end where the prefix ends too.
-    rocksdb_options_set_prefix_extractor(
-        options, rocksdb_slicetransform_create(NULL, prefix_destroy, prefix_transform,
-                                               prefix_in_domain, prefix_in_range, prefix_name));
+    rocksdb_options_set_prefix_extractor(options, make_prefix_extractor());
     rocksdb_options_set_wal_recovery_mode(options,
                                           rocksdb_tolerate_corrupted_tail_records_recovery);
     rocksdb_options_set_use_fsync(options, 0);  // fdatasync: sizes are synced, times are not
