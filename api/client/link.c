@@ -6,6 +6,7 @@
 #include "api/client/link.h"
 
 #include "api/client/client_internal.h"
+#include "api/rpc/core_init.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 

@@ -40,7 +40,7 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
     n = rpc_arg_int(args, n, GRPC_COMPRESSION_CHANNEL_ENABLED_ALGORITHMS_BITSET, 1);
-    n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0);
+    n = rpc_arg_int(args, n, RPC_ARG_DEADLINE_CHECKS, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_SIZE);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_MS);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);

@@ -15,11 +15,13 @@
 // Only these lines tell of a failed TLS handshake.
 static _Atomic uint64_t rpc_handshakes_failed;
 
+#if !RPC_CORE_IS_NEW
 static void rpc_log_drop(gpr_log_func_args *args) {
     if (strstr(args->message, "Handshake failed with fatal error") != NULL) {
         rpc_handshakes_failed++;
     }
 }
+#endif
 
 uint64_t rpc_core_handshakes_failed(void) {
     return rpc_handshakes_failed;
@@ -42,7 +44,9 @@ static void rpc_abseil_checks_off(void) {
 
 static void rpc_core_once(void) {
     rpc_abseil_checks_off();
+#if !RPC_CORE_IS_NEW
     if (getenv("GRPC_VERBOSITY") == NULL) { gpr_set_log_function(rpc_log_drop); }
+#endif
 }
 
 void rpc_core_init(void) {

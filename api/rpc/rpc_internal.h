@@ -8,6 +8,7 @@
 #pragma once
 
 #include "api/rpc/admission.h"
+#include "api/rpc/core_init.h"
 #include "api/rpc/nested.h"
 #include "api/rpc/setup.h"
 

@@ -27,6 +27,11 @@
 
 #define DELIVER_SYMBOL \
     "_Z39grpc_chttp2_maybe_complete_recv_messageP21grpc_chttp2_transportP18grpc_chttp2_stream"
+#if RPC_CORE_IS_NEW
+#define PEEK_SYMBOL "_Z40grpc_slice_buffer_copy_first_into_bufferPK17grpc_slice_buffermPv"
+#else
+#define PEEK_SYMBOL "_Z40grpc_slice_buffer_copy_first_into_bufferP17grpc_slice_buffermPv"
+#endif
 
 enum {
     PREFIX_SIZE = 5,       // a flag, then the size in network byte order
@@ -110,8 +115,7 @@ static void note_progress(struct rpc_call *call, uint32_t size, size_t received)
 }
 
 // Replaces grpc_slice_buffer_copy_first_into_buffer, in the way that accept.c replaces accept4.
-void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) __asm__(
-    "_Z40grpc_slice_buffer_copy_first_into_bufferP17grpc_slice_buffermPv")
+void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) __asm__(PEEK_SYMBOL)
     __attribute__((used, visibility("default")));
 void rpc__peek(const grpc_slice_buffer *buffer, size_t size, uint8_t *out) {
     ASSERT(buffer->length >= size);

@@ -53,7 +53,7 @@ static struct test_client *test_client_make(const char *address, bool patient) {
          .key = (char *)(uintptr_t)GRPC_ARG_ENABLE_RETRIES,
          .value.integer = 0},
         {.type = GRPC_ARG_INTEGER,
-         .key = (char *)(uintptr_t)GRPC_ARG_ENABLE_DEADLINE_CHECKS,
+         .key = (char *)(uintptr_t)RPC_ARG_DEADLINE_CHECKS,
          .value.integer = patient ? 0 : 1},
     };
     grpc_channel_args channel_args = {sizeof(args) / sizeof(args[0]), args};
