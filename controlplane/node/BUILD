@@ -30,7 +30,6 @@ lightcone_cc_library(
         "//dataplane/replica",
         "//dataplane/shard",
         "//dataplane/support",
-        "//deploy/bazel/sys:uthash",
         "//storage/engine",
         "//storage/engine:write_buffer",
         "//storage/mvcc",

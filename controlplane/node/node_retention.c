@@ -11,11 +11,10 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_room.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/command/command_meta.h"
-
-#include <utlist.h>
 
 enum {
     CHECK_NS = 1000000000,

@@ -12,12 +12,8 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_strict.h"
-
-#define uthash_malloc(size)  mem_alloc(size)
-#define uthash_free(p, size) mem_free(p)
-#define uthash_fatal(text)   FATAL("unique timestamps: %s", text)
-#include <uthash.h>
 
 #include <assert.h>
 

@@ -24,10 +24,7 @@ lightcone_cc_library(
         ],
     ),
     visibility = ["//visibility:public"],
-    deps = [
-        "//deploy/bazel/sys:uthash",
-        "//deploy/bazel/sys:xxhash",
-    ],
+    deps = ["//deploy/bazel/sys:xxhash"],
 )
 
 lightcone_cc_library(

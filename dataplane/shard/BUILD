@@ -16,7 +16,6 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/hlc",
-        "//deploy/bazel/sys:uthash",
     ],
 )
 

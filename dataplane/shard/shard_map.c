@@ -10,17 +10,11 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/shard/shard_recovery.h"
 
 #include <string.h>
-
-#define uthash_malloc(size)           mem_alloc(size)
-#define uthash_free(p, size)          mem_free(p)
-#define uthash_fatal(text)            FATAL("shard map: %s", text)
-#define HASH_FUNCTION(key, size, out) (out) = shard_map_hash(key, size)
-#include <uthash.h>
 
 enum { RANGES_CAPACITY_MIN = 16, DESCRIPTOR_ENCODED_SIZE_MIN = 9 };
 
@@ -37,13 +31,6 @@ struct shard_map {
     uint64_t version;
 };
 
-static unsigned shard_map_hash(const void *key, size_t size) {
-    uint64_t v = 0;
-    ASSERT(size == sizeof(v));
-    memcpy(&v, key, sizeof(v));
-    return (unsigned)hash64_u64(v);
-}
-
 struct shard_map *shard_map_create(void) {
     return (struct shard_map *)mem_alloc(sizeof(struct shard_map));
 }
@@ -55,9 +42,8 @@ static void entry_destroy(struct shard_map_entry *entry) {
 
 void shard_map_destroy(struct shard_map *self) {
     if (self == NULL) { return; }
-    struct shard_map_entry *entry = NULL;
-    struct shard_map_entry *next = NULL;
-    HASH_ITER (hh, self->by_id, entry, next) {
+    while (self->by_id != NULL) {
+        struct shard_map_entry *entry = self->by_id;
         HASH_DEL(self->by_id, entry);
         entry_destroy(entry);
     }

@@ -15,7 +15,6 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//storage/engine",
     ],
 )

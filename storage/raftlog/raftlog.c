@@ -17,7 +17,6 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
@@ -26,12 +25,6 @@
 #include <string.h>
 
 // --- Shards ---
-
-unsigned raftlog__hash(const void *key) {
-    uint64_t id = 0;
-    memcpy(&id, key, sizeof(id));
-    return (unsigned)hash64_u64(id);
-}
 
 struct raftlog_shard *raftlog__find(const struct raftlog *self, struct shard_id shard) {
     struct raftlog_shard *found = NULL;
@@ -439,10 +432,8 @@ enum status raftlog_open(const struct raftlog_config *config, struct raftlog **o
 void raftlog_destroy(struct raftlog *self) {
     if (self == NULL) { return; }
     ASSERT(!self->delivering);
-    struct raftlog_shard *shard = NULL;
-    struct raftlog_shard *next = NULL;
-    HASH_ITER (hh, self->shards, shard, next) {
-        shard_free(self, shard);
+    while (self->shards != NULL) {
+        shard_free(self, self->shards);
     }
     group_deinit(&self->groups[0]);
     group_deinit(&self->groups[1]);
@@ -457,9 +448,8 @@ const struct log_store *raftlog_store(struct raftlog *self) {
 void raftlog_each(struct raftlog *self,
                   void (*visit)(void *ctx, struct shard_id shard, const struct log_bounds *bounds),
                   void *ctx) {
-    struct raftlog_shard *shard = NULL;
-    struct raftlog_shard *next = NULL;
-    HASH_ITER (hh, self->shards, shard, next) {
+    for (struct raftlog_shard *shard = self->shards, *next; shard != NULL; shard = next) {
+        next = shard->hh.next;
         if (shard->alive) { visit(ctx, (struct shard_id){shard->id}, &shard->bounds); }
     }
 }

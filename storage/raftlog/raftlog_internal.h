@@ -10,12 +10,8 @@
 #pragma once
 
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "storage/raftlog/raftlog.h"
-
-#define uthash_malloc(size)           mem_alloc(size)
-#define uthash_free(p, size)          mem_free(p)
-#define HASH_FUNCTION(key, size, out) ((out) = raftlog__hash(key))
-#include <uthash.h>
 
 enum {
     RAFTLOG_KEY_SIZE = 8 + 1 + 8,    // shard, kind, index
@@ -155,7 +151,6 @@ struct raftlog {
     bool delivering;  // inside the durable callback
 };
 
-unsigned raftlog__hash(const void *key);
 struct raftlog_shard *raftlog__find(const struct raftlog *self, struct shard_id shard);
 // Finds or makes it.
 struct raftlog_shard *raftlog__ensure(struct raftlog *self, struct shard_id shard);

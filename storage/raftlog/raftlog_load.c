@@ -7,9 +7,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/tables.h"
 #include "storage/raftlog/raftlog_internal.h"
-
-#include <utlist.h>
 
 enum {
     LOAD_SIZE = 1 << 20,             // unless its first entry is larger

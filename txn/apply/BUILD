@@ -20,7 +20,6 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//storage/engine",
         "//storage/engine:miss_cache",
         "//storage/mvcc",

@@ -211,14 +211,13 @@ static struct cached_read *find_or_add(struct apply_shard *shard, struct apply_q
         query.end.data = memcpy(keys + query.start.size, query.end.data, query.end.size);
     }
     struct cached_read *known = NULL;
-    const unsigned hash = (unsigned)hash64(slice_make(read->id, size), 0);
-    HASH_FIND_BYHASHVALUE(hh, walks->reads, read->id, size, hash, known);
+    HASH_FIND(hh, walks->reads, read->id, size, known);
     if (known != NULL) {
         mem_free(read);
         return known;
     }
     read->walk = (struct apply_walk){.shard = shard->id, .query = query};
-    HASH_ADD_KEYPTR_BYHASHVALUE(hh, walks->reads, read->id, size, hash, read);
+    HASH_ADD_KEYPTR(hh, walks->reads, read->id, size, read);
     return read;
 }
 

@@ -62,7 +62,7 @@ struct apply {
     bool is_resolving;  // the entry sees its own legacy records and outcomes
     struct apply_merged merged;
     struct buf receipts;             // a set
-    struct apply_shard *shards;      // uthash by id
+    struct apply_shard *shards;      // a table by id
     struct apply_shard *last_shard;  // found last: entries of a shard come in runs
     struct apply_shard **ranged;     // those with a record of their range
     uint32_t ranged_count;

@@ -9,11 +9,7 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-
-#define uthash_malloc(size)  mem_alloc(size)
-#define uthash_free(p, size) mem_free(p)
-#define uthash_fatal(text)   FATAL("merged values: %s", text)
-#include <uthash.h>
+#include "dataplane/base/tables.h"
 
 #include <string.h>
 

@@ -13,7 +13,7 @@
 struct apply_merged_key;
 
 struct apply_merged {
-    struct apply_merged_key *keys;  // uthash
+    struct apply_merged_key *keys;  // a table
     uint64_t size;                  // of the values put since the last clear
 };
 

@@ -22,17 +22,11 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_range.h"
 
-#define uthash_malloc(size)  mem_alloc(size)
-#define uthash_free(p, size) mem_free(p)
-#define uthash_fatal(text)   FATAL("shards of apply: %s", text)
-#include <uthash.h>
-
-// A uthash handle cannot live in the struct that the internal header shows without the header
-// including uthash everywhere.
 struct shard_node {
     struct apply_shard shard;  // first: the public face is the node
     UT_hash_handle hh;

@@ -63,8 +63,11 @@ static void add_consumers(struct tallying *self) {
     for (const struct dispatch_queue *it = self->lead->queues; it != NULL; it = it->sibling) {
         if (dispatch__settings(it->topic).deleted) { continue; }
         struct command_tally *tally = &self->tallies[command_topic_slot(it->topic->id)];
-        const struct dispatch_taker *taker;
-        DL_COUNT(it->topic->takers, taker, tally->consumers);
+        tally->consumers = 0;
+        for (const struct dispatch_taker *taker = it->topic->takers; taker != NULL;
+             taker = taker->next) {
+            tally->consumers++;
+        }
         if (tally->sums[COMMAND_SUM_PARKED] > 0) {
             memcpy(tally->reason, it->topic->reason, sizeof(tally->reason));
         }

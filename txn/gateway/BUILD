@@ -19,7 +19,6 @@ lightcone_cc_library(
         "//dataplane/obs",
         "//dataplane/port",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//txn/apply",
         "//txn/command",
         "//txn/command:command_text",

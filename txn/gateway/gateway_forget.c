@@ -74,7 +74,11 @@ static struct batch *batch_with_room(struct gateway_forget *self, enum batch_kin
     batch->kind = kind;
     batch->shard = shard;
     batch->keyspace = keyspace;
-    LL_APPEND(self->batches, batch);
+    struct batch **link = &self->batches;
+    while (*link != NULL) {
+        link = &(*link)->next;
+    }
+    *link = batch;
     self->batch_count++;
     return batch;
 }

@@ -4,9 +4,8 @@
 #include "txn/gateway/gateway_keys.h"
 
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/tables.h"
 #include "txn/command/command_merge.h"
-
-#include <utlist.h>
 
 static struct gateway_key *add(struct gateway_key_set *set, struct slice name,
                                enum gateway_key_mode mode) {

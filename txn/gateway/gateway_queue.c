@@ -14,10 +14,9 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/obs/metrics.h"
 #include "txn/gateway/gateway_internal.h"
-
-#include <utlist.h>
 
 #include <stddef.h>
 

@@ -136,7 +136,7 @@ static void on_checked(struct gateway_payer *payer, const struct router_result *
 static void on_done(struct router_call *call, const struct router_result *result) {
     struct gateway *self = call->recut_ctx;
     struct gateway_payer *payer = NULL;
-    HASH_FIND_PTR(self->rate.payers, &call, payer);
+    HASH_FIND(hh, self->rate.payers, &call, sizeof(void *), payer);
     ASSERT(payer != NULL);
     if (payer->state == PAYER_CHECKING) {
         on_checked(payer, result);
@@ -181,7 +181,7 @@ __attribute__((noinline)) static bool take(struct gateway *self, struct router_c
                                         .deadline_ns = call->deadline_ns,
                                         .decided = on_decided,
                                         .ctx = payer};
-    HASH_ADD_PTR(self->rate.payers, call, payer);
+    HASH_ADD(hh, self->rate.payers, call, sizeof(void *), payer);
     call->done = on_done;
     call->id = GATEWAY_ID_QUEUE;
     call->recut_ctx = self;

@@ -343,7 +343,7 @@ void gateway__sale_start(struct gateway *self, struct router_call *call) {
 
 void gateway__sale_cancel(struct gateway *self, struct router_call *call) {
     struct gateway_sale *sale;
-    DL_SEARCH_SCALAR(self->sales, sale, call, call);
+    LL_SEARCH_SCALAR(self->sales, sale, call, call);
     ASSERT(sale != NULL);
     sale->is_canceled = true;
     if (sale->is_calling) {

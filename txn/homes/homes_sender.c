@@ -115,7 +115,7 @@ static void release(struct homes_sender *self, uint64_t joined) {
 
 static void resend(struct homes_sender *self) {
     struct homes_sent *sent;
-    DL_SEARCH_SCALAR(self->window, sent, number, self->request.received);
+    LL_SEARCH_SCALAR(self->window, sent, number, self->request.received);
     if (sent == NULL || env_crowded(self->homes->config.watches->env, self->node) ||
         self->heard_ns <
             sent->sent_ns + RESEND_NS + 2 * homes__round_trip_ns(self->homes, self->node)) {

@@ -11,7 +11,6 @@ lightcone_cc_library(
         "//dataplane/base:fair_pool",
         "//dataplane/hlc",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//txn/command",
     ],
 )

@@ -12,18 +12,12 @@
 
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-#include "dataplane/base/checksum.h"
 #include "dataplane/base/fair_pool.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/mutant.h"
+#include "dataplane/base/tables.h"
 #include "txn/command/command_merge.h"
-
-#define uthash_malloc(size)           mem_alloc(size)
-#define uthash_free(p, size)          mem_free(p)
-#define uthash_fatal(text)            FATAL("locks: %s", text)
-#define HASH_FUNCTION(key, size, out) ((out) = hash_id(key))
-#include <uthash.h>
 
 #include <stdlib.h>
 #include <string.h>
@@ -64,12 +58,6 @@ struct lock_table {
     struct lock_items spans;
     struct fair_pool *pool;  // may be NULL
 };
-
-static unsigned hash_id(const struct txn_id *txn) {
-    uint64_t words[2];
-    memcpy(words, txn->v, sizeof(words));
-    return (unsigned)hash64_u64(hash64_u64(words[0]) ^ words[1]);
-}
 
 static bool modes_conflict(enum lock_mode a, enum lock_mode b) {
     if (a == LOCK_EFFECT || b == LOCK_EFFECT) { return a == b; }

@@ -45,7 +45,7 @@ struct publication {
 
 static struct source *find_source(const struct subscription *self, struct node_id node) {
     struct source *source;
-    DL_SEARCH_SCALAR(self->sources, source, node.v, node.v);
+    LL_SEARCH_SCALAR(self->sources, source, node.v, node.v);
     return source;
 }
 

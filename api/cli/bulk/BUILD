@@ -15,6 +15,5 @@ lightcone_cc_library(
         "//dataplane/hlc",
         "//dataplane/shard",
         "//deploy/bazel/sys:pthread",
-        "//deploy/bazel/sys:uthash",
     ],
 )

@@ -15,9 +15,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/shard/shard_cost.h"
-
-#include <utlist.h>
 
 #include <pthread.h>
 #include <string.h>
@@ -121,7 +120,7 @@ static void halve(struct pipeline *self, struct commit *commit) {
     commit->begin_ns = 0;
     commit->due_ns = 0;
     batch_split(&commit->batch, &second->batch);
-    DL_APPEND_ELEM(self->commits, commit, second);
+    DL_INSERT(self->commits, commit->next, second);
 }
 
 // Replaces a commit that missed its deadline with two that hold the remaining rows. A single one
@@ -138,7 +137,7 @@ static void skip_overdue(struct pipeline *self, struct commit *commit, uint64_t 
         }
         if (rest == NULL || rest->batch.count == commit->batch.count / 2) {
             rest = commit_create(self, commit->lane);
-            DL_PREPEND_ELEM(self->commits, commit, rest);
+            DL_INSERT(self->commits, commit, rest);
         }
         hold(self, &rest->batch, &row);
     }
@@ -233,11 +232,10 @@ static bool fits_window(const struct pipeline *self, const struct batch *batch) 
 
 // Returns the commit to send now, or NULL. Lowers *wake_ns to when another one is due.
 static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake_ns) {
-    struct commit *commit = NULL;
-    struct commit *next = NULL;
     bool full = false;
     self->walks++;
-    DL_FOREACH_SAFE(self->commits, commit, next) {
+    for (struct commit *commit = self->commits, *next; commit != NULL; commit = next) {
+        next = commit->next;
         const bool is_oldest = commit->lane->trunk->walk != self->walks;
         const bool is_new = commit->begin_ns == 0;
         commit->lane->trunk->walk = self->walks;

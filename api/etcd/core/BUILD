@@ -43,7 +43,6 @@ lightcone_cc_library(
         "//dataplane/port",
         "//dataplane/replica",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//txn/apply",
         "//txn/command",
         "//txn/gateway",

@@ -9,9 +9,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
-
-#include <utlist.h>
 
 #define PROGRESS_NS (60000 * ETCD_MS)  // the remainder is given up after this long without any
 enum { BATCH_ROWS = 5000 };            // leaves room for keys that are added meanwhile

@@ -6,8 +6,7 @@
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
-
-#include <utlist.h>
+#include "dataplane/base/tables.h"
 
 #include <string.h>
 

@@ -5,9 +5,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/replica/replica_table.h"
-
-#include <utlist.h>
 
 #define ROUND_NS       (1000 * ETCD_MS)
 #define FIRST_ROUND_NS (125 * ETCD_MS)  // so that even a short-lived keeper advances the clock

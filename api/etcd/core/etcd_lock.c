@@ -12,8 +12,7 @@
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
-
-#include <utlist.h>
+#include "dataplane/base/tables.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -28,7 +28,6 @@ package(default_visibility = ["//visibility:public"])
     "protobuf_c": ["-lprotobuf-c"],
     "pthread": ["-pthread"],
     "rdkafka": ["-lrdkafka"],
-    "uthash": [],  # headers only
     "uv": ["-luv"],
     "xxhash": ["-lxxhash"],
     "yaml": ["-lyaml"],

@@ -18,7 +18,6 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/hlc",
         "//dataplane/shard",
-        "//deploy/bazel/sys:uthash",
         "//txn/command",
     ],
 )

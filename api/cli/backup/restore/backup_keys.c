@@ -3,9 +3,9 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/reason.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 
-#include <uthash.h>
-
+#include <stdlib.h>
 #include <string.h>
 
 enum { READ_KEYS_MAX = 512 };
@@ -120,14 +120,30 @@ static void close_reader(struct backup_source *source) {
     mem_free(self);
 }
 
-static int by_key(const struct backup_keys_item *a, const struct backup_keys_item *b) {
-    return slice_compare(key_of(a), key_of(b));
+static int by_key(const void *a, const void *b) {
+    return slice_compare(key_of(*(void *const *)a), key_of(*(void *const *)b));
+}
+
+static void sort_items(struct backup_keys *self) {
+    if (self->items == NULL) { return; }
+    void **sorted = mem_alloc_array(HASH_COUNT(self->items), sizeof(void *));
+    size_t count = 0;
+    for (struct backup_keys_item *it = self->items; it != NULL; it = it->hh.next) {
+        sorted[count++] = it;
+    }
+    qsort(sorted, count, sizeof(void *), by_key);
+    HASH_CLEAR(hh, self->items);
+    for (size_t i = 0; i < count; i++) {
+        struct backup_keys_item *item = sorted[i];
+        HASH_ADD_KEYPTR(hh, self->items, item->data, item->hh.keylen, item);
+    }
+    mem_free(sorted);
 }
 
 struct backup_source *backup_keys_open(struct backup_keys *self, const struct session *session,
                                        struct backup_manifest *snapshot) {
     if (backup_keys_are_all(self)) { return backup_live_open(session, snapshot, SLICE_EMPTY); }
-    HASH_SORT(self->items, by_key);
+    sort_items(self);
     struct reader *reader = mem_alloc(sizeof(*reader));
     *reader = (struct reader){.source = {next, rewind_reader, close_reader},
                               .client = session->client,

@@ -12,7 +12,6 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/transport",
-        "//deploy/bazel/sys:uthash",
         "//deploy/bazel/sys:uv",
     ],
 )

@@ -8,10 +8,9 @@
 #include "api/cli/dev/relay/relay.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/transport/transport_address.h"
 #include "dataplane/transport/transport_frame.h"
-
-#include <utlist.h>
 
 #include <string.h>
 

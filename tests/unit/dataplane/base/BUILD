@@ -31,5 +31,6 @@ lightcone_cc_library(
     "mem_test",
     "prng_test",
     "status_test",
+    "tables_test",
     "units_test",
 ]]

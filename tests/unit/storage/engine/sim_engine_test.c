@@ -26,7 +26,7 @@ static void start(struct fixture *f, const struct sim_engine_options *options) {
     prng_init(&f->prng, 7);
 }
 
-static void stop(struct fixture *f) {
+static void finish(struct fixture *f) {
     sim_engine_check(f->engine);
     engine_batch_destroy(f->batch);
     engine_close(f->engine);
@@ -81,7 +81,7 @@ static void test_sim_engine_crash_keeps_a_prefix_from_the_synced(void **state) {
         seen[n] = true;
         // What survived a crash is on the disk: the next crash finds it again.
         assert_int_equal(sim_engine_crash(f.engine, &prng), 0);
-        stop(&f);
+        finish(&f);
     }
     for (int n = 6; n <= 10; n++) {
         assert_true(seen[n]);
@@ -122,7 +122,7 @@ static void test_sim_engine_crash_restores_what_was_changed(void **state) {
     }
     assert_int_equal(sim_engine_count(f.engine), 100);
     assert_true(sim_engine_digest(f.engine) == digest);
-    stop(&f);
+    finish(&f);
 }
 
 static void test_sim_engine_deferred_sync_is_durable_when_told(void **state) {
@@ -140,7 +140,7 @@ static void test_sim_engine_deferred_sync_is_durable_when_told(void **state) {
     assert_int_equal(sim_engine_durable(f.engine), 1);
     (void)sim_engine_crash(f.engine, &f.prng);
     assert_in_range(prefix_length(&f, 2), 1, 2);
-    stop(&f);
+    finish(&f);
 }
 
 static void test_sim_engine_flush_is_durable(void **state) {
@@ -151,7 +151,7 @@ static void test_sim_engine_flush_is_durable(void **state) {
     assert_int_equal(engine_flush(f.engine), STATUS_OK);
     assert_int_equal(sim_engine_crash(f.engine, &f.prng), 0);
     assert_int_equal(get(&f, 0), STATUS_OK);
-    stop(&f);
+    finish(&f);
 }
 
 // Rot shows in get and in every cursor that meets it, and a new write heals it.
@@ -179,7 +179,7 @@ static void test_sim_engine_rot_is_reported_until_written_anew(void **state) {
     engine_cursor_destroy(c);
     put(&f, 1, true);
     assert_int_equal(get(&f, 1), STATUS_OK);
-    stop(&f);
+    finish(&f);
 }
 
 static void test_sim_engine_rot_survives_a_crash(void **state) {
@@ -193,7 +193,7 @@ static void test_sim_engine_rot_survives_a_crash(void **state) {
     const bool first = get(&f, 0) == STATUS_CORRUPT;
     (void)sim_engine_crash(f.engine, &f.prng);
     if (first) { assert_int_equal(get(&f, 0), STATUS_CORRUPT); }
-    stop(&f);
+    finish(&f);
 }
 
 // What no checksum sees, a digest must.
@@ -208,7 +208,7 @@ static void test_sim_engine_overwrite_changes_the_digest_only(void **state) {
         STATUS_OK);
     assert_int_equal(get(&f, 0), STATUS_OK);
     assert_true(sim_engine_digest(f.engine) != before);
-    stop(&f);
+    finish(&f);
 }
 
 static void test_sim_engine_full_disk_takes_nothing(void **state) {
@@ -225,7 +225,7 @@ static void test_sim_engine_full_disk_takes_nothing(void **state) {
     assert_int_equal(get(&f, 0), STATUS_OK);
     sim_engine_set_full(f.engine, false);
     assert_int_equal(engine_write(f.engine, f.batch, false), STATUS_OK);
-    stop(&f);
+    finish(&f);
 }
 
 static void test_sim_engine_capacity_is_kept_and_removals_go_on(void **state) {
@@ -244,7 +244,7 @@ static void test_sim_engine_capacity_is_kept_and_removals_go_on(void **state) {
     engine_remove(f.batch, ENGINE_LOG, SLICE_LITERAL("k00000"));
     assert_int_equal(engine_write(f.engine, f.batch, false), STATUS_OK);
     put(&f, 2, false);
-    stop(&f);
+    finish(&f);
 }
 
 // The digest depends on the contents alone, and the digests of parts tell them apart.
@@ -271,8 +271,8 @@ static void test_sim_engine_digest_depends_on_contents_alone(void **state) {
     engine_remove(b.batch, ENGINE_LOG, SLICE_LITERAL("k00777"));
     assert_int_equal(engine_write(b.engine, b.batch, false), STATUS_OK);
     assert_true(sim_engine_digest(a.engine) == sim_engine_digest(b.engine));
-    stop(&a);
-    stop(&b);
+    finish(&a);
+    finish(&b);
 }
 
 static struct engine *provider_open(void *ctx) {
