@@ -2,6 +2,7 @@
 """The references of node settings and cluster settings."""
 from page_kit import Pages, c_table, page, sentence, table
 
+COLUMNS = ("Setting", "Values", "Default", "Description")
 NODE_INTRO = """
 This page lists the settings of a single node. [Cluster settings](cluster-settings.md) apply to all nodes.
 
@@ -31,26 +32,22 @@ addresses of `join` with commas.
 | duration | `us`, `ms`, `s`, `m`, `h`, `d`, as in `1.5s` or `1h30m` | milliseconds |
 | size | `B`, `KiB`, `MiB`, `GiB`, `TiB`; `kB`, `MB`, `GB`, `TB` (powers of 1000) | MiB if the name ends in `_mb`, otherwise bytes |
 
-Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`. Binaries that support only cluster version
-10 or lower reject units in the file. Keep bare numbers for as long as you might roll back to one.
+Values are never rounded, so an `_mb` setting accepts `64MiB` but not `64MB`. [Release 0.2 and
+earlier](../how-to/upgrade.md#from-02-or-earlier) reject units.
 
 ## Settings
 """
 NODE_NOTES = """
-For background, see [TLS](../how-to/tls.md), [access control](../how-to/access-control.md),
-[disks and write throttling](../how-to/disks.md), [clock problems](../OPERATIONS.md#clockoff) and
-[logs](logs.md).
-
 ## Reloading
 
-SIGHUP (`systemctl reload lightcone`) applies the reloadable settings. It also rereads the certificates and
-reopens `audit.file`. Any other change requires a restart, and every reload logs `config.restart_required` for that
-setting until then. If the file is invalid, the node keeps its settings and logs `daemon.reload_failed`.
+SIGHUP (`systemctl reload lightcone`) applies {reloadable}.
+It also rereads the certificates and reopens `audit.file`.
+Any other change requires a restart, and every reload logs `config.restart_required` for that setting until then.
+If the file is invalid, the node keeps its settings and logs `daemon.reload_failed`.
 
 ## Listen addresses
 
-At startup the node logs each socket's bound address: `daemon.rpc.listening` for `listen.rpc`, and so on.
-`lightcone node list` shows the advertised addresses instead.
+The node [logs](logs.md#node-lifecycle) its bound addresses, whereas `lightcone node list` shows the advertised ones.
 
 To listen on all interfaces, use `"[::]:PORT"`. It accepts IPv4 and IPv6, and also works on a host without IPv6.
 `0.0.0.0` accepts only IPv4, except on the gRPC ports.
@@ -65,7 +62,7 @@ lightcone cluster settings keyspaces.keep_ms=7d       # change
 lightcone cluster settings keyspaces.keep_ms=default  # reset
 ```
 
-Changes take effect immediately, without a restart. If any value is invalid, nothing changes. After upgrading from
+Changes take effect immediately. If any value is invalid, nothing changes. After upgrading from
 release 0.1, [finalize the upgrade](../how-to/upgrade.md) before changing a setting.
 
 Durations and sizes accept [units](configuration.md#units). JSON output always has bare numbers.
@@ -73,17 +70,16 @@ Durations and sizes accept [units](configuration.md#units). JSON output always h
 CLUSTER_NOTES = """
 `catalog.grow_after_ms` does not apply when the catalog needs the node to survive the loss of a zone or region,
 or while a voter is removed or has been down for `catalog.replace_after_ms`.
-
-For background, see [scaling](../how-to/scaling.md), [placement](../how-to/placement.md) and
-[access control](../how-to/access-control.md).
 """
 
 
 def generate() -> Pages:
-    node = table(("Setting", "Type", "Default", "Range", "Reloadable", "Description"),
-                 ((f"`{name}`", kind.removeprefix("a "), f"`{default}`" if default else "unset", *rest)
-                  for name, kind, default, *rest in c_table("node")))
-    cluster = table(("Setting", "Type", "Default", "Range", "Description"),
-                    ((f"`{name}`", kind, f"`{default}`", bounds, sentence(text)) for name, kind, default, bounds, text in c_table("cluster")))
-    return {"configuration.md": page("api/node/config_schema.c", "Configuration", NODE_INTRO, node, NODE_NOTES),
+    settings = c_table("node")
+    # Where a setting has a range, its units show the type.
+    node = table(COLUMNS, ((f"`{name}`", (bounds or kind).removeprefix("a "), f"`{default}`" if default else "unset", text)
+                           for name, kind, default, bounds, _, text in settings))
+    *others, last = (f"`{name}`" for name, *_, reloadable, _ in settings if reloadable == "yes")
+    notes = NODE_NOTES.format(reloadable=f"{', '.join(others)} and {last}")
+    cluster = table(COLUMNS, ((f"`{name}`", bounds, f"`{default}`", sentence(text)) for name, _, default, bounds, text in c_table("cluster")))
+    return {"configuration.md": page("api/node/config_schema.c", "Configuration", NODE_INTRO, node, notes),
             "cluster-settings.md": page("controlplane/catalog/catalog_settings.c", "Cluster settings", CLUSTER_INTRO, cluster, CLUSTER_NOTES)}
