@@ -5,7 +5,10 @@ exports_files(
 )
 
 exports_files(
-    ["quickstart"],
+    [
+        "python",
+        "quickstart",
+    ],
     visibility = ["//tests:__subpackages__"],
 )
 

@@ -88,6 +88,7 @@ lightcone_cc_library(
         "//api/cli/sink",
         "//api/client",
         "//dataplane/base",
+        "//dataplane/base:commit",
         "//dataplane/codec",
         "//dataplane/hlc",
         "//dataplane/obs",

@@ -6,11 +6,6 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/release.h"
 
-// deploy/package defines it.
-#ifndef LIGHTCONE_COMMIT
-#define LIGHTCONE_COMMIT "unknown"
-#endif
-
 static enum cli_exit run_help(struct cli *cli) {
     const char *noun = args_operand(&cli->args, 0);
     const char *verb = args_operand(&cli->args, 1);
@@ -50,12 +45,12 @@ static enum cli_exit run_version(struct cli *cli) {
     if (cli->format == CLI_JSON) {
         json_t *object = json_object();
         cli_json_string(object, "version", RELEASE_VERSION);
-        cli_json_string(object, "commit", LIGHTCONE_COMMIT);
+        cli_json_string(object, "commit", release_commit);
         json_object_set_new(object, "cluster_version_max", json_integer(CLUSTER_VERSION_MAX));
         cli_print_json(cli, object);
     } else {
         (void)fprintf(cli->out, "lightcone %s (commit %s, cluster versions up to %d)\n",
-                      RELEASE_VERSION, LIGHTCONE_COMMIT, CLUSTER_VERSION_MAX);
+                      RELEASE_VERSION, release_commit, CLUSTER_VERSION_MAX);
     }
     return CLI_OK;
 }

@@ -25,6 +25,7 @@ lightcone_cc_library(
         "//api/rpc:core_init",
         "//api/stream",
         "//dataplane/base",
+        "//dataplane/base:commit",
         "//dataplane/base:memory_shares",
         "//dataplane/loop",
         "//dataplane/obs",

@@ -18,11 +18,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-// deploy/package defines it.
-#ifndef LIGHTCONE_COMMIT
-#define LIGHTCONE_COMMIT "unknown"
-#endif
-
 #define LOOP_SILENCE_NS_MAX UINT64_C(30000000000)
 static const char PLAIN_TEXT[] = "text/plain; charset=utf-8";
 static const char DEFAULT_ADDRESS[] = "127.0.0.1:7399";
@@ -205,7 +200,7 @@ static void set_first_series(void) {
                             FIRST_SERIES[i].second);
         }
     }
-    metric_set(metric_of(METRIC_build_info, RELEASE_VERSION, LIGHTCONE_COMMIT), 1);
+    metric_set(metric_of(METRIC_build_info, RELEASE_VERSION, release_commit), 1);
     metrics_set(METRIC_process_start_time_seconds, NULL, (int64_t)loop_wall_us() * 1000);
 }
 

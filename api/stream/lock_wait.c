@@ -20,7 +20,7 @@ enum { SLEEP_US_MAX = 1000000 };  // the cluster's clock may jump ahead
 
 // --- Values ---
 
-static const char DIGITS[16] = "0123456789abcdef";
+static const char DIGITS[] = "0123456789abcdef";
 
 void lock_value_init(struct lock_value *self, struct slice owner, struct slice text) {
     ASSERT(owner.size == LOCK_OWNER_SIZE);

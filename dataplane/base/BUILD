@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
+load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_commit_source")
 
 exports_files(
     ["mutant_list.inc"],
@@ -46,6 +46,14 @@ lightcone_cc_library(
     hdrs = ["fair_pool.h"],
     visibility = ["//visibility:public"],
     deps = [":base"],
+)
+
+lightcone_commit_source(name = "commit_source")
+
+lightcone_cc_library(
+    name = "commit",
+    srcs = [":commit_source"],
+    visibility = ["//api:__subpackages__"],
 )
 
 filegroup(

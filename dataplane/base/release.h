@@ -7,3 +7,6 @@
 #pragma once
 
 #define RELEASE_VERSION "0.5"
+
+// "unknown" unless deploy/package built the program. Link //dataplane/base:commit to use it.
+extern const char release_commit[];

@@ -26,18 +26,18 @@ config_setting(
 
 config_setting(
     name = "amd64_release",
+    constraint_values = ["@platforms//cpu:x86_64"],
     define_values = {"lto": "yes"},
-    values = {"cpu": "k8"},
 )
 
 # deploy/release/bazel-arm64 only replaces the compiler, so Bazel still reports the host's CPU.
 config_setting(
     name = "cross_release",
+    constraint_values = ["@platforms//cpu:x86_64"],
     define_values = {
         "cross": "yes",
         "lto": "yes",
     },
-    values = {"cpu": "k8"},
 )
 
 config_setting(

@@ -6,6 +6,8 @@ private unless its BUILD file names the importers. Tests may import everything, 
 always added to them.
 """
 
+load("@lightcone_rules//:defs.bzl", "cc_binary", "cc_headers", "cc_library", "cc_test")
+
 _LANGUAGE = [
     "-std=c17",
     "-D_GNU_SOURCE",
@@ -94,7 +96,7 @@ def lightcone_cc_library(
         copts = [],
         **kwargs):
     """One cohesive unit: `hdrs` are public, `srcs` are the .c files and `*_internal.h`."""
-    native.cc_library(
+    cc_library(
         name = name,
         srcs = srcs,
         hdrs = hdrs,
@@ -127,7 +129,7 @@ def lightcone_cc_binary(
     if fast_start:
         linkopts = linkopts + _if_static_grpc(_GRPC_LINKOPTS)
         deps = deps + _if_static_grpc([_GRPC_ARCHIVES])
-    native.cc_binary(
+    cc_binary(
         name = name,
         srcs = srcs,
         copts = _copts(copts),
@@ -156,7 +158,7 @@ def lightcone_cc_test(
 
     `waits`: it mostly waits for sockets, timers or the disk, and so does not reserve a core.
     """
-    native.cc_test(
+    cc_test(
         name = name,
         size = size,
         srcs = srcs,
@@ -174,13 +176,20 @@ def lightcone_cc_test(
     )
 
 def _headers(context):
-    return [DefaultInfo(files = context.attr.library[CcInfo].compilation_context.headers)]
+    return [DefaultInfo(files = cc_headers(context.attr.library))]
 
 lightcone_headers = rule(
     _headers,
-    attrs = {"library": attr.label(providers = [CcInfo])},
+    attrs = {"library": attr.label()},
     doc = "The headers of a library and of all that it depends on, as files.",
 )
+
+def _commit(context):
+    source = context.actions.declare_file(context.label.name + ".c")
+    context.actions.write(source, 'const char release_commit[] = "%s";\n' % context.var.get("commit", "unknown"))
+    return [DefaultInfo(files = depset([source]))]
+
+lightcone_commit_source = rule(_commit, doc = "A C file that defines `release_commit` as the value of --define=commit.")
 
 def _stem(src):
     if not src.endswith(".proto") or ":" in src or "/" in src:
@@ -230,7 +239,7 @@ END
         message = "Embedding the descriptors of " + symbol,
         visibility = ["//visibility:private"],
     )
-    native.cc_library(
+    cc_library(
         name = name,
         srcs = [symbol + ".descriptor.c"],
         hdrs = [symbol + ".descriptor.h"],
@@ -272,7 +281,7 @@ def lightcone_proto_c(name, src, proto_deps = [], visibility = None):
         ],
         cmd = """
 set -e
-protoc-c --proto_path={root} --c_out=$(GENDIR)/{root} {root}/{pkg}/{src}
+protoc --proto_path={root} --c_out=$(GENDIR)/{root} {root}/{pkg}/{src}
 header=$(location {stem}.pb-c.h)
 {{ echo '#pragma GCC system_header'; cat $$header; }} > $$header.tmp
 mv $$header.tmp $$header
@@ -280,7 +289,7 @@ mv $$header.tmp $$header
         message = "Generating C from " + src,
         visibility = ["//visibility:private"],
     )
-    native.cc_library(
+    cc_library(
         name = name,
         srcs = [stem + ".pb-c.c"],
         hdrs = [stem + ".pb-c.h"],

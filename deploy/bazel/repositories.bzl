@@ -15,6 +15,7 @@ _own_repository = repository_rule(_own_folder, local = True)
 
 def lightcone_repositories():
     """Defines the stand-ins in deploy/bazel, and the repositories of Debian's bazel-* packages."""
+    _own_repository(name = "lightcone_rules")
     _own_repository(name = "rules_cc")
     _own_repository(name = "remote_coverage_tools")
     native.local_repository(name = "rules_java", path = "/usr/share/bazel/rules/java")

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+load("@lightcone_rules//:defs.bzl", "cc_library")
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 # The interface alone: what mvcc, raftlog and everything above them depend on.

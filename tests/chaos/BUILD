@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+load("@lightcone_rules//:defs.bzl", "cc_binary")
 load("//deploy/bazel:defs.bzl", "COPTS")
 load("//tests/harness:defs.bzl", "cluster_test", "script_test")
 

@@ -1,15 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Scripts and Python files as Bazel tests. README.md explains the tags."""
 
+load("@lightcone_rules//:defs.bzl", "sh_test")
 load("//deploy/bazel:defs.bzl", "CPU_BOUND")
 
 def waiting_test(name, src, args = [], data = [], tags = [], timeout = "long", **kwargs):
     """A test that mostly waits, and so takes one slot."""
-    native.sh_test(
+    sh_test(
         name = name,
         timeout = timeout,
-        srcs = ["//tests/harness:run"],
-        args = ["--staged", "$(rootpath %s)" % src] + args,
+        srcs = ["//deploy:python"],
+        args = ["-B", "tests/harness/run", "--staged", "$(rootpath %s)" % src] + args,
         data = depset([src, "//tests/harness:launcher"] + data).to_list(),
         # The launcher isolates the test. Bazel's sandbox would forbid mounts and other users.
         tags = tags + ["no-sandbox"],

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # The lint reads the whole tree in place, which Bazel cannot declare: hence `local` (no sandbox) and
 # `external` (never answered from a cache). WORKSPACE is the anchor by which it finds the tree.
+load("@lightcone_rules//:defs.bzl", "sh_test")
+
 sh_test(
     name = "tidy_tree_test",
     size = "medium",

@@ -291,7 +291,7 @@ class Tidy:
 
     def collect(self):
         for name in sorted(os.listdir(self.root)):
-            if name.startswith((".", "bazel-")) or name == "fuzz-failures":
+            if name.startswith((".", "bazel-")) or name in ("fuzz-failures", "MODULE.bazel"):
                 continue
             if name not in TOP_LEVEL:
                 self.report(name, 1, "top-level", "the top level of the repository is fixed")

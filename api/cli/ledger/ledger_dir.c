@@ -12,7 +12,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fts.h>
-#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -22,6 +21,7 @@
 #define LOCK         "lock"
 #define NEXT_RECORDS LEDGER_RECORDS "/next.tmp"
 
+enum { FUSE_SUPER_MAGIC = 0x65735546 };  // missing from <linux/magic.h> before Linux 5.17
 enum lock_byte { FOLLOWER, WRITER, WAITER };
 
 struct directory {

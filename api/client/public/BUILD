@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # liblightcone for programs outside this repository: one header and a shared library.
+load("@lightcone_rules//:defs.bzl", "cc_binary", "cc_library")
 load("//deploy/bazel:defs.bzl", "lightcone_headers")
 
 package(default_visibility = ["//visibility:public"])

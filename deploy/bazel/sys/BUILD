@@ -2,6 +2,8 @@
 # The libraries that Debian installs, one target each. Headers live in /usr/include, which every
 # compiler treats as a system directory; so the targets only say what to link.
 # Why each is here, and who may include it: docs/internals/dependencies.md.
+load("@lightcone_rules//:defs.bzl", "cc_library")
+
 package(default_visibility = ["//visibility:public"])
 
 [cc_library(

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+load("@lightcone_rules//:defs.bzl", "cc_binary")
 load("//deploy/bazel:defs.bzl", "COPTS")
 
 # Only tests may depend on this package, so none of it can end up in a node.

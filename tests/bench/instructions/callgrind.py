@@ -94,7 +94,7 @@ def main() -> None:
     parser.add_argument("--top", type=int, default=0, metavar="N", help="print the N most expensive functions of each operation")
     options = parser.parse_args()
     try:
-        subprocess.run(["bazel", "build", "//tests/bench/instructions:workload"], cwd=ROOT, check=True)
+        subprocess.run(["deploy/bazel/run", "build", "//tests/bench/instructions:workload"], cwd=ROOT, check=True)
         report(measure(), options.top)
     except (OSError, ValueError, subprocess.CalledProcessError) as error:
         sys.exit(f"callgrind.py: {error}")

@@ -9,6 +9,7 @@ cluster_suite(
         "tutorial_test": [
             "//:README.md",
             "//:docs/tutorial/getting-started.md",
+            "//deploy:python",
             "//deploy:quickstart",
         ],
         "url_test": ["//tests/clients/libraries:fixtures"],

@@ -32,7 +32,8 @@ class TutorialTest(unittest.TestCase):
 class ReadmeTest(unittest.TestCase):
     def test_the_example_books_one_seat_and_queues_one_message(self):
         state, port = self.enterContext(tempfile.TemporaryDirectory()), dev_port()
-        environment = {"PATH": os.environ["PATH"], "LIGHTCONED": LIGHTCONED, "LIGHTCONE_QUICKSTART_DIR": state, "PYTHONDONTWRITEBYTECODE": "1"}
+        environment = {"PATH": os.environ["PATH"], "LIGHTCONED": LIGHTCONED, "LIGHTCONE_QUICKSTART_DIR": state, "PYTHONDONTWRITEBYTECODE": "1",
+                       "LIGHTCONE_PYTHON": os.environ["LIGHTCONE_PYTHON"]}
 
         def sh(script):
             return subprocess.check_output(["bash", "-ec", script], env=environment, cwd=ROOT, text=True, timeout=120)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+load("@lightcone_rules//:defs.bzl", "sh_test")
 load("//deploy/bazel:defs.bzl", "lightcone_cc_library", "lightcone_cc_test")
 
 lightcone_cc_library(
