@@ -19,17 +19,24 @@ static struct table_handle *handle_of(const struct table *self, void *item) {
     return (void *)((char *)item + self->offset);
 }
 
-// Most keys are IDs of one word.
-static uint32_t hash_of(const void *key, size_t size) {
-    uint64_t word = 0;
-    if (size != sizeof(word)) { return (uint32_t)hash64(slice_make(key, size), 0); }
-    memcpy(&word, key, sizeof(word));
-    return (uint32_t)hash64_u64(word);
+// Most keys are IDs of one or two words.
+static inline uint32_t hash_of(const void *key, size_t size) {
+    uint64_t words[2];
+    if (size == sizeof(words[0])) {
+        memcpy(words, key, sizeof(words[0]));
+        return (uint32_t)hash64_u64(words[0]);
+    }
+    if (size != sizeof(words)) { return (uint32_t)hash64(slice_make(key, size), 0); }
+    memcpy(words, key, sizeof(words));
+    return (uint32_t)hash64_u64(hash64_u64(words[0]) ^ words[1]);
 }
 
+// The compiler inlines comparisons of a constant size.
 static bool has_key(const struct table_handle *handle, const void *key, size_t size) {
+    enum { WORD = sizeof(uint64_t), PAIR = 2 * WORD };
     if (handle->keylen != size) { return false; }
-    if (size == sizeof(uint64_t)) { return memcmp(handle->key, key, sizeof(uint64_t)) == 0; }
+    if (size == WORD) { return memcmp(handle->key, key, WORD) == 0; }
+    if (size == PAIR) { return memcmp(handle->key, key, PAIR) == 0; }
     return size == 0 || memcmp(handle->key, key, size) == 0;
 }
 
