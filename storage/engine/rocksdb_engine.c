@@ -67,10 +67,6 @@ bool rocksdb_engine__is_miss(const char *error) {
     return text_starts(error, "Result incomplete") || text_starts(error, "Operation timed out");
 }
 
-bool rocksdb_engine__lacks_compression(const char *error) {
-    return strstr(error, "is not linked with the binary") != NULL;
-}
-
 enum status rocksdb_engine__status(char *errptr, struct err *detail, const char *what) {
     if (errptr == NULL) { return STATUS_OK; }
     const enum status st = classify(errptr);
@@ -346,6 +342,7 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     if (self->db != NULL) {
         rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
         rocksdb_close(self->db);
+        if (self->ranges.begun > 0) { (void)rocksdb_engine__make_portable(self->path); }
     }
     rocksdb_io__deinit(&self->io);
     rocksdb_space__destroy(self->space);

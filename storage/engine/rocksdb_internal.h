@@ -91,14 +91,15 @@ struct slice rocksdb_scratch__key(struct rocksdb_scratch *self, enum engine_fami
 enum status rocksdb_engine__status(char *errptr, struct err *detail, const char *what);
 // The same for a read, whose failure it also reports.
 enum status rocksdb_engine__read_status(struct rocksdb_engine *self, char *errptr);
-// RocksDB's C API has no error codes, so these two also go by the text. The first tells whether a
-// read gave up because it needed the disk; the second, whether a compression library is missing.
+// Whether a read gave up because it needed the disk. RocksDB's C API has no error codes.
 bool rocksdb_engine__is_miss(const char *error);
-bool rocksdb_engine__lacks_compression(const char *error);
 
 // Refuses WALs and a MANIFEST that are damaged before their end (rocksdb_wal.c). The directory
 // holds a store that is not open.
 NODISCARD enum status rocksdb_engine__check_logs(const char *dir, struct err *err);
+// Rewrites what RocksDB 7.8 would reject in the MANIFEST of a closed store. Returns whether it has
+// replaced the file; a failure leaves the old one.
+bool rocksdb_engine__make_portable(const char *dir);
 
 // Fills base.ops. The rest is set by rocksdb_open.c.
 void rocksdb_engine__install(struct rocksdb_engine *self);

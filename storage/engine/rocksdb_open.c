@@ -46,6 +46,8 @@ enum {
     CACHE_SHARD_SIZE_MIN = 8 << 20,
     CACHE_SHARD_BITS_MAX = 6,
     BLOCK_SIZE = 8 << 10,
+    TABLE_FORMAT = 5,  // the newest that RocksDB 7.8 reads
+    CHECKSUM_XXH3 = 4,
     METADATA_BLOCK_SIZE = 14 << 10,  // jemalloc pads a larger block by a page, beyond the budget
     BLOOM_BITS_PER_KEY = 10,         // one false positive in a hundred
     MEMTABLE_BLOOM_PERCENT = 5,
@@ -146,7 +148,8 @@ static rocksdb_block_based_table_options_t *table_options(const struct rocksdb_e
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, self->cache);
     rocksdb_block_based_options_set_block_size(table, BLOCK_SIZE);
-    rocksdb_block_based_options_set_format_version(table, 5);
+    rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT);
+    rocksdb_block_based_options_set_checksum(table, CHECKSUM_XXH3);
     // Indexes and filters live in the cache, so that one budget bounds all memory. They come in
     // parts: the filter of a whole file can be larger than a shard of the cache, which then keeps
     // none, and each lookup reads and checks all of it again.
@@ -229,6 +232,7 @@ static void set_data_options(rocksdb_options_t *options, const char *path) {
 
 static void set_common_options(const struct rocksdb_engine *self, rocksdb_options_t *options) {
     rocksdb_options_set_paranoid_checks(options, 1);
+    rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     // A log has no filters, but its point cursors end where the prefix ends too.
     rocksdb_options_set_prefix_extractor(options, make_prefix_extractor());
     rocksdb_options_set_wal_recovery_mode(options,
@@ -428,33 +432,22 @@ static enum status ensure_format(struct rocksdb_engine *self, struct err *err) {
 
 // --- Opening ---
 
-// LZ4 when the library was built with it, else the next best; RocksDB says so only at open.
-static rocksdb_t *try_open(struct rocksdb_engine *self, char **out_error) {
-    static const int compressions[] = {rocksdb_lz4_compression, rocksdb_snappy_compression,
-                                       rocksdb_no_compression};
-    rocksdb_t *db = NULL;
-    for (size_t i = 0; i < sizeof(compressions) / sizeof(compressions[0]); i++) {
-        rocksdb_options_set_compression(self->options, compressions[i]);
-        char *error = NULL;
-        db = rocksdb_open(self->options, self->path, &error);
-        if (error != NULL && rocksdb_engine__lacks_compression(error)) {
-            rocksdb_free(error);
-            continue;
-        }
-        *out_error = error;
-        break;
-    }
-    return db;
+static enum status try_open(struct rocksdb_engine *self, struct err *err) {
+    char *error = NULL;
+    self->db = rocksdb_open(self->options, self->path, &error);
+    ASSERT_IF(error == NULL, self->db != NULL);
+    return rocksdb_engine__status(error, err, self->path);
 }
 
 static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, struct err *err) {
     rocksdb_options_set_create_if_missing(self->options, create_if_missing);
     static pthread_once_t threads = PTHREAD_ONCE_INIT;
     (void)pthread_once(&threads, set_threads);
-    char *error = NULL;
-    self->db = try_open(self, &error);
-    ASSERT_IF(error == NULL, self->db != NULL);
-    enum status st = rocksdb_engine__status(error, err, self->path);
+    enum status st = try_open(self, err);
+    // A newer RocksDB may have crashed here.
+    if (st == STATUS_CORRUPT && rocksdb_engine__make_portable(self->path)) {
+        st = try_open(self, err);
+    }
     // RocksDB calls a store it cannot make sense of an invalid argument at times.
     if (st == STATUS_INVALID_ARGUMENT || st == STATUS_NOT_FOUND) {
         st = STATUS_CORRUPT;

@@ -20,6 +20,7 @@
 // look like a record. The store is refused then, and the node is rebuilt from its peers.
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/codec/codec.h"
 #include "storage/engine/rocksdb_internal.h"
 
 #include <dirent.h>
@@ -27,6 +28,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/sendfile.h>
 #include <unistd.h>
 
 enum {
@@ -47,8 +49,10 @@ struct walk {
     uint8_t block[BLOCK_SIZE];
 };
 
+#define CHECKSUM_MASK 0xa282ead8u
+
 static uint32_t unmasked(uint32_t stored) {
-    const uint32_t rotated = stored - 0xa282ead8u;
+    const uint32_t rotated = stored - CHECKSUM_MASK;
     return rotated >> 17 | rotated << 15;
 }
 
@@ -154,20 +158,18 @@ static enum status check_file(const char *path, struct err *err) {
 }
 
 // The MANIFEST that CURRENT names. What is wrong with CURRENT itself RocksDB tells.
-static enum status check_manifest(const char *dir, struct err *err) {
-    char path[PATH_SIZE];
+static bool find_manifest(const char *dir, char path[PATH_SIZE]) {
     char name[CURRENT_SIZE_MAX] = "";
-    (void)snprintf(path, sizeof(path), "%s/CURRENT", dir);
+    (void)snprintf(path, PATH_SIZE, "%s/CURRENT", dir);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) { return STATUS_OK; }
+    if (fd < 0) { return false; }
     const ssize_t n = read(fd, name, sizeof(name) - 1);
     (void)close(fd);
     name[n > 0 ? (size_t)n : 0] = '\0';
     name[strcspn(name, "\n")] = '\0';
-    if (strncmp(name, "MANIFEST-", 9) != 0 || strchr(name, '/') != NULL) { return STATUS_OK; }
-    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
-    if (access(path, F_OK) != 0) { return STATUS_OK; }
-    return check_file(path, err);
+    if (strncmp(name, "MANIFEST-", 9) != 0 || strchr(name, '/') != NULL) { return false; }
+    (void)snprintf(path, PATH_SIZE, "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
 }
 
 static bool is_wal(const char *name) {
@@ -177,7 +179,7 @@ static bool is_wal(const char *name) {
 
 enum status rocksdb_engine__check_logs(const char *dir, struct err *err) {
     char path[PATH_SIZE];
-    enum status st = check_manifest(dir, err);
+    enum status st = find_manifest(dir, path) ? check_file(path, err) : STATUS_OK;
     if (st != STATUS_OK) { return st; }
     DIR *d = opendir(dir);
     if (d == NULL) { return err_set(err, STATUS_IO, "%s: %s", dir, strerror(errno)); }
@@ -193,4 +195,124 @@ enum status rocksdb_engine__check_logs(const char *dir, struct err *err) {
     }
     (void)closedir(d);
     return st;
+}
+
+// --- Keeping the MANIFEST readable for RocksDB 7.8 ---
+//
+// When RocksDB 9.10 or 11.8 compacts overlapping range deletions, it may record a table's first key
+// with the type kTypeMaxValid, which 7.8 takes for corruption (RocksDB's issue 14101). The type of
+// a range deletion is an equivalent bound: both sort before every record with that sequence number.
+
+enum {
+    KEY_TRAILER_SIZE = 8,  // the type, then the sequence number
+    KEY_TYPE_RANGE_DELETION = 0x0f,
+    KEY_TYPE_MAX_VALID = 0x1a,
+    TAG_IGNORABLE = 1 << 13,
+    TAG_LAST_OPTION = 1,
+};
+
+// The payloads of a MANIFEST's records, as one stream of tagged fields.
+struct edits {
+    struct walk walk;
+    size_t record;  // offsets in the block: of the current record, its next byte and its end
+    size_t at;
+    size_t end;
+    bool ended;
+    char copy_path[PATH_SIZE];
+    int copy;  // -1 until the first change
+    bool failed;
+};
+
+static uint8_t next_byte(struct edits *self) {
+    struct walk *walk = &self->walk;
+    while (!self->ended && self->at == self->end) {
+        if (BLOCK_SIZE - self->end < HEADER_SIZE) {
+            self->failed |= read_block(walk, walk->offset + BLOCK_SIZE, NULL) != STATUS_OK;
+            self->end = 0;
+        }
+        self->record = self->end;
+        self->at = self->record + HEADER_SIZE;
+        self->end += whole_record(walk, self->record);
+        self->ended = self->end == self->record;
+    }
+    return self->ended ? 0 : walk->block[self->at++];
+}
+
+static uint64_t next_varint(struct edits *self) {
+    uint64_t value = 0;
+    uint8_t byte = 0x80;
+    for (int shift = 0; byte >= 0x80 && shift < 64; shift += 7) {
+        byte = next_byte(self);
+        value |= (uint64_t)(byte & 0x7f) << shift;
+    }
+    return value;
+}
+
+// Replaces the byte that was just read, in a copy of the file.
+static void replace_type(struct edits *self) {
+    struct walk *walk = &self->walk;
+    if (self->copy < 0) {
+        self->copy = open(self->copy_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+        ssize_t sent = 1;
+        while (sent > 0) {
+            sent = sendfile(self->copy, walk->fd, NULL, INT32_MAX);
+        }
+        self->failed |= sent < 0;
+    }
+    uint8_t *header = walk->block + self->record;
+    walk->block[self->at - 1] = KEY_TYPE_RANGE_DELETION;
+    const uint32_t crc =
+        crc32c_extend(0, slice_make(header + TYPE_OFFSET, 1 + stored_length(header)));
+    codec_store_u32(header, (crc >> 15 | crc << 17) + CHECKSUM_MASK);
+    self->failed |=
+        pwrite(self->copy, walk->block, walk->size, (off_t)walk->offset) != (ssize_t)walk->size;
+}
+
+static void pass_string(struct edits *self, bool is_key) {
+    for (uint64_t left = next_varint(self); left > 0 && !self->ended; left--) {
+        if (next_byte(self) == KEY_TYPE_MAX_VALID && is_key && left == KEY_TRAILER_SIZE) {
+            replace_type(self);
+        }
+    }
+}
+
+// What follows a tag (RocksDB's version_edit.h): numbers, strings, keys, or options up to a last.
+static const char *layout_of(uint64_t tag) {
+    static const char *const layouts[] = {
+        [1] = "s", [2] = "n",  [3] = "n",          [4] = "n",   [6] = "nn",
+        [9] = "n", [10] = "n", [103] = "nnnkknno", [200] = "n", [203] = "n"};
+    if ((tag & TAG_IGNORABLE) != 0) { return "s"; }
+    return tag < sizeof(layouts) / sizeof(layouts[0]) ? layouts[tag] : NULL;
+}
+
+static void pass_fields(struct edits *self) {
+    for (const char *layout = NULL; (layout = layout_of(next_varint(self))) != NULL;) {
+        for (; *layout != '\0'; layout++) {
+            if (*layout == 'n') { (void)next_varint(self); }
+            if (*layout == 's' || *layout == 'k') { pass_string(self, *layout == 'k'); }
+            while (*layout == 'o' && next_varint(self) > TAG_LAST_OPTION) {
+                pass_string(self, false);
+            }
+        }
+    }
+}
+
+bool rocksdb_engine__make_portable(const char *dir) {
+    char path[PATH_SIZE];
+    const int fd = find_manifest(dir, path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0) { return false; }
+    struct edits *self = mem_alloc(sizeof(*self));
+    self->walk.path = path;
+    self->walk.fd = fd;
+    self->copy = -1;
+    // RocksDB deletes a file of this name if a crash leaves it behind.
+    (void)snprintf(self->copy_path, PATH_SIZE, "%s/000000.dbtmp", dir);
+    if (read_block(&self->walk, 0, NULL) == STATUS_OK) { pass_fields(self); }
+    const bool changed = self->copy >= 0 && !self->failed && fsync(self->copy) == 0 &&
+                         rename(self->copy_path, path) == 0;
+    if (self->copy >= 0) { (void)close(self->copy); }
+    if (self->copy >= 0 && !changed) { (void)unlink(self->copy_path); }
+    (void)close(fd);
+    mem_free(self);
+    return changed;
 }

@@ -80,6 +80,16 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "rocksdb_formats_test",
+    srcs = ["rocksdb_formats_test.c"],
+    deps = [
+        ":scratch_dir",
+        "//dataplane/base",
+        "//storage/engine:rocksdb_engine",
+    ],
+)
+
+lightcone_cc_test(
     name = "rocksdb_space_test",
     srcs = ["rocksdb_space_test.c"],
     deps = [
