@@ -2,14 +2,11 @@
 // Encoding, for each span: slice end | vector | floor.
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/shard/shard.h"
 #include "txn/crdt/crdt.h"
 
-static bool is_below(struct slice key, struct slice end) {
-    return end.size == 0 || slice_compare(key, end) < 0;
-}
-
 static struct slice nearer_end(struct slice a, struct slice b) {
-    return a.size > 0 && is_below(a, b) ? a : b;
+    return a.size > 0 && shard_before_end(a, b) ? a : b;
 }
 
 void crdt_progress_deinit(struct crdt_progress *self) {
@@ -35,7 +32,7 @@ enum status crdt_progress_load(struct crdt_progress *self, struct slice encoded,
         crdt_vector_decode(&r, &span->vector);
         crdt_vector_decode(&r, &span->floor);
         span->vector.of[home] = at;
-        if (!is_below(start, span->end)) { codec_fail(&r); }
+        if (!shard_before_end(start, span->end)) { codec_fail(&r); }
         start = span->end;
     } while (r.status == STATUS_OK && start.size > 0);
     const enum status st = codec_finish(&r);
@@ -50,7 +47,7 @@ bool crdt_progress_is_uniform(struct slice encoded) {
 
 static const struct crdt_span *span_at(const struct crdt_progress *self, struct slice key) {
     uint32_t at = 0;
-    ARRAY_LOWER_BOUND(at, self->count, !is_below(key, self->spans[at].end));
+    ARRAY_LOWER_BOUND(at, self->count, !shard_before_end(key, self->spans[at].end));
     return &self->spans[at];
 }
 
@@ -109,7 +106,7 @@ static struct crdt_span updated_span(const struct crdt_progress *self, const str
     struct crdt_span span = *span_at(self, key);
     if (slice_compare(key, update->start) < 0) {
         span.end = nearer_end(span.end, update->start);
-    } else if (is_below(key, update->end)) {
+    } else if (shard_before_end(key, update->end)) {
         struct crdt_span gained = *span_at(update->sender, key);
         span.end = nearer_end(span.end, nearer_end(gained.end, update->end));
         crdt_vector_drop_known(&gained.vector, &span.vector);
