@@ -12,8 +12,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 
-#include <string.h>
-
 #define GAP_NS_MAX (60 * OPERATIONS_SECOND)  // an election or a merge interrupts the reports
 enum { PERIODS = 8, SLOTS = PERIODS + 1, LIMIT_DIVISOR = 4, MIB_SHIFT = 20 };
 

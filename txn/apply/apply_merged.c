@@ -7,7 +7,6 @@
 #include "txn/apply/apply_merged.h"
 
 #include "dataplane/base/array.h"
-#include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/tables.h"
 

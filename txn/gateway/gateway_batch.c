@@ -10,7 +10,6 @@
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
-#include "txn/command/command_merge.h"
 #include "txn/gateway/gateway_internal.h"
 
 #include <stddef.h>

@@ -12,11 +12,8 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
-#include "dataplane/base/tables.h"
 #include "txn/gateway/gateway_internal.h"
 #include "txn/gateway/gateway_txn_internal.h"
-
-#include <string.h>
 
 enum { BATCHES_MAX = 64, ITEMS_MIN = 16 };  // at most 2 MiB of items
 

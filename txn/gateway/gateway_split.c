@@ -11,8 +11,6 @@
 #include "dataplane/base/mem.h"
 #include "txn/command/command_context.h"
 
-#include <string.h>
-
 _Static_assert(COMMAND_PARTICIPANTS_MAX <= UINT8_MAX + 1, "condition_parts holds places in a byte");
 
 // One walk. While counting, arrays are not written.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the trace of a transaction tells of its gateway. Kept apart, so that the code that decides
 // reads as before.
-#include "dataplane/base/assert.h"
 #include "txn/gateway/gateway_internal.h"
 
 static enum trace_what what_of(enum coordinator_send send) {

@@ -9,7 +9,6 @@
 //
 // Those that wait for a key stand in line, the oldest first, and one of them is woken when it is
 // given back. Rejected: to wake all, or to look again every few milliseconds.
-#include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"

@@ -16,13 +16,11 @@
 #include "dataplane/replica/replica_turns.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/apply/apply_preview.h"
-#include "txn/command/command_merge.h"
 #include "txn/command/command_reach.h"
 #include "txn/command/command_text.h"
 #include "txn/participant/participant_internal.h"
 
 #include <stddef.h>
-#include <string.h>
 
 static struct participant_exec *exec_of_proposal(struct replica_proposal *proposal) {
     return (struct participant_exec *)(void *)((char *)proposal -

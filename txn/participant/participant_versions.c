@@ -2,7 +2,6 @@
 // All versions of a key, for whoever wants to know how it came to its value. A read like others:
 // what is prepared on the key is waited for, so that no version can appear below one that was
 // shown.
-#include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_home.h"
 #include "txn/command/command_versions.h"
 #include "txn/crdt/crdt.h"

@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/prune/backup_prune.h"
 #include "api/cli/base/cli.h"
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The pin's owner text ends in "NAME PHASE POSITION FENCE". The pin's own timestamp is not trusted,
 // because a merge with a shard that lacks the pin can raise it.
-#include "api/cli/base/text.h"
 #include "api/cli/feed/feed_internal.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values are joined to their options, and operands follow "--", so no field can become an option.
-#include "api/cli/base/text.h"
 #include "api/cli/job/job.h"
 
 #include <inttypes.h>

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/base/progress.h"
 #include "api/cli/base/runner.h"
-#include "api/cli/base/text.h"
 #include "api/cli/job/job.h"
 #include "dataplane/base/minmax.h"
 

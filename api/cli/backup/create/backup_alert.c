@@ -7,7 +7,6 @@
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/shard/shard.h"
 #include "dataplane/shard/shard_home.h"
-#include "dataplane/shard/shard_keyspace.h"
 #include "txn/command/command_retain.h"
 
 #include <inttypes.h>

@@ -11,7 +11,6 @@
 #include "dataplane/base/system_time.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_home.h"
-#include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
 
