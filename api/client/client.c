@@ -44,9 +44,12 @@ int lc__thread_start(pthread_t *out, void *(*run)(void *ctx), void *ctx) {
 
 gpr_timespec lc__timespec(uint64_t monotonic_ns) {
     if (monotonic_ns == UINT64_MAX) { return gpr_inf_future(GPR_CLOCK_MONOTONIC); }
-    return (gpr_timespec){.tv_sec = (int64_t)(monotonic_ns / UINT64_C(1000000000)),
-                          .tv_nsec = (int32_t)(monotonic_ns % UINT64_C(1000000000)),
-                          .clock_type = GPR_CLOCK_MONOTONIC};
+    // gRPC's monotonic clock has an origin of its own, so only the time left carries over.
+    const uint64_t now_ns = lc__now_ns();
+    if (monotonic_ns <= now_ns) { return gpr_time_0(GPR_CLOCK_MONOTONIC); }
+    const uint64_t left_ns = min_u64(monotonic_ns - now_ns, INT64_MAX);
+    return gpr_time_add(gpr_now(GPR_CLOCK_MONOTONIC),
+                        gpr_time_from_nanos((int64_t)left_ns, GPR_TIMESPAN));
 }
 
 static void lc_random(void *out, size_t size) {

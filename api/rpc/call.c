@@ -524,12 +524,12 @@ struct rpc_call *rpc_call_of(void *state) {
 
 uint64_t rpc_call_deadline_ns(const struct rpc_call *call) {
     if (rpc_call_is_nested(call)) { return call->nesting.deadline_ns; }
-    gpr_timespec at = gpr_convert_clock_type(call->deadline, GPR_CLOCK_MONOTONIC);
-    if (gpr_time_cmp(at, gpr_inf_future(GPR_CLOCK_MONOTONIC)) >= 0) { return UINT64_MAX; }
-    if (at.tv_sec < 0) { return 0; }
-    if ((uint64_t)at.tv_sec >= UINT64_MAX / UINT64_C(1000000000)) { return UINT64_MAX; }
-    // On the clock that all of the node goes by.
-    return (uint64_t)at.tv_sec * UINT64_C(1000000000) + (uint64_t)at.tv_nsec + loop_suspended_ns();
+    // gRPC's monotonic clock has an origin of its own, so only the time left carries over.
+    const gpr_timespec left = gpr_convert_clock_type(call->deadline, GPR_TIMESPAN);
+    if (left.tv_sec >= UINT32_MAX) { return UINT64_MAX; }
+    const int64_t now_ns = (int64_t)loop_monotonic_ns();
+    if (left.tv_sec < -now_ns / GPR_NS_PER_SEC) { return 0; }
+    return (uint64_t)(now_ns + left.tv_sec * GPR_NS_PER_SEC + left.tv_nsec);
 }
 
 bool rpc_call_is_cancelled(const struct rpc_call *call) {
