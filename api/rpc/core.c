@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Settings of the C core. What is switched off costs CPU in every call and is not used here:
 // channelz and census bookkeeping, per-message compression (identity is the only encoding offered,
-// which also disarms compression bombs), and the core's timer per call (deadlines are handed to the
+// which also disarms compression bombs), and the core's timer per call, where it is optional (deadlines are handed to the
 // handlers, which keep them; a sweep ends streams whose client does not). On a quiet machine these
 // settings brought a unary echo from 24 to 16 us of CPU at each end.
 //
@@ -34,6 +34,10 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
                     (int)listener->config.message_size_max);
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_METADATA_SIZE, RPC_METADATA_SIZE_MAX);
+    n = rpc_arg_int(args, n, "grpc.absolute_max_metadata_size", RPC_METADATA_SIZE_MAX);
+    // Newer versions drop calls at random once 1,000 wait for a poller. Admission knows better.
+    n = rpc_arg_int(args, n, "grpc.server.max_pending_requests", INT32_MAX);
+    n = rpc_arg_int(args, n, "grpc.server.max_pending_requests_hard_limit", INT32_MAX);
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_CHANNELZ, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_CHANNEL_TRACE_EVENT_MEMORY_PER_NODE, 0);
     n = rpc_arg_int(args, n, GRPC_ARG_ENABLE_CENSUS, 0);

@@ -5,7 +5,7 @@
 // progress. Its resource quota resets streams at random, including those of root and of health
 // checks. Counting the bytes of sockets cannot tell an idle stream from one that is sending.
 //
-// So this file replaces the function with which gRPC 1.51 peeks at a message's length prefix. gRPC
+// So this file replaces the function with which gRPC peeks at a message's length prefix. gRPC
 // calls it whenever data arrives for a pending read. A large message reserves its full size at
 // once, so an admitted one can always complete. If the pool refuses it, its call ends. A stream
 // first answers its earlier messages, unless refused messages pile up meanwhile.

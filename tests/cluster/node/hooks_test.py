@@ -53,8 +53,9 @@ class HooksTest(unittest.TestCase):
         start = int(re.search(r"offset (\w+)", subprocess.check_output(["readelf", "-d", path], text=True))[1], 16)
         library = bytearray(pathlib.Path(path).read_bytes())
         library[next(at for at in range(start, len(library), 16) if struct.unpack_from("q", library, at) == (DT_SONAME,))] = DT_SYMBOLIC
-        (self.folder / name).write_bytes(library)
-        self.node.environment = {"LD_LIBRARY_PATH": str(self.folder)}
+        (self.folder / name.upper()).write_bytes(library)
+        self.rename(name.encode())  # The program's own search path may come first.
+        self.node.environment = {"LD_LIBRARY_PATH": f"{self.folder}:{pathlib.Path(path).parent}"}
         self.assertEqual(self.unprotected(), ["grpc_uploads"])
 
     def test_a_rocksdb_with_other_thread_names(self):

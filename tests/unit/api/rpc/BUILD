@@ -24,6 +24,7 @@ lightcone_cc_test(
         "//api/proto:wire",
         "//api/rpc",
         "//dataplane/base",
+        "//dataplane/loop",
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
     ],
@@ -59,6 +60,7 @@ lightcone_cc_test(
     deps = [
         ":test_client",
         "//api/rpc",
+        "//api/rpc:core_init",
         "//dataplane/base",
     ],
 )

@@ -7,6 +7,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/loop/clock.h"
 #include "tests/unit/api/rpc/test_client.h"
 
 #include <protobuf-c/protobuf-c.h>
@@ -346,13 +347,11 @@ static void test_rpc_absent_message_is_refused(void **state) {
 
 static void test_rpc_deadline_reaches_the_handler(void **state) {
     struct world *world = *state;
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    uint64_t now_ns = (uint64_t)now.tv_sec * UINT64_C(1000000000) + (uint64_t)now.tv_nsec;
+    const uint64_t before_ns = loop_monotonic_ns();
     expect(test_client_call(world->client, "/test.T/Echo", SLICE_LITERAL("d"), 60000), 0,
            SLICE_LITERAL("d"));
-    assert_in_range(atomic_load(&world->deadline_ns), now_ns + UINT64_C(50000000000),
-                    now_ns + UINT64_C(80000000000));
+    assert_in_range(atomic_load(&world->deadline_ns), before_ns + UINT64_C(59000000000),
+                    loop_monotonic_ns() + UINT64_C(62000000000));
 }
 
 static void test_rpc_error_carries_its_detail(void **state) {
@@ -563,22 +562,6 @@ static void test_rpc_bidi_survives_a_client_that_dies(void **state) {
            SLICE_LITERAL("x"));
 }
 
-// Goal: a stream whose client keeps neither its deadline nor reading is ended by the sweep.
-static void test_rpc_overdue_stream_is_ended(void **state) {
-    struct world *world = *state;
-    struct test_client *patient = test_client_create_patient(world->address);
-    mark_reset_all();
-    world->pages_left = 1000;
-    struct test_stream *stream = test_stream_open(patient, "/test.T/Pages", 1);
-    assert_true(test_stream_send(stream, SLICE_LITERAL("x")));
-    test_stream_half_close(stream);
-    wait_for(world, &world->cancelled, 1);
-    wait_for(world, &world->released, 1);
-    assert_true(mark_count("rpc.stream.overdue") > 0);
-    test_stream_cancel(stream);
-    test_client_destroy(patient);
-}
-
 // --- Hostile bytes ---
 
 static void throw_bytes(const struct world *world, const void *bytes, size_t size) {
@@ -787,7 +770,6 @@ int main(void) {
         SERVED(test_rpc_server_stream_waits_for_its_reader),
         SERVED(test_rpc_bidi_gathers_into_few_messages),
         SERVED(test_rpc_bidi_survives_a_client_that_dies),
-        SERVED(test_rpc_overdue_stream_is_ended),
         SERVED(test_rpc_garbage_on_the_port_hurts_nobody),
         SERVED(test_rpc_health_tells_and_watches),
         SERVED(test_rpc_reflection_lists_and_finds),

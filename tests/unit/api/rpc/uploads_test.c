@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A gRPC client cannot stop in the middle of a message, so these tests write HTTP/2 frames.
 #include "api/rpc/admission.h"
+#include "api/rpc/core_init.h"
+#include "dataplane/base/mark.h"
 #include "tests/unit/api/rpc/test_client.h"
 
 #include <arpa/inet.h>
@@ -15,7 +17,7 @@
 
 #include <cmocka.h>
 
-enum { DATA = 0, HEADERS = 1, SETTINGS = 4, END_HEADERS = 4 };
+enum { DATA = 0, HEADERS = 1, SETTINGS = 4, PING = 6, END_HEADERS = 4 };
 enum { REQUESTS_SIZE = 6000, POOL_SIZE = 2 * REQUESTS_SIZE };
 
 #define TALK  "/test.T/Talk"
@@ -31,8 +33,11 @@ static const uint8_t zeros[POOL_SIZE];
 static struct rpc_server *server;
 static int connection;
 static uint32_t stream_count;
+static const char *timeout;
 static atomic_uint messages, overloads, cancellations;
 static struct rpc_call *_Atomic paused;
+
+static atomic_bool is_poller_held;
 
 static void on_start(void *ctx, struct rpc_call *call, struct slice request) {
     (void)ctx;
@@ -48,6 +53,9 @@ static void on_message(void *ctx, struct rpc_call *call, struct slice message) {
         on_start(ctx, call, message);
     }
     messages++;
+    while (is_poller_held) {
+        (void)usleep(1000);
+    }
 }
 
 // The stream stays open, like one that still owes responses.
@@ -72,15 +80,17 @@ static void send_frame(uint8_t type, uint32_t stream, const void *data, size_t s
                                [2] = (uint8_t)size,
                                [3] = type,
                                [4] = type == HEADERS ? END_HEADERS : 0,
+                               [7] = (uint8_t)(stream >> 8),
                                [8] = (uint8_t)stream};
     send_bytes(header, sizeof(header));
     send_bytes(data, size);
 }
 
 static uint32_t open_stream(const char *path) {
-    const char *const fields[][2] = {{":method", "POST"}, {":scheme", "http"},
-                                     {":path", path},     {":authority", "test"},
-                                     {"te", "trailers"},  {"content-type", "application/grpc"}};
+    const char *const fields[][2] = {{":method", "POST"},      {":scheme", "http"},
+                                     {":path", path},          {":authority", "test"},
+                                     {"te", "trailers"},       {"content-type", "application/grpc"},
+                                     {"grpc-timeout", timeout}};
     char block[256];
     size_t size = 0;
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
@@ -119,6 +129,7 @@ static int setup(void **state) {
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     const struct rpc_config config = {.address = "127.0.0.1:0", .bytes_max = REQUESTS_SIZE};
     stream_count = 0;
+    timeout = "1H";
     messages = 0;
     overloads = 0;
     cancellations = 0;
@@ -249,6 +260,50 @@ static void test_data_after_a_unary_request_counts_until_the_reply(void **state)
     AWAIT(pool().used == 0)
 }
 
+static void test_a_stream_ends_if_its_client_ignores_the_deadline(void **state) {
+    (void)state;
+    mark_reset_all();
+    timeout = "1S";
+    (void)open_paused();
+    AWAIT(cancellations == 1)
+    assert_true(RPC_CORE_IS_NEW || mark_count("rpc.stream.overdue") > 0);
+}
+
+// Returns once gRPC has parsed all earlier frames.
+static void ping(void) {
+    uint8_t frame[9 + UINT8_MAX];
+    send_frame(PING, 0, zeros, 8);
+    do {
+        assert_int_equal(recv(connection, frame, 9, MSG_WAITALL), 9);
+        assert_int_equal(frame[1], 0);
+        if (frame[2] > 0) { (void)recv(connection, frame + 9, frame[2], MSG_WAITALL); }
+    } while (frame[3] != PING || frame[4] == 0);
+}
+
+static uint64_t calls(void) {
+    struct rpc_stats stats;
+    rpc_stats(server, &stats);
+    return stats.in_flight;
+}
+
+// In older versions of gRPC, a busy poller reads nothing.
+static void test_calls_wait_for_a_busy_poller(void **state) {
+    (void)state;
+    is_poller_held = RPC_CORE_IS_NEW;
+    (void)open_paused();
+    for (uint32_t i = 1; i < 4000; i++) {
+        (void)open_stream(TALK);
+    }
+    ping();
+    is_poller_held = false;
+    AWAIT(calls() == 4000)
+}
+
+static void test_abseil_has_the_functions_that_are_called_by_name(void **state) {
+    (void)state;
+    assert_true(rpc_core_init());
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -260,6 +315,9 @@ int main(void) {
         TEST(test_a_backlog_counts_until_it_is_read),
         TEST(test_backlogs_cannot_pile_up),
         TEST(test_data_after_a_unary_request_counts_until_the_reply),
+        TEST(test_a_stream_ends_if_its_client_ignores_the_deadline),
+        TEST(test_calls_wait_for_a_busy_poller),
+        cmocka_unit_test(test_abseil_has_the_functions_that_are_called_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
