@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/daemon/settings.h"
-#include "api/rpc/core_init.h"
+#include "api/rpc/setup.h"
 #include "dataplane/loop/clock.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/obs/metrics.h"
@@ -139,7 +139,7 @@ void certificates_look(struct certificates *self, bool asked) {
                  LOG_STR("why", "any process can join the cluster or impersonate a node"),
                  LOG_STR("what_to_do", "remove the setting once all nodes have tls.dir"));
     }
-    const uint64_t failed = rpc_core_handshakes_failed();
+    const uint64_t failed = rpc_handshakes_failed();
     if (failed > self->handshakes_failed) {
         LOG_WARN("tls.clients.refused", LOG_U64("count", failed - self->handshakes_failed));
     }

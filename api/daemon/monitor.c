@@ -6,7 +6,7 @@
 #include "api/http/http.h"
 #include "api/node/node_monitor.h"
 #include "api/rpc/admission.h"
-#include "api/rpc/core_init.h"
+#include "api/rpc/setup.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/memory_shares.h"
@@ -127,7 +127,7 @@ static void set_calls(const struct monitor *self) {
     metrics_set(METRIC_rpc_in_flight_requests, NULL, (int64_t)(calls.in_flight + items.in_flight));
     metrics_set(METRIC_rpc_refused_total, "overloaded", (int64_t)calls.refused);
     metrics_set(METRIC_rpc_refused_total, "descriptors", (int64_t)calls.connections_refused);
-    metrics_set(METRIC_rpc_refused_total, "tls", (int64_t)rpc_core_handshakes_failed());
+    metrics_set(METRIC_rpc_refused_total, "tls", (int64_t)rpc_handshakes_failed());
 }
 
 static void set_pool_memory(const struct monitor *self, enum memory_owner owner,

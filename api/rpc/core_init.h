@@ -9,7 +9,7 @@
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
 
-#include <stdint.h>
+#include <stdbool.h>
 
 // Newer versions of gRPC declare credentials in a header of their own, and log through Abseil.
 #if __has_include(<grpc/credentials.h>)
@@ -23,7 +23,5 @@
 #define RPC_ARG_DEADLINE_CHECKS "grpc.enable_deadline_checking"
 
 // Before grpc_init: silences the core's log (unless GRPC_VERBOSITY is set) and switches off the
-// lock-order checker of Debian's abseil.
-void rpc_core_init(void);
-// Counts the TLS handshakes that have failed in this process, unless GRPC_VERBOSITY is set.
-uint64_t rpc_core_handshakes_failed(void);
+// lock-order checker of Debian's abseil. Returns whether Abseil had the functions for that.
+bool rpc_core_init(void);

@@ -5,8 +5,6 @@
 #include "api/rpc/setup.h"
 #include "dataplane/loop/clock.h"
 
-#include <grpc/grpc_security.h>
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -29,9 +27,7 @@ static bool send_request(grpc_server *core, int fd) {
                               "lightcone-%" PRIx64, loop_entropy());
     char target[sizeof("unix-abstract:") + sizeof(address.sun_path)];
     (void)snprintf(target, sizeof(target), "unix-abstract:%s", address.sun_path + 1);
-    grpc_server_credentials *credentials = grpc_insecure_server_credentials_create();
-    const bool is_bound = grpc_server_add_http2_port(core, target, credentials) > 0;
-    grpc_server_credentials_release(credentials);
+    const bool is_bound = rpc__add_port(core, target, NULL) > 0;
     grpc_server_start(core);
     const size_t address_size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)size;
     return is_bound && connect(fd, (struct sockaddr *)&address, (socklen_t)address_size) == 0 &&

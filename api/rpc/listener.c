@@ -6,8 +6,6 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/transport/transport_address.h"
 
-#include <grpc/grpc_security.h>
-
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -21,32 +19,23 @@ static void bind_socket(struct rpc_listener *self, const struct addrinfo *to, ui
     }
     (void)snprintf(address, sizeof(address), to->ai_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host,
                    port);
-    struct rpc_socket *socket = &self->sockets[self->socket_count];
-    *socket = (struct rpc_socket){.tls = self->config.tls};
-    grpc_server_credentials *credentials = rpc__credentials(socket);
-    ASSERT(credentials != NULL);
-    const int bound = grpc_server_add_http2_port(self->core, address, credentials);
-    grpc_server_credentials_release(credentials);
-    if (bound <= 0) { return; }
-    self->port = (uint16_t)bound;
-    self->socket_count++;
+    const int bound = rpc__add_port(self->core, address, self->config.tls);
+    if (bound > 0) { self->port = (uint16_t)bound; }
 }
 
-// Given a name, gRPC shares one TLS context among its addresses, and a reload at one frees it while
-// another starts a handshake. So each is bound separately. As in gRPC, one success is enough.
+// Newer versions of gRPC would bypass the system's resolver. As in gRPC, one success is enough.
 static enum status bind_port(struct rpc_listener *self, const char *text, struct err *err) {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct transport_address address;
     struct addrinfo *all = NULL;
     if (transport_address_parse(text, &address) == STATUS_OK &&
         getaddrinfo(address.host, NULL, &hints, &all) == 0) {
-        for (const struct addrinfo *it = all; it != NULL && self->socket_count < RPC_SOCKETS_MAX;
-             it = it->ai_next) {
+        for (const struct addrinfo *it = all; it != NULL; it = it->ai_next) {
             bind_socket(self, it, self->port != 0 ? self->port : address.port);
         }
         freeaddrinfo(all);
     }
-    if (self->socket_count == 0) {
+    if (self->port == 0) {
         return err_set(err, STATUS_UNAVAILABLE, "cannot listen on %s for clients", text);
     }
     rpc_mark_client_port(self->port);

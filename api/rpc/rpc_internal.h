@@ -216,18 +216,9 @@ struct rpc_epochs {
 
 enum { RPC_LISTENERS_MAX = 2 };
 
-enum { RPC_SOCKETS_MAX = 16 };
-
-struct rpc_socket {
-    struct tls_keeper *tls;       // NULL = plaintext
-    _Atomic uint64_t tls_number;  // of the set that the core has
-};
-
 struct rpc_listener {
     struct rpc_server *server;
     struct rpc_listener_config config;  // address is not kept
-    struct rpc_socket sockets[RPC_SOCKETS_MAX];
-    uint32_t socket_count;
     grpc_server *core;
     uint16_t port;
 };
@@ -267,11 +258,12 @@ struct rpc_server {
 };
 
 // core.c: the settings of the transport.
-enum { RPC_ARGS_MAX = 24 };
+enum { RPC_ARGS_MAX = 28 };
 size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_ARGS_MAX]);
 
 // tls.c
-grpc_server_credentials *rpc__credentials(struct rpc_socket *socket);
+// Without a keeper, the port is plaintext. Returns its number, or 0 if it cannot be bound.
+int rpc__add_port(grpc_server *core, const char *address, struct tls_keeper *keeper);
 
 // peer.c: whether the client has no certificate, or one that a handshake would still accept.
 bool rpc__peer_is_valid(const struct rpc_call *call);

@@ -38,6 +38,8 @@ uint16_t rpc_listener_port(const struct rpc_listener *self);
 // Listeners mark their own.
 void rpc_mark_client_port(uint16_t port);
 void rpc_unmark_client_port(uint16_t port);
+// Counts the failed TLS handshakes of all listeners in this process.
+uint64_t rpc_handshakes_failed(void);
 
 // --- Announcing the cluster ID, and rejecting calls meant for another cluster ---
 // Invariants: a call with the metadata `lightcone-cluster` reaches neither the gate's `admit` nor a

@@ -57,7 +57,7 @@ static int security_level(void) {
     return level;
 }
 
-static bool use_certificate(SSL *ssl, const struct tls_set *set) {
+bool tls_set_use(const struct tls_set *set, SSL *ssl) {
     bool used = SSL_use_cert_and_key(ssl, sk_X509_value(set->chain, 0), set->key, NULL, 1) == 1;
     for (int i = 1; used && i < sk_X509_num(set->chain); i++) {
         used = SSL_add1_chain_cert(ssl, sk_X509_value(set->chain, i)) == 1;
@@ -93,8 +93,8 @@ static enum status try_handshake(const struct tls_set *set, const char *name, st
     SSL *client = SSL_new(context);
     SSL *server = SSL_new(context);
     ERR_clear_error();
-    const bool works = client != NULL && server != NULL && use_certificate(server, set) &&
-                       handshake(client, server);
+    const bool works =
+        client != NULL && server != NULL && tls_set_use(set, server) && handshake(client, server);
     const char *reason = ERR_reason_error_string(ERR_peek_error());
     SSL_free(client);
     SSL_free(server);

@@ -14,6 +14,7 @@
 
 struct asn1_string_st;
 struct bio_st;
+struct ssl_st;
 struct x509_st;
 
 // The file names in a folder, by kind. TLS_NONE has the names of a Kubernetes TLS secret, which can
@@ -53,6 +54,8 @@ struct tls_set *tls_set_ref(struct tls_set *self);
 // NULL is allowed.
 void tls_set_unref(struct tls_set *self);
 
+// Makes a connection present the set's certificate and chain.
+bool tls_set_use(const struct tls_set *set, struct ssl_st *ssl);
 // Verifies a client's chain as a handshake would. Returns NULL, or a static text of the cause.
 const char *tls_set_verify_client(const struct tls_set *self, struct stack_st_X509 *chain);
 

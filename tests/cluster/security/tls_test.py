@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import socket
 import ssl
 import subprocess
@@ -155,6 +156,46 @@ class AddressesTest(unittest.TestCase):
                 self.assertEqual(served(second), renewed)
                 held.unlink()
                 self.assertEqual(served(first), renewed)
+
+
+class HandshakesTest(unittest.TestCase):
+    def test_only_failures_at_the_client_port_count_and_grpc_logs_none(self) -> None:
+        cluster = self.enterContext(SecureCluster(1, http=True)).found()
+        node, = cluster.nodes
+        for address, data in (node.rpc, b""), (node.rpc, b"\x16\3\1"), (node.peer, b"\x16\3\1\0\4junk"), (node.rpc, b"not TLS at all"):
+            with connect(address) as raw, contextlib.suppress(ConnectionError):
+                raw.sendall(data)
+                raw.shutdown(socket.SHUT_WR)
+                raw.recv(100)
+        served(node.rpc)
+        expired = context(cluster.pki.client("root", days=(-9, -1)))
+        expired.set_alpn_protocols(["h2"])
+        with connect(node.rpc) as raw, contextlib.suppress(OSError), expired.wrap_socket(raw) as sealed:
+            sealed.recv(1)
+        wait(lambda: series(node)['rpc_refused_total{reason="tls"}'] >= 2)
+        self.assertEqual(status_code(cluster.channel(cluster.root)), grpc.StatusCode.OK)
+        self.assertEqual(series(node)['rpc_refused_total{reason="tls"}'], 2)
+        self.assertEqual([text for text in node.log_text().splitlines() if not text.startswith("ts=")], [])
+
+    def test_a_reload_replaces_the_key_the_chain_and_the_names_of_the_cas(self) -> None:
+        cluster = SecureCluster(1)
+        node, = cluster.nodes
+        issuer, other = Pki(cluster.path / "issuer", parent=cluster.pki), Pki(cluster.path / "other")
+        install(issuer.node("n1"), tls_dir(node), cas=cluster.pki.ca)
+        (tls_dir(node) / "node.crt").write_text((tls_dir(node) / "node.crt").read_text() + issuer.ca)
+
+        def check(chain: str, ca: pathlib.Path) -> None:
+            seen = subprocess.run(["openssl", "s_client", "-showcerts", "-alpn", "h2", "-connect", node.rpc], input=b"", capture_output=True,
+                                  timeout=60, check=False).stdout.decode(errors="replace")
+            self.assertEqual("".join(re.findall(r"(?s)-----BEGIN.*?-----END CERTIFICATE-----\n", seen)), chain)
+            name = subprocess.check_output(["openssl", "x509", "-noout", "-subject", "-in", ca], text=True).removeprefix("subject=")
+            self.assertIn(f"CA names\n{name}Requested", seen)
+        with cluster:
+            line(node, "daemon.rpc.listening")
+            check((tls_dir(node) / "node.crt").read_text(), tls_dir(node) / "ca.crt")
+            install(other.node("n1", key=["-newkey", "rsa:2048", "-nodes"]), tls_dir(node))
+            reload(node)
+            check((tls_dir(node) / "node.crt").read_text() + other.ca, tls_dir(node) / "ca.crt")
 
 
 class PortsTest(unittest.TestCase):
