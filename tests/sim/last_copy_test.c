@@ -15,7 +15,7 @@
 static void test_a_returning_node_keeps_the_last_copy(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     place(0, (uint32_t[]){4, 5, 6}, 0);
     place(3, (uint32_t[]){2, 3, 7}, 0);
     put_all(2, 2);
@@ -32,7 +32,7 @@ static void test_a_pending_move_leaves_the_last_copy(void **state) {
     (void)state;
     for (uint32_t returns = 0; returns < 2; returns++) {
         begin();
-        stop(1);
+        stop_node(1);
         place(0, (uint32_t[]){4, 5, 6}, 0);
         place(3, (uint32_t[]){2, 3, 7}, 0);
         put_all(2, 2);
@@ -55,7 +55,7 @@ static void test_a_pending_move_leaves_the_last_copy(void **state) {
 // Node 1 returns with both original shards. Only key 3 is lost, in a shard that it has never seen.
 static void lose_the_end_of_a_union(void) {
     begin();
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     split(3);
     place(0, (uint32_t[]){2, 3, 7}, 0);
@@ -75,7 +75,7 @@ static void test_a_returning_node_keeps_a_merged_shard(void **state) {
 // The half that has a quorum moves away, and the other keeps node 1 as a member.
 static void lose_a_right_half(void) {
     begin();
-    stop(1);
+    stop_node(1);
     split(1);
     place(0, (uint32_t[]){2, 3, 7}, 0);
     place(3, (uint32_t[]){2, 3, 7}, 0);
@@ -111,7 +111,7 @@ static void test_a_kept_copy_is_removed_when_the_quorum_returns(void **state) {
 static void test_a_kept_copy_blocks_no_quorum(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     split(3);
     place(0, (uint32_t[]){5, 6, 7}, 0);
@@ -129,7 +129,7 @@ static void test_a_last_copy_blocks_a_store_rebuild(void **state) {
         begin();
         place(0, (uint32_t[]){1, 2, 3}, 0);
         place(3, (uint32_t[]){2, 3, 7}, 0);
-        stop(1);
+        stop_node(1);
         if (lost_key > 0) {
             split(lost_key);
             place(0, (uint32_t[]){2, 3, 7}, 0);
@@ -170,7 +170,7 @@ static void test_a_snapshot_leaves_the_other_half(void **state) {
     (void)state;
     for (uint32_t ms = 0; ms < 2 * SECOND; ms += 10 * FLEET_STEP_MS + 3 * ms) {
         begin();
-        stop(1);
+        stop_node(1);
         part_the_halves();
         lose(GONE({4}, {5}, {6}));
         assert_true(is_current(1, 0));
@@ -190,7 +190,7 @@ static void test_a_snapshot_leaves_the_other_half(void **state) {
 static void test_a_remnant_is_removed_when_the_quorum_returns(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     part_the_halves();
     lose(GONE({4}, {5}, {6}));
     assert_true(mark_count("apply.remnant") > 0);
@@ -212,7 +212,7 @@ static void test_a_remnant_has_what_only_the_log_shows(void **state) {
     OK(fleet_put(fleet, 4, key(2), 3));
     fleet_run(fleet, SECOND);
     OK(fleet_put(fleet, 4, key(0), 3));
-    stop(1);
+    stop_node(1);
     fleet->nodes[1].flushes = true;
     part_the_halves();
     lose(GONE({4}, {5}, {6}));
@@ -227,7 +227,7 @@ static void test_a_snapshot_divides_a_remnant(void **state) {
     begin();
     OK(fleet_put(fleet, 4, key(4), 1));
     fleet_run(fleet, 2 * SECOND);
-    stop(1);
+    stop_node(1);
     split(1);
     split(2);
     place(0, (uint32_t[]){4, 5, 6}, 0);
@@ -247,7 +247,7 @@ static void test_a_snapshot_divides_a_remnant(void **state) {
 static void test_a_merged_shard_leaves_a_remnant(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     split(3);
     place(0, (uint32_t[]){1, 2, 3}, 0);
@@ -265,10 +265,10 @@ static void test_the_newer_remnant_is_recovered(void **state) {
     begin();
     place(3, (uint32_t[]){2, 3, 7}, 0);
     place(0, (uint32_t[]){1, 2, 4}, 5);
-    stop(1);
+    stop_node(1);
     OK(fleet_put(fleet, 2, key(2), 3));
     fleet_run(fleet, 2 * SECOND);
-    stop(5);
+    stop_node(5);
     split(1);
     place(0, (uint32_t[]){1, 2, 3}, 5);
     place(1, (uint32_t[]){4, 6, 7}, 0);
@@ -286,11 +286,11 @@ static void test_a_remnant_beats_an_older_replica(void **state) {
     begin();
     place(3, (uint32_t[]){2, 3, 7}, 0);
     place(0, (uint32_t[]){1, 2, 4}, 5);
-    stop(5);
+    stop_node(5);
     OK(fleet_put(fleet, 2, key(0), 3));
     OK(fleet_put(fleet, 2, key(2), 3));
     fleet_run(fleet, 2 * SECOND);
-    stop(1);
+    stop_node(1);
     split(1);
     split(2);
     place(0, (uint32_t[]){4, 6, 7}, 0);
@@ -308,7 +308,7 @@ static void test_a_remnant_beats_an_older_replica(void **state) {
 static void test_a_remnant_is_erased_with_its_keyspace(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     part_the_halves();
     lose(GONE({4}, {5}, {6}));
     assert_int_equal(remnant_count(1), 1);
@@ -334,7 +334,7 @@ static bool has_left(uint32_t node) {
 static void test_a_remnant_delays_a_decommission(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     part_the_halves();
     lose(GONE({4}, {5}, {6}));
     assert_int_not_equal(fleet_join(fleet, 2), 0);
@@ -363,7 +363,7 @@ static void test_a_remnant_aborts_what_was_prepared(void **state) {
         lock_table_min_prepared(apply_locks(node_core_apply(fleet->nodes[1].core), left));
     fleet->nodes[1].deaf_to_shard = LEFT;
     fleet_run(fleet, 3 * SECOND);
-    stop(1);
+    stop_node(1);
     fleet->nodes[1].deaf_to_shard = 0;
     part_the_halves();
     lose(GONE({4}, {5}, {6}));

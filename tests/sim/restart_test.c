@@ -112,7 +112,7 @@ static void test_a_replica_that_replaces_a_removed_one_has_its_range(void **stat
     (void)state;
     begin();
     const uint64_t removed = replica_incarnation(fleet_replica(fleet, 5, LEFT));
-    stop(5);
+    stop_node(5);
     place(0, (uint32_t[]){1, 4, 6}, 0);
     start_move(0, (uint32_t[]){1, 4, 5}, 0);
     fleet_run(fleet, SECOND / 2);

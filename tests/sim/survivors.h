@@ -136,7 +136,7 @@ static inline void merge(uint32_t through, uint32_t index) {
     AWAIT(catalog_shard(fleet_catalog(fleet, through), right) == NULL)
 }
 
-static inline void stop(uint32_t node) {
+static inline void stop_node(uint32_t node) {
     fleet_stop(fleet, node);
     fleet_run(fleet, 3 * SECOND);
 }

@@ -17,7 +17,7 @@
 static void test_a_survivor_that_missed_splits_brings_its_range_back(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     split(1);
     split(2);
     put_all(2, 2);
@@ -58,7 +58,7 @@ static void test_an_old_copy_yields_to_a_newer_neighbor(void **state) {
     bool finished = false;
     for (uint32_t ms = 0; !finished; ms += 10 * FLEET_STEP_MS + ms / 2) {
         begin();
-        stop(1);
+        stop_node(1);
         split(1);
         split(2);
         place(1, (uint32_t[]){2, 3, 6}, 0);
@@ -84,7 +84,7 @@ static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **st
     for (uint32_t i = 0; i < 3; i++) {
         begin();
         fleet->nodes[1].deaf_to_shard = missed[i];
-        if (i == 0) { stop(1); }
+        if (i == 0) { stop_node(1); }
         merge(2, 3);
         put_all(2, 2);
         lose(GONE({4}, {5}));
@@ -101,7 +101,7 @@ static void test_a_survivor_that_missed_a_merge_brings_its_ranges_back(void **st
 static void test_an_unconfirmed_catalog_retires_nothing(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     lose(GONE({4}, {5}));
     fleet->nodes[1].flushes = false;
@@ -117,7 +117,7 @@ static void test_an_unconfirmed_catalog_retires_nothing(void **state) {
 static void test_replayed_cuts_keep_the_route_to_a_neighbor(void **state) {
     (void)state;
     begin();
-    stop(5);
+    stop_node(5);
     split(1);
     split(2);
     split(4);
@@ -146,7 +146,7 @@ static void test_a_cut_reaches_the_end_of_the_keyspace(void **state) {
     begin();
     merge(2, 3);
     fleet_run(fleet, SECOND);
-    stop(1);
+    stop_node(1);
     split(1);
     split(2);
     place(1, (uint32_t[]){2, 3, 6}, 0);
@@ -162,7 +162,7 @@ static void test_a_merged_shard_returns_to_a_node_that_absorbed_it(void **state)
     begin();
     place(0, (uint32_t[]){1, 4, 6}, 0);
     place(3, (uint32_t[]){1, 4, 6}, 0);
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     place(0, (uint32_t[]){3, 4, 5}, 0);
     fleet_run(fleet, 2 * SECOND);
@@ -205,7 +205,7 @@ static void leave_a_donor(void) {
     place(0, (uint32_t[]){1, 4, 5}, 6);
     fleet->nodes[1].flushes = false;
     OK(fleet_put(fleet, 4, key(2), 3));
-    stop(1);
+    stop_node(1);
     split(1);
     place(1, (uint32_t[]){1, 4, 5}, 0);
     put_all(2, 2);
@@ -245,7 +245,7 @@ static void test_a_donor_outlasts_its_removal(void **state) {
 static void test_a_merged_shard_donates_its_keys(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     split(3);
     place(0, (uint32_t[]){4, 6, 7}, 0);
@@ -261,7 +261,7 @@ static void test_an_old_copy_aborts_what_it_has_prepared(void **state) {
     (void)state;
     begin();
     prepare();
-    stop(1);
+    stop_node(1);
     split(1);
     split(2);
     place(1, (uint32_t[]){2, 3, 6}, 0);
@@ -305,7 +305,7 @@ static void test_a_new_log_outlasts_a_crash_at_any_step(void **state) {
         lose(GONE({1}, {2}, {3}, {4}));
         order(6, SHARD_CATALOG.v, GONE({1}, {2}, {3}, {4}));
         fleet_run(fleet, ms);
-        stop(6);
+        stop_node(6);
         fleet_start(fleet, 6);
         AWAIT(fleet_is_recovered(fleet, 6))
         expect_values((uint64_t[]){1, 1, 1, 1});
@@ -328,7 +328,7 @@ static enum status create_through(uint32_t node, const char *name) {
 static void test_a_rebuild_takes_the_newest_catalog(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     OK(create_through(2, "late"));
     fleet_run(fleet, SECOND);
     lose(GONE({2}, {3}));
@@ -372,7 +372,7 @@ static void test_a_rebuilt_catalog_replaces_every_copy(void **state) {
 static void test_a_replica_that_has_moved_away_is_kept(void **state) {
     (void)state;
     begin();
-    stop(1);
+    stop_node(1);
     place(0, (uint32_t[]){3, 4, 5}, 0);
     fleet_run(fleet, SECOND);
     lose(GONE({2}, {3}, {4}, {5}));
@@ -386,7 +386,7 @@ static void test_an_older_copy_is_kept_until_the_survivor_reports(void **state) 
     begin();
     place(0, (uint32_t[]){4, 5, 6}, 0);
     AWAIT(fleet_replica(fleet, 1, LEFT) == NULL)
-    stop(1);
+    stop_node(1);
     merge(2, 3);
     put_all(2, 2);
     lose(GONE({2}, {3}, {4}, {5}));

@@ -10,7 +10,6 @@ package(default_visibility = ["//visibility:public"])
     name = name,
     linkopts = linkopts,
 ) for name, linkopts in {
-    "cmocka": ["-lcmocka"],
     "curl": ["-lcurl"],
     "edit": ["-ledit"],
     "expat": ["-lexpat"],
@@ -36,6 +35,13 @@ package(default_visibility = ["//visibility:public"])
     "z": ["-lz"],
     "zstd": ["-lzstd"],
 }.items()]
+
+# cmocka 2 deprecates macros whose replacements Debian's version lacks. The misspelling is cmocka's.
+cc_library(
+    name = "cmocka",
+    defines = ["CMOCKA_DISABLE_DEPRECTATION_WARNINGS"],
+    linkopts = ["-lcmocka"],
+)
 
 # A linker script with the archives of gRPC and its dependencies, for `fast_start` in defs.bzl.
 genrule(

@@ -78,7 +78,8 @@ static size_t item_open(struct world *world, struct proto_writer *w, uint64_t ta
 
 static void add_put(struct world *world, uint64_t tag, const char *key, struct slice value) {
     struct proto_writer w;
-    uint8_t txn[16] = "tttttttttttttttt";
+    uint8_t txn[16];
+    memset(txn, 't', sizeof(txn));
     memcpy(txn, &tag, sizeof(tag));
     size_t item = item_open(world, &w, tag);
     size_t commit = proto_open(&w, 4, 80);

@@ -249,8 +249,8 @@ static void test_catalog_machine_damaged_store_is_corrupt(void **state) {
     }
     f->port->end(f->port->ctx);
     halt(f);
-    static const char keys[][9] = {"\xC0", "\xC1\0\0\0\2", "\xC2\0\0\0\1",
-                                   "\xC3\0\0\0\0\0\0\0\x10"};
+    static const char keys[][10] = {"\xC0", "\xC1\0\0\0\2", "\xC2\0\0\0\1",
+                                    "\xC3\0\0\0\0\0\0\0\x10"};
     static const size_t sizes[] = {1, 5, 5, 9};
     struct buf value;
     buf_init(&value, 1 << 16);
@@ -284,7 +284,7 @@ static void test_catalog_machine_missing_record_is_corrupt(void **state) {
     }
     f->port->end(f->port->ctx);
     halt(f);
-    static const char keys[][9] = {"\xC3\0\0\0\0\0\0\0\x10", "\xC2\0\0\0\1", "\xC0"};
+    static const char keys[][10] = {"\xC3\0\0\0\0\0\0\0\x10", "\xC2\0\0\0\1", "\xC0"};
     static const size_t sizes[] = {9, 5, 1};
     struct engine_batch *batch = engine_batch_create(f->engine);
     for (uint32_t k = 0; k < 3; k++) {

@@ -108,7 +108,7 @@ static void start(struct node *self) {
     assert_int_equal(node_core_create(&config, &self->core, NULL), STATUS_OK);
 }
 
-static void stop(struct node *self) {
+static void stop_node(struct node *self) {
     node_core_destroy(self->core);
     raftlog_destroy(self->log);
     self->core = NULL;
@@ -175,7 +175,7 @@ static int setup(void **state) {
 static int teardown(void **state) {
     struct world *self = *state;
     for (uint32_t i = 0; i < NODES; i++) {
-        if (self->nodes[i].core != NULL) { stop(&self->nodes[i]); }
+        if (self->nodes[i].core != NULL) { stop_node(&self->nodes[i]); }
         engine_close(self->nodes[i].log_engine);
         engine_close(self->nodes[i].data_engine);
     }
@@ -210,7 +210,7 @@ static void expect_versions(const struct world *self, uint32_t needed, uint32_t 
 // Goal: a program that does not speak the version is named, and every node may still go back.
 static void test_node_upgrade_names_an_old_program(void **state) {
     struct world *self = *state;
-    stop(&self->nodes[2]);
+    stop_node(&self->nodes[2]);
     self->nodes[2].spoken = CLUSTER_VERSION_1;
     start(&self->nodes[2]);
     upgrade(self, 0);
@@ -279,7 +279,7 @@ static void test_node_version_is_kept_over_a_restart(void **state) {
     upgrade(self, 1);
     run(self, SECOND_STEPS);
     expect_versions(self, CLUSTER_VERSION_2, CLUSTER_VERSION_2);
-    stop(&self->nodes[2]);
+    stop_node(&self->nodes[2]);
     start(&self->nodes[2]);
     assert_int_equal(node_core_cluster_version(self->nodes[2].core), CLUSTER_VERSION_2);
 }
@@ -288,7 +288,7 @@ static void test_node_version_is_kept_over_a_restart(void **state) {
 static void test_node_upgrade_ends_with_its_node(void **state) {
     struct world *self = *state;
     upgrade(self, 0);
-    stop(&self->nodes[0]);
+    stop_node(&self->nodes[0]);
     assert_true(self->ended);
     assert_int_equal(self->status, STATUS_CANCELLED);
 }

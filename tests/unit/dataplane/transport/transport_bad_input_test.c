@@ -500,9 +500,8 @@ static void test_transport_slow_reader_is_bounded(void **state) {
     }
     static const uint8_t body[SLOW_BODY];
     struct transport_peer_stats stats = {0};
-    uint64_t raft = 0;
     while (stats.messages_dropped < 500) {
-        for (int i = 0; i < 10; i++, raft++) {
+        for (int i = 0; i < 10; i++) {
             transport_send(transport, deaf_id, PEER_RAFT, slice_make(body, sizeof(body)));
         }
         mesh_spin(&mesh);

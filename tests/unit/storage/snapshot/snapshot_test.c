@@ -53,7 +53,7 @@ static int setup(void **state) {
     put(f->from, ENGINE_LOCAL, "b", "the first");
     put(f->from, ENGINE_LOCAL, "czzz", "");
     put(f->from, ENGINE_LOCAL, "d", "behind");
-    for (int i = 0; i < 30; i++) {
+    for (uint8_t i = 0; i < 30; i++) {
         char key[16];
         char value[64];
         (void)snprintf(key, sizeof(key), "f%02d", i);

@@ -442,7 +442,7 @@ static void make_gateway(struct race *race, uint32_t i) {
 }
 
 static void put_shards(struct race *race) {
-    static const char borders[SHARDS + 1][5] = {"\0\0\0\1", "\0\0\0\1b", "\0\0\0\1c", "\0\0\0\2"};
+    static const char borders[SHARDS + 1][6] = {"\0\0\0\1", "\0\0\0\1b", "\0\0\0\1c", "\0\0\0\2"};
     for (uint32_t i = 0; i < SHARDS; i++) {
         struct shard_descriptor d = {
             .id = {16 + i},

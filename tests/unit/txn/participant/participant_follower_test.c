@@ -120,8 +120,7 @@ static void test_follower_that_hears_nothing_is_passed_by(void **state) {
     world_run(world, 100);
     world->lose = lose_requests_to_3;
     const uint64_t end = world->now_ns + 4000000000;
-    uint32_t calls = 0;
-    for (; world->now_ns < end; calls++) {
+    while (world->now_ns < end) {
         const struct command_read options = {.snapshot = {.consistency = COMMAND_ANY}};
         struct world_call call;
         world_read_within(world_node(world, 4), &call, KEY("a"), &options, 60);
