@@ -91,6 +91,16 @@ cluster_test(
 )
 
 cluster_test(
+    name = "libraries_test",
+    data = VERSIONS,
+    tags = [
+        "external",
+        "full",
+        "qualify",
+    ],
+)
+
+cluster_test(
     name = "merge_test",
     data = VERSIONS,
     tags = ["full"],
