@@ -378,7 +378,7 @@ static void check_hooks(const struct daemon *self) {
     }
     if (!rocksdb_engine_is_hooked()) {
         warn_unprotected("rocksdb_io", "a full disk can stop the node",
-                         "mount /proc, and use a build with Debian's static RocksDB library");
+                         "mount /proc, and use a build that links RocksDB statically");
     }
 }
 
