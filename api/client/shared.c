@@ -56,7 +56,7 @@ enum guest_state { IDLE, QUEUED, SENT, WOKEN };
 struct lc_guest {
     struct lc_shared *shared;
     uint64_t id;  // also the tag of its items
-    UT_hash_handle hh;
+    struct table_handle hh;
     struct lc_guest *next;  // in `queue` or `to_wake`
     struct lc_guest *prev;
     enum guest_state state;

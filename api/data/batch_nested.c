@@ -30,7 +30,7 @@ struct data_nested {
     struct data_nested *next;
     struct data_nested *prev;
     uint64_t id;  // in stream->transactions; 0 = a scan, or no longer there
-    UT_hash_handle hh;
+    struct table_handle hh;
     struct rpc_call *call;
     // The item in progress.
     struct data_item *item;  // NULL = idle

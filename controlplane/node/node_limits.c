@@ -84,7 +84,7 @@ struct node_quota {
     struct metric *used_metric;
     struct metric *limit_metric;
     char refusal[ERR_MESSAGE_SIZE];
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // Returns the keyspace's next shard, or its first after NULL.

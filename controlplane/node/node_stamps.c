@@ -42,7 +42,7 @@ struct node_stamps {
     struct bytes *end;   // of the shard being probed
     struct hlc_ts highest;
     bool is_probing;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 static struct hlc_ts clock_of(struct node_core *core) {

@@ -16,7 +16,7 @@
 
 // --- Hash tables. An item has a handle named hh. Macros may evaluate an argument twice. ---
 
-typedef struct table_handle {
+struct table_handle {
     void *next;  // read-only: the item that was added after this one
     void *prev;
     struct table *table;
@@ -24,7 +24,7 @@ typedef struct table_handle {
     const void *key;
     uint32_t keylen;  // read-only
     uint32_t hash;
-} UT_hash_handle;
+};
 
 // For the macros. `first` is the first item's handle, or NULL. Changes return the new first item.
 void *table__find(const struct table_handle *first, const void *key, size_t size);
@@ -41,7 +41,8 @@ uint32_t table__count(const struct table_handle *first);
     ((void)sizeof((head) == (item)),               \
      (head) = table__add(TABLE__FIRST(hh, head), item, &(item)->hh, key, size))
 #define HASH_ADD(hh, head, field, size, item) HASH_ADD_KEYPTR(hh, head, &(item)->field, size, item)
-#define HASH_DEL(head, item)                  ((void)sizeof((head) == (item)), (head) = table__remove(&(item)->hh))
+
+#define HASH_DEL(head, item) ((void)sizeof((head) == (item)), (head) = table__remove(&(item)->hh))
 // Empties the table. The items can still be walked by hh.next.
 #define HASH_CLEAR(hh, head) ((head) = table__clear(TABLE__FIRST(hh, head)))
 #define HASH_COUNT(head)     table__count(TABLE__FIRST(hh, head))

@@ -20,7 +20,7 @@ enum { RANGES_CAPACITY_MIN = 16, DESCRIPTOR_ENCODED_SIZE_MIN = 9 };
 
 struct shard_map_entry {
     struct shard_descriptor descriptor;
-    UT_hash_handle hh;  // by descriptor.id.v
+    struct table_handle hh;  // by descriptor.id.v
 };
 
 struct shard_map {

@@ -53,7 +53,7 @@ struct miss_page {
     struct miss_part parts[MISS_CACHE_PARTS_MAX + 1];  // of a scan: sorted ranges without puts
     struct miss_page *prev, *next;
     struct miss_page *sibling;  // a lookup of the same row at another timestamp
-    UT_hash_handle hh;          // of the first sibling
+    struct table_handle hh;     // of the first sibling
 };
 
 struct miss_job {

@@ -109,18 +109,15 @@ static const char *prefix_name(void *state) {
 
 // Older versions take one more predicate, which they never call. The C header has no version macro.
 static rocksdb_slicetransform_t *make_prefix_extractor(void) {
-    typedef __typeof__(prefix_in_domain) *test_fn;
-    typedef rocksdb_slicetransform_t *(*new_fn)(
-        void *, void (*)(void *), __typeof__(prefix_transform) *, test_fn, const char *(*)(void *));
-    typedef rocksdb_slicetransform_t *(*old_fn)(void *, void (*)(void *),
-                                                __typeof__(prefix_transform) *, test_fn, test_fn,
-                                                const char *(*)(void *));
-#define CREATE_IF(type)                               \
-    _Generic(rocksdb_slicetransform_create, type      \
-             : rocksdb_slicetransform_create, default \
-             : (type)NULL)
-    const new_fn create = CREATE_IF(new_fn);
-    const old_fn create_old = CREATE_IF(old_fn);
+    typedef char *(*cut_fn)(void *, const char *, size_t, size_t *);
+    typedef unsigned char (*test_fn)(void *, const char *, size_t);
+    typedef const char *(*name_fn)(void *);
+    typedef void (*free_fn)(void *);
+    typedef rocksdb_slicetransform_t *(*new_fn)(void *, free_fn, cut_fn, test_fn, name_fn);
+    typedef rocksdb_slicetransform_t *(*old_fn)(void *, free_fn, cut_fn, test_fn, test_fn, name_fn);
+#define CREATE rocksdb_slicetransform_create
+    const new_fn create = _Generic(CREATE, new_fn : CREATE, old_fn : NULL);
+    const old_fn create_old = _Generic(CREATE, new_fn : NULL, old_fn : CREATE);
     return create != NULL
                ? create(NULL, prefix_destroy, prefix_transform, prefix_in_domain, prefix_name)
                : create_old(NULL, prefix_destroy, prefix_transform, prefix_in_domain,

@@ -106,7 +106,7 @@ struct raftlog_shard {
     uint32_t pending_count;
     uint32_t pending_capacity;
     struct raftlog_load *loads;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 struct raftlog_group {

@@ -7,7 +7,7 @@
 struct real_time_commit {
     struct txn_id txn;
     struct hlc_ts bound;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 void real_time_deinit(struct real_time *self) {

@@ -28,7 +28,7 @@ enum read_state { READ_PENDING, READ_BY_LOOP, READ_BY_JOB };
 struct cached_read {
     struct apply_walk walk;
     enum read_state state;
-    UT_hash_handle hh;
+    struct table_handle hh;
     uint8_t id[];  // extends and kind | timestamp | size_max | size of start | start | end
 };
 

@@ -24,7 +24,7 @@ struct apply_merged_key {
     uint32_t count;
     uint32_t capacity;
     struct hlc_ts loaded;  // all above this is here
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 static void *copy_of(struct slice bytes) {

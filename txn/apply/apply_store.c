@@ -29,7 +29,7 @@
 
 struct shard_node {
     struct apply_shard shard;  // first: the public face is the node
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 struct slice apply__shard_key(uint8_t kind, struct shard_id id, uint8_t *out) {

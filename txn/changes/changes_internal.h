@@ -96,7 +96,7 @@ struct changes_shard {
     uint64_t asked_ns;
     struct timer timer;
     struct timer next_turn;  // wakes the readers that have yielded
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // A gateway's feed, as this replica knows it.
@@ -118,7 +118,7 @@ struct changes_reader {
     uint32_t slices;                // that a scan of its range takes at least; 0 = unknown
     struct changes_window *window;  // may be NULL
     struct changes_page *page;      // may be NULL
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 struct changes {

@@ -32,7 +32,7 @@ struct dispatch_line {
     struct dispatch_queue *queue;
     struct dispatch_taker *taker;       // OUT
     struct dispatch_line *prev, *next;  // among those of its state
-    UT_hash_handle hh;
+    struct table_handle hh;
     struct timer timer;
     struct command_position after;  // effects up to here are removed, or their removal is proposed
     struct command_position head;   // the one behind them; zero = not known
@@ -74,7 +74,7 @@ struct dispatch_lead {
     uint64_t term;
     struct bytes *start;
     struct dispatch_queue *queues;
-    UT_hash_handle hh;
+    struct table_handle hh;
     // Bytes of its effects (dispatch_size.c).
     uint64_t estimate;
     uint64_t estimate_due_ns;
@@ -112,7 +112,7 @@ struct dispatch_taker {
     uint64_t gone_ns;     // with a page: when the taker is dropped unless it asks again
     bool reclaim;         // its next page asks what the consumer holds
     struct timer timer;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 struct dispatch {

@@ -8,7 +8,7 @@
 struct gateway_full_shard {
     struct shard_id id;
     bool refuses_all;  // even parts that only read or delete
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 static const struct shard_descriptor *shard_of(const struct gateway_member *member) {

@@ -47,7 +47,7 @@ struct gateway_bucket {
     struct metric *refusals;
     struct gateway_toll *waiters;  // in order of arrival
     struct timer timer;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // --- Balances ---

@@ -23,7 +23,7 @@ struct gateway_payer {
     struct txn_id txn;
     struct err refusal;
     uint32_t retry_after_ms;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // --- Costs ---

@@ -61,7 +61,7 @@ struct gateway_keyspace {
     struct hlc_ts wanted;
     struct gateway_ticker by_lease;
     struct gateway_ticker by_quorum;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 static struct slice start_of(const struct gateway_keyspace *keyspace) {

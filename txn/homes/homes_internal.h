@@ -89,7 +89,7 @@ struct homes_change {
     struct crdt_vector vector;  // at a receiver: the sender's, as of that state
     struct bytes *key;
     struct bytes *state;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // All zero is empty.
@@ -234,7 +234,7 @@ struct homes_sender {
     uint64_t heard_ns;
     uint64_t sent_ns;
     uint64_t retry_ns;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 void homes__on_subscribe(struct homes *homes, struct node_id from,
@@ -310,7 +310,7 @@ struct homes_receiver {
     struct homes_join join;
     uint64_t stored_ns;
     uint64_t retry_ns;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 void homes__on_reply(struct homes *homes, const struct homes_message *message, struct bytes *owner);

@@ -25,7 +25,7 @@
 enum lock_mode { LOCK_READ, LOCK_WRITE, LOCK_MERGE, LOCK_EFFECT };
 
 struct lock_entry {
-    UT_hash_handle hh;  // next to the id, so that a lookup touches few cache lines
+    struct table_handle hh;  // next to the id, so that a lookup touches few cache lines
     struct lock_holder holder;
     uint32_t item_count;
     uint32_t keyspace;

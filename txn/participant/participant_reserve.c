@@ -24,7 +24,7 @@ struct participant_reservation {
     struct lock_table *locks;  // those that the commit will take
     uint64_t until_ns;
     bool excludes_merges;  // its own merges wait for other ones, so it shares no merge lock
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // The commit's own id names the line for its locks.

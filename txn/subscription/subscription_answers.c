@@ -26,7 +26,7 @@ struct subscription_outlet {
     struct batch *gathered;
     struct batch *sent;
     uint32_t sent_count;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // A failure may become two acts in the log.

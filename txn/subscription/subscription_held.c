@@ -22,7 +22,7 @@ struct held {
     bool active;
     struct bytes *deferred;  // an exclusive row that waits for the consumer to become idle
     struct timer timer;      // the visibility timeout, or the heartbeat of a deferred row
-    UT_hash_handle hh;
+    struct table_handle hh;
     uint8_t key[];
 };
 

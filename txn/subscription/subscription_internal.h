@@ -26,7 +26,7 @@ struct subscription {
     bool closing;
     bool interrupted;
     void (*closed)(void *ctx, bool kept);
-    UT_hash_handle hh;
+    struct table_handle hh;
 
     // Unanswered messages.
     struct held *held;  // oldest first

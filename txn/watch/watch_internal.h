@@ -45,7 +45,7 @@ struct watch_feed {
     struct command_gap gap;     // from the latest page of a replica that was not behind
     struct router_call renewal;
     uint64_t renew_ns;  // none begins earlier; UINT64_MAX = one is under way
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 struct watch_strict {

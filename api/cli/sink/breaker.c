@@ -31,7 +31,7 @@ struct breaker_history {
     uint32_t recoveries;  // how often another message got through between two of its failures
     bool recovered;       // that happened between the last two
     bool is_slow;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // --- History ---

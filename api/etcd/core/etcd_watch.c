@@ -40,7 +40,7 @@ struct watcher {
     struct hlc_ts notification;  // to be sent once it is resolved; zero = none
     struct watcher *prev;        // in the ready list; NULL = not in it
     struct watcher *next;
-    UT_hash_handle hh;
+    struct table_handle hh;
 };
 
 // The request that is being handled.

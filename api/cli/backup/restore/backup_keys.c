@@ -11,7 +11,7 @@
 enum { READ_KEYS_MAX = 512 };
 
 struct backup_keys_item {
-    UT_hash_handle hh;
+    struct table_handle hh;
     uint8_t data[];
 };
 

@@ -17,7 +17,7 @@ enum { ITEMS = 300, STEPS = 20000, PHASE = 2500, KEY_SIZE_MAX = 20 };
 struct item {
     uint8_t key[KEY_SIZE_MAX];
     size_t size;
-    UT_hash_handle hh;
+    struct table_handle hh;
     struct item *prev;
     struct item *next;
 };
