@@ -19,7 +19,7 @@ from unittest import mock
 import lightcone
 from cluster import wait
 from job_case import JobCase
-from lightcone import aio, encoding
+from lightcone import aio, encoding, runtime_threads
 from lightcone import lightcone_pb2 as pb
 from lightcone.page import Page
 from lightcone.row import row_of
@@ -197,6 +197,13 @@ class ChoiceTest(BatchCase):
         channel.is_connected()
         sys.setprofile(None)
         self.assertEqual({"is_connected", "__enter__", "__exit__"} & set(frames), {"is_connected"})
+
+    def test_a_channel_knows_whether_it_is_connected(self) -> None:
+        channel = runtime_threads.Threads().channel(self.proxy.address, None, [], print)
+        self.addCleanup(channel.close)
+        self.assertFalse(channel.is_connected())
+        self.db.get("a")
+        self.assertTrue(self.db._core.nodes.take().channel.is_connected())
 
     # Regression: the garbage collector closed a scan inside gRPC, which deadlocked with a thread that was starting a call.
     def test_a_scan_can_end_while_a_call_waits_for_the_channels_lock(self):
