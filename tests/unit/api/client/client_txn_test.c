@@ -199,8 +199,8 @@ static void test_client_txn_with_many_bytes(void **state) {
     // Beyond what the node keeps: the reason is told, not the end of the stream that it brings.
     txn = begin(world);
     enum status st = STATUS_OK;
-    for (int i = 0; i < 10 * COUNT && st == STATUS_OK; i++) {
-        (void)snprintf(key, sizeof(key), "k%03d", i);
+    for (int i = 0; i < 100 * COUNT && st == STATUS_OK; i++) {
+        (void)snprintf(key, sizeof(key), "k%04d", i);
         st = lc_txn_put(txn, world_text(key), world_text(value));
     }
     assert_int_equal(st, STATUS_OVERLOADED);
