@@ -169,6 +169,7 @@ static grpc_channel *lc_channel_create(const struct lc_link *self) {
     n = lc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, LC_WINDOW_SIZE);
     n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, LC_KEEPALIVE_MS);
     n = lc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, self->meter.keepalive_timeout_ms);
+    n = lc_arg_int(args, n, RPC_ARG_PING_TIMEOUT_MS, RPC_PING_TIMEOUT_MS);
     n = lc_arg_int(args, n, GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
     n = lc_arg_int(args, n, GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, LC_RECONNECT_MS_MIN);
     // Despite its name also the time that one attempt to connect gets.

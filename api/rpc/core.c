@@ -9,6 +9,8 @@
 // then all that a round trip carries.
 #include "api/rpc/rpc_internal.h"
 
+#include <stdlib.h>
+
 enum {
     RPC_WINDOW_SIZE = 1 << 20,
     RPC_METADATA_SIZE_MAX = 16 << 10,
@@ -20,6 +22,13 @@ enum {
     RPC_CONNECTION_AGE_MS = 3600000,
     RPC_CONNECTION_IDLE_MS = 150000,  // gRPC closes a connection after one to two such periods
 };
+
+// By default, newer versions read sockets on threads of their own, however far the pollers lag.
+// Requests then pile up before admission sees them. The only switch is this variable, which is safe
+// to set before main.
+__attribute__((constructor)) static void rpc_read_on_pollers(void) {
+    if (RPC_CORE_IS_NEW) { (void)setenv("GRPC_EXPERIMENTS", "-event_engine_listener", 1); }
+}
 
 static size_t rpc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {
     args[count] = (grpc_arg){.type = GRPC_ARG_INTEGER, .key = (char *)(uintptr_t)key};
@@ -48,6 +57,7 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
     n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, RPC_WINDOW_SIZE);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIME_MS, RPC_KEEPALIVE_MS);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_TIMEOUT_MS, RPC_KEEPALIVE_TIMEOUT_MS);
+    n = rpc_arg_int(args, n, RPC_ARG_PING_TIMEOUT_MS, RPC_PING_TIMEOUT_MS);
     n = rpc_arg_int(args, n, GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
     n = rpc_arg_int(args, n, GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS,
                     RPC_PING_INTERVAL_MS_MIN);

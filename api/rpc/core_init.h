@@ -21,6 +21,9 @@
 
 // Newer versions ignore this option: they always enforce deadlines.
 #define RPC_ARG_DEADLINE_CHECKS "grpc.enable_deadline_checking"
+// They also time out bandwidth probes, which on a narrow link wait behind megabytes of data.
+#define RPC_ARG_PING_TIMEOUT_MS "grpc.http2.ping_timeout_ms"
+enum { RPC_PING_TIMEOUT_MS = 600000 };
 
 // Before grpc_init: silences the core's log (unless GRPC_VERBOSITY is set) and switches off the
 // lock-order checker of Debian's abseil. Returns whether Abseil had the functions for that.

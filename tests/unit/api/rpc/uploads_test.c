@@ -269,33 +269,28 @@ static void test_a_stream_ends_if_its_client_ignores_the_deadline(void **state) 
     assert_true(RPC_CORE_IS_NEW || mark_count("rpc.stream.overdue") > 0);
 }
 
-// Returns once gRPC has parsed all earlier frames.
-static void ping(void) {
-    uint8_t frame[9 + UINT8_MAX];
-    send_frame(PING, 0, zeros, 8);
-    do {
-        assert_int_equal(recv(connection, frame, 9, MSG_WAITALL), 9);
-        assert_int_equal(frame[1], 0);
-        if (frame[2] > 0) { (void)recv(connection, frame + 9, frame[2], MSG_WAITALL); }
-    } while (frame[3] != PING || frame[4] == 0);
-}
-
 static uint64_t calls(void) {
     struct rpc_stats stats;
     rpc_stats(server, &stats);
     return stats.in_flight;
 }
 
-// In older versions of gRPC, a busy poller reads nothing.
-static void test_calls_wait_for_a_busy_poller(void **state) {
+// Anything that gRPC read meanwhile would count in no pool.
+static void test_a_busy_poller_reads_nothing_and_loses_no_call(void **state) {
     (void)state;
-    is_poller_held = RPC_CORE_IS_NEW;
+    uint8_t frames[4096];
+    is_poller_held = true;
     (void)open_paused();
+    (void)usleep(200000);
+    (void)recv(connection, frames, sizeof(frames), MSG_DONTWAIT);
+    send_frame(PING, 0, "answerme", 8);
+    (void)usleep(200000);
+    const ssize_t size = recv(connection, frames, sizeof(frames), MSG_DONTWAIT);
+    is_poller_held = false;
+    assert_true(size < 0 || memmem(frames, (size_t)size, "answerme", 8) == NULL);
     for (uint32_t i = 1; i < 4000; i++) {
         (void)open_stream(TALK);
     }
-    ping();
-    is_poller_held = false;
     AWAIT(calls() == 4000)
 }
 
@@ -316,7 +311,7 @@ int main(void) {
         TEST(test_backlogs_cannot_pile_up),
         TEST(test_data_after_a_unary_request_counts_until_the_reply),
         TEST(test_a_stream_ends_if_its_client_ignores_the_deadline),
-        TEST(test_calls_wait_for_a_busy_poller),
+        TEST(test_a_busy_poller_reads_nothing_and_loses_no_call),
         cmocka_unit_test(test_abseil_has_the_functions_that_are_called_by_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
