@@ -29,3 +29,13 @@ filegroup(
     srcs = glob(["debian/*.service"]),
     visibility = ["//tests:__subpackages__"],
 )
+
+filegroup(
+    name = "toolchain_files",
+    srcs = [
+        "install-deps",
+        "toolchain",
+        "//deploy/bazel:run",
+    ] + glob(["conda/*"]),
+    visibility = ["//tests:__subpackages__"],
+)

@@ -2,7 +2,10 @@
 # Conditions for select(); the macros are in defs.bzl.
 package(default_visibility = ["//visibility:public"])
 
-exports_files(["proto_fields.py"])
+exports_files([
+    "proto_fields.py",
+    "run",
+])
 
 config_setting(
     name = "asan",

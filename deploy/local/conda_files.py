@@ -9,7 +9,7 @@ import sys
 
 
 def main() -> None:
-    for manifest in sorted(pathlib.Path(sys.argv[1]).glob("*/conda-meta/*.json")):
+    for manifest in sorted(pathlib.Path(sys.argv[1]).glob("conda-meta/*.json")):
         package = json.loads(manifest.read_text(encoding="utf-8"))
         for file in package["paths_data"]["paths"]:
             fields = {"Package": f"{package['name']}/{file['_path']}", "Version": package["version"], "Build": package["build"],
