@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Settings of the C core. What is switched off costs CPU in every call and is not used here:
 // channelz and census bookkeeping, per-message compression (identity is the only encoding offered,
-// which also disarms compression bombs), and the core's timer per call, where it is optional (deadlines are handed to the
-// handlers, which keep them; a sweep ends streams whose client does not). On a quiet machine these
-// settings brought a unary echo from 24 to 16 us of CPU at each end.
+// which also disarms compression bombs), and the core's timer per call, where it is optional
+// (deadlines are handed to the handlers, which keep them; a sweep ends streams whose client does
+// not). On a quiet machine these settings brought a unary echo from 24 to 16 us of CPU at each end.
 //
 // Bandwidth probing stays on: nothing else raises the window of a connection above 64 KiB, which is
 // then all that a round trip carries.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The live streams of a server, for what no call can do for itself: asking all to end when the
 // server stops, recalling those that are too old or no longer allowed, and ending those whose
-// client neither reads nor goes away. The core's own deadline timer may be off (core.c), so a stream
-// past its deadline is ended here too, a second late.
+// client neither reads nor goes away. The core's own deadline timer may be off (core.c), so a
+// stream past its deadline is ended here too, a second late.
 #include "api/rpc/rpc_internal.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
