@@ -40,8 +40,7 @@ size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_A
     const struct rpc_config *config = &listener->server->config;
     size_t n = 0;
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_CONCURRENT_STREAMS, (int)config->streams_max);
-    n = rpc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
-                    (int)listener->config.message_size_max);
+    n = rpc_arg_int(args, n, GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, -1);  // see uploads.c
     n = rpc_arg_int(args, n, GRPC_ARG_MAX_METADATA_SIZE, RPC_METADATA_SIZE_MAX);
     n = rpc_arg_int(args, n, "grpc.absolute_max_metadata_size", RPC_METADATA_SIZE_MAX);
     // Newer versions drop calls at random once 1,000 wait for a poller. Admission knows better.

@@ -195,7 +195,23 @@ void rpc__reader_remove(struct rpc_call *call) {
     (void)pthread_mutex_unlock(&mu);
 }
 
+// Clients recognize the text, which is that of gRPC 1.51. Newer versions add a prefix to theirs.
+static bool refuses_size(struct rpc_call *call, size_t size) {
+    const uint32_t size_max = call->slot->method.listener->config.message_size_max;
+    if (size <= size_max) { return false; }
+    char text[80];
+    (void)snprintf(text, sizeof(text), "Received message larger than max (%zu vs. %u)", size,
+                   size_max);
+    (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_RESOURCE_EXHAUSTED, text, NULL);
+    return true;
+}
+
 void rpc__upload_end(struct rpc_call *call) {
+    struct rpc_payload *payload = &call->payload;
+    if (payload->buffer != NULL && refuses_size(call, grpc_byte_buffer_length(payload->buffer))) {
+        grpc_byte_buffer_destroy(payload->buffer);
+        payload->buffer = NULL;
+    }
     rpc_pool_release(call, RPC_POOL_UPLOADS, call->upload.reserved);
     (void)pthread_mutex_lock(&mu);
     call->server->upload_excess -= call->upload.excess;
@@ -221,14 +237,6 @@ static bool refuses_backlog(struct rpc_call *call) {
     return is_overrun;
 }
 
-// The status is the one that gRPC would send after buffering up to 4 GiB.
-static void refuse_oversized(struct rpc_call *call) {
-    char text[80];
-    (void)snprintf(text, sizeof(text), "Received message larger than max (%u vs. %u)",
-                   call->upload.size, call->slot->method.listener->config.message_size_max);
-    (void)grpc_call_cancel_with_status(call->call, GRPC_STATUS_RESOURCE_EXHAUSTED, text, NULL);
-}
-
 void rpc__on_upload(struct rpc_call *call) {
     const struct rpc_error error = rpc_pool_error(call, RPC_POOL_UPLOADS);
     if (advance(call, RPC_UPLOAD_OVERRUN, RPC_UPLOAD_DECIDED) || refuses_backlog(call)) {
@@ -237,9 +245,8 @@ void rpc__on_upload(struct rpc_call *call) {
                                            (const char *)error.message.data, NULL);
     }
     if (!advance(call, RPC_UPLOAD_STARTED, RPC_UPLOAD_DECIDED)) { return; }
-    if (call->upload.size > call->slot->method.listener->config.message_size_max) {
-        refuse_oversized(call);
-    } else if (rpc_pool_take(call, RPC_POOL_UPLOADS, call->upload.size)) {
+    if (refuses_size(call, call->upload.size)) { return; }
+    if (rpc_pool_take(call, RPC_POOL_UPLOADS, call->upload.size)) {
         call->upload.reserved = call->upload.size;
     } else if (call->slot->method.kind != RPC_BIDI_STREAM) {
         rpc__refuse_overload(call, RPC_POOL_UPLOADS);
