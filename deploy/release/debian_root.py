@@ -2,9 +2,10 @@
 """Looks up libraries and their packages in a Debian root: this machine, or one that `sysroot` has unpacked."""
 import re
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import quote
 
 
 def run(*words: object) -> str:
@@ -14,12 +15,18 @@ def run(*words: object) -> str:
 class Package(NamedTuple):
     name: str
     version: str
-    arch: str
-    source: str  # NAME=VERSION
-    copyright: Path
+    supplier: str
+    purl: str
+    source: str  # Debian's NAME=VERSION, or conda-forge's package file
+    notices: tuple[Path, ...]
+    license: str = ""  # Debian names none for a package as a whole
 
 
 class DebianRoot:
+    ROCKSDB = "librocksdb-dev"
+    # Loaded on demand; see api/cli/sink/sink_kafka.c.
+    MODULES: tuple[str, ...] = ("ossl-modules/legacy.so", "sasl2/libgssapiv2.so")
+
     def __init__(self, path: Path, arch: str) -> None:
         self.path, self.arch = path.resolve(), arch
         self.triplet = {"amd64": "x86_64-linux-gnu", "arm64": "aarch64-linux-gnu"}[arch]
@@ -30,7 +37,8 @@ class DebianRoot:
             head, *files = entry.splitlines()
             name, version, built_for, source = head.split(" ")
             if built_for in (arch, "all"):
-                self.packages[name] = Package(name, version, built_for, source, path / "usr/share/doc" / name / "copyright")
+                purl = f"pkg:deb/debian/{name}@{quote(version)}?arch={built_for}&upstream={quote(source.replace('=', '@'))}"
+                self.packages[name] = Package(name, version, "Debian", purl, source, (path / "usr/share/doc" / name / "copyright",))
                 self.owners.update((file.strip().removeprefix("/usr"), name) for file in files)
 
     def owner(self, file: Path) -> Package:
@@ -42,10 +50,11 @@ class DebianRoot:
                 return file
         raise SystemExit(f"{name} is missing from {self.path}: run deploy/install-deps --package")
 
-    def needed(self, files: Iterable[Path]) -> list[Path]:
+    def needed(self, files: Iterable[Path], skipped: Container[str] = ()) -> list[Path]:
         """Returns the libraries that these files load, directly or not. Unlike ldd, it works for any architecture."""
         found: set[Path] = set()
         while files:
-            files = {self.library(name) for name in re.findall(r"\(NEEDED\).*\[(.*)\]", run("readelf", "--dynamic", *files))} - found
+            names = re.findall(r"\(NEEDED\).*\[(.*)\]", run("readelf", "--dynamic", *files))
+            files = {self.library(name) for name in names if name not in skipped} - found
             found |= files
         return sorted(found)

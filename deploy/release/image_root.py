@@ -10,7 +10,6 @@ from collections import defaultdict
 from pathlib import Path
 
 import sbom
-from bundle import SYSTEM
 from debian_root import DebianRoot, run
 
 # `kubectl cp` needs tar and test. The other commands are available as `busybox NAME`.
@@ -29,7 +28,8 @@ SETTINGS = {
 
 def add_system(version: str, root: DebianRoot, top: Path) -> None:
     usr, busybox = top / "usr", root.path / "bin/busybox"
-    targets = {file: f"lib/{file.name}" for file in root.needed([busybox, *usr.glob("bin/*")]) if root.owner(file).name in SYSTEM}
+    private = {file.name: file for file in usr.glob("lib/lightcone/**/*.so*")}
+    targets = {file: f"lib/{file.name}" for file in root.needed([busybox, *usr.glob("bin/*"), *private.values()], skipped=private)}
     targets |= {busybox: "bin/busybox", root.path / "usr/lib/os-release": "lib/os-release"}
     targets |= {file: str(file.relative_to(root.path)).removeprefix("usr/")
                 for pattern in ON_DEMAND for file in sorted(root.path.glob(pattern)) if file.is_file()}

@@ -9,7 +9,7 @@ import tarfile
 from pathlib import Path
 
 import sbom
-from debian_root import run
+from debian_root import DebianRoot, run
 
 
 def embedded(archive: tarfile.TarFile) -> list[sbom.Json]:
@@ -27,14 +27,13 @@ def inventory(version: str, folder: Path) -> list[sbom.Json]:
     for file in (*folder.glob("*-linux-*.tar.gz"), *folder.glob("*-image-*.tar")):
         with tarfile.open(file) as archive:
             artifacts[file]["components"] = embedded(archive)
-    # The Debian packages have the tarball's programs without its libraries. The clients contain no third-party code.
+    # Of the Debian packages, only the server's contains third-party code. The clients contain none.
     for file in folder.glob("*.deb"):
         name, _, arch = file.stem.split("_")
         if name.endswith("-dbgsym"):
             continue
-        compiled_in = {"lightcone": ("librocksdb-dev", "uthash-dev"), "liblightcone0": ("uthash-dev",), "liblightcone-dev": ()}[name]
-        tarball = artifacts[folder / f"lightcone-{version}-linux-{arch}.tar.gz"]
-        artifacts[file]["components"] = [each for each in tarball["components"] if each["name"] in compiled_in]
+        compiled_in = [DebianRoot(Path("/"), arch).packages[DebianRoot.ROCKSDB]] if name == "lightcone" else []
+        artifacts[file]["components"] = [sbom.describe(package, "share/doc/lightcone/copyright") for package in compiled_in]
         artifacts[file]["properties"] = [{"name": "lightcone:depends", "value": run("dpkg-deb", "--field", file, "Depends").strip()}]
     return list(artifacts.values())
 

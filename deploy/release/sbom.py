@@ -3,10 +3,8 @@
 import hashlib
 import json
 import re
-import shutil
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 from debian_root import Package
 
@@ -21,21 +19,23 @@ def describe_file(file: Path, name: str) -> Json:
         return {"type": "file", "name": name, "hashes": [{"alg": "SHA-256", "content": hashlib.file_digest(stream, "sha256").hexdigest()}]}
 
 
+def describe(package: Package, notice: str) -> Json:
+    # These names also cover parts of the source that are not shipped, so they are only evidence.
+    names = sorted({name for file in package.notices for name in re.findall(r"(?m)^License: +(\S.*)", file.read_text(errors="replace"))})
+    return {
+        "type": "library", "name": package.name, "version": package.version, "supplier": {"name": package.supplier}, "purl": package.purl,
+        "licenses": [{"expression": package.license} if package.license else {"license": {"name": f"See {notice}"}}],
+        "evidence": {"licenses": [{"license": {"name": name}} for name in names]},
+        "properties": [{"name": f"lightcone:{package.supplier.lower()}-source", "value": package.source}],
+        "components": [],
+    }
+
+
 def record(prefix: Path, package: Package, files: list[Path]) -> Json:
     """Copies the package's license below `prefix`, and returns its component. One without files is compiled into the programs."""
     notice = f"{LICENSES}/{package.name}.txt"
-    shutil.copyfile(package.copyright, prefix / notice)
-    # These names also cover parts of the source that are not shipped, so they are only evidence.
-    names = sorted(set(re.findall(r"(?m)^License: +(\S.*)", package.copyright.read_text(errors="replace"))))
-    upstream = quote(package.source.replace("=", "@"))
-    return {
-        "type": "library", "name": package.name, "version": package.version, "supplier": {"name": "Debian"},
-        "purl": f"pkg:deb/debian/{package.name}@{quote(package.version)}?arch={package.arch}&upstream={upstream}",
-        "licenses": [{"license": {"name": f"See {notice}"}}],
-        "evidence": {"licenses": [{"license": {"name": name}} for name in names]},
-        "properties": [{"name": "lightcone:debian-source", "value": package.source}],
-        "components": [describe_file(file, str(file.relative_to(prefix))) for file in files],
-    }
+    (prefix / notice).write_bytes(b"\n".join(file.read_bytes() for file in package.notices))
+    return describe(package, notice) | {"components": [describe_file(file, str(file.relative_to(prefix))) for file in files]}
 
 
 def write(file: Path, version: str, components: list[Json]) -> None:

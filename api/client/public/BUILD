@@ -46,3 +46,6 @@ cc_library(
     hdrs = ["include/lightcone.h"],
     includes = ["include"],
 )
+
+# Only the amd64 tarball has it.
+exports_files(["cxx_backport.c"])

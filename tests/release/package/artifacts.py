@@ -2,7 +2,9 @@
 """Unpacks what `deploy/package --all` has built in $LIGHTCONE_PACKAGES. Everything is removed when the module's tests end."""
 import ctypes
 import functools
+import json
 import os
+import re
 import subprocess
 import tempfile
 import unittest
@@ -15,6 +17,7 @@ FOLDER = Path(os.environ["LIGHTCONE_PACKAGES"])
 SOURCE = Path(os.environ.get("LIGHTCONE_CHECKOUT", Path(__file__).parents[3]))
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "lightcone"
 ARCHES = ("amd64", "arm64")
+CURRENT = ("libgrpc", "openssl", "rocksdb")
 CLONE_NEWNET = 0x40000000
 
 
@@ -59,6 +62,20 @@ def oldest_root(arch: str) -> Path:
         cache / "lib/libstdc++.so.6", cache / "lib/libgcc_s.so.1", root / "lib64")
     run("cp", "-a", "/dev/null", "/dev/urandom", root / "dev")
     return root
+
+
+def pinned(*packages: str) -> dict[str, str]:
+    """Returns their versions among the libraries of the conda-forge environment."""
+    return {name: re.findall(rf"(?m)^{name}=([\d.]+)", (SOURCE / "deploy/conda/environment.txt").read_text())[0] for name in packages}
+
+
+def running_versions(prefix: Path, maps: str, options: str) -> dict[str, str]:
+    """Returns the packages in a node's /proc/PID/maps, and the RocksDB that wrote its OPTIONS files."""
+    mapped = set(re.findall(r"(?m)/(lib/lightcone/.*)$", maps))
+    found = {package["name"]: package["version"] for package in json.loads((prefix / "share/lightcone/sbom.cdx.json").read_text())["components"]
+             if any(file["name"] in mapped for file in package.get("components", ()))}
+    (found["rocksdb"],) = set(re.findall(r"rocksdb_version=(.*)", options))
+    return {name: found.get(name, "") for name in CURRENT}
 
 
 def isolate() -> None:

@@ -49,14 +49,20 @@ class Inventory(unittest.TestCase):
             self.assertEqual(listed, {name: sha256(prefix / name) for name in listed})
             binaries = {str(file.relative_to(prefix)) for file in prefix.rglob("*")
                         if file.is_file() and not file.is_symlink() and file.read_bytes().startswith(b"\x7fELF")}
-            self.assertEqual(binaries - set(listed), OWN)
+            self.assertEqual(binaries - set(listed) - {"lib/lightcone/liblightcone-cxx.so"}, OWN)
 
     def test_code_that_is_compiled_in_is_listed(self):
         build = (SOURCE / "deploy/bazel/sys/BUILD").read_text()
-        expected = [f"{name}-dev" for name in re.findall(r"file-name=(\w+)\.a", build) + re.findall(r'"(\w+)": \[\],', build)]
-        expected.remove("libgrpc-dev")  # only the default build links it statically
+        static = set(re.findall(r"file-name=lib(\w+)\.a", build) + re.findall(r'"(\w+)": \[\],', build))
+        static.remove("grpc")  # only the default build links it statically
         for packages in (LISTED[f"lightcone_{VERSION}_amd64.deb"]["components"], *(packages for _, packages in bundles())):
-            self.assertCountEqual([each["name"] for each in packages if not each["components"]], expected)
+            self.assertCountEqual([re.sub("^lib|-dev$", "", each["name"]) for each in packages if not each["components"]], static)
+
+    def test_only_amd64_has_packages_from_conda_forge_and_none_is_copyleft(self):
+        for name, artifact_entry in LISTED.items():
+            licenses = {each["licenses"][0]["expression"] for each in artifact_entry.get("components", ()) if each["supplier"]["name"] != "Debian"}
+            self.assertEqual(bool(licenses), bool(re.search("(linux|image)-amd64", name)), name)
+            self.assertLessEqual(licenses, {"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "MIT", "Zlib", "bzip2-1.0.6"})
 
     def test_every_package_has_its_license_and_the_texts_it_cites(self):
         for prefix, packages in bundles():

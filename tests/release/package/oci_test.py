@@ -7,7 +7,7 @@ import unittest
 
 import yaml
 
-from artifacts import ARCHES, SOURCE, artifact, image, isolate, scratch, tarball
+from artifacts import ARCHES, CURRENT, SOURCE, artifact, image, isolate, pinned, running_versions, scratch, tarball
 from packages import VERSION
 from programs import PATIENCE_S, documented, run, until
 
@@ -55,6 +55,7 @@ class Image(unittest.TestCase):
         # Regression: the image lacked glibc's locale and converters, so the shell stored "Zo", and the import failed.
         self.start_node(*documented("a development node").split("docker run")[1].split())
         self.lightcone("keyspace", "create", "users")
+        run("cp", "-a", "/dev/urandom", image("amd64") / "dev")  # every container runtime provides it
         cli = ("env", "-i", "unshare", "--mount-proc", f"--root={image('amd64')}", "lightcone", "--address", "127.0.0.1:7401", "--timeout", "2m")
         keyboard, terminal = (self.enterContext(open(end, "wb", buffering=0)) for end in os.openpty())
         keyboard.write("put typed Zoë\nquit\n".encode())
@@ -69,6 +70,9 @@ class Image(unittest.TestCase):
         self.start_node(*words)
         self.lightcone("keyspace", "create", "users")
         run(*self.podman, "exec", "node", "sh", "-c", "kill -HUP 1 && lightcone --address localhost:7401 kv put users id $(id -u):$(id -g)")
+        maps, options = (run(*self.podman, "exec", "node", "sh", "-c", f"cat {files}")
+                         for files in ("/proc/1/maps", "$(busybox find /var/lib/lightcone -name 'OPTIONS-*')"))
+        self.assertEqual(running_versions(image("amd64") / "usr", maps, options), pinned(*CURRENT))
         run(*self.podman, "stop", "--time=120", "node")
         self.assertEqual(run(*self.podman, "wait", "node"), "0\n")
         run(*self.podman, "rm", "node")
