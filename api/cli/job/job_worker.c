@@ -78,11 +78,9 @@ static void take_output(struct child *self, const char *line) {
     const char *colon = is_error ? strstr(line, ": ") : NULL;
     const size_t size = line[0] == ' ' ? strlen(self->last_words) : 0;
     const char *text = colon != NULL ? colon + 2 : line + strspn(line, " ");
-    const bool fits = size == 0 || size + strlen("; ") + strlen(text) < sizeof(self->last_words);
-    if (fits) {
-        (void)snprintf(self->last_words + size, sizeof(self->last_words) - size, "%s%s",
-                       size > 0 ? "; " : "", text);
-    }
+    const size_t room = sizeof(self->last_words) - size;
+    const int length = snprintf(self->last_words + size, room, "%s%s", size > 0 ? "; " : "", text);
+    if (size > 0 && (size_t)length >= room) { self->last_words[size] = '\0'; }  // no partial hint
     // The runner repeats a known problem at its own pace.
     const bool is_known =
         (is_error || size > 0) && slice_has_prefix(slice_from_string(self->worker->claim.problem),
