@@ -11,6 +11,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/obs/log.h"
 #include "storage/engine/engine_fault.h"
 #include "storage/engine/rocksdb_internal.h"
 
@@ -342,7 +343,11 @@ void rocksdb_engine__free(struct rocksdb_engine *self) {
     if (self->db != NULL) {
         rocksdb_cancel_all_background_work(self->db, 1);  // filters have cursors on the store
         rocksdb_close(self->db);
-        if (self->ranges.begun > 0) { (void)rocksdb_engine__make_portable(self->path); }
+        if (rocksdb_engine__make_portable(self->path) == STATUS_IO) {
+            LOG_WARN("store.not_portable", LOG_STR("store", self->path),
+                     LOG_STR("what_to_do",
+                             "before a downgrade, free disk space, then start and stop the node"));
+        }
     }
     rocksdb_io__deinit(&self->io);
     rocksdb_space__destroy(self->space);

@@ -97,9 +97,9 @@ bool rocksdb_engine__is_miss(const char *error);
 // Refuses WALs and a MANIFEST that are damaged before their end (rocksdb_wal.c). The directory
 // holds a store that is not open.
 NODISCARD enum status rocksdb_engine__check_logs(const char *dir, struct err *err);
-// Rewrites what RocksDB 7.8 would reject in the MANIFEST of a closed store. Returns whether it has
-// replaced the file; a failure leaves the old one.
-bool rocksdb_engine__make_portable(const char *dir);
+// Rewrites what RocksDB 7.8 would reject in the MANIFEST of a closed store. Returns
+// STATUS_NOT_FOUND if there is nothing, or STATUS_IO, which leaves the old file.
+enum status rocksdb_engine__make_portable(const char *dir);
 
 // Fills base.ops. The rest is set by rocksdb_open.c.
 void rocksdb_engine__install(struct rocksdb_engine *self);

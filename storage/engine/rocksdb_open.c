@@ -442,8 +442,14 @@ static enum status open_db(struct rocksdb_engine *self, bool create_if_missing, 
     (void)pthread_once(&threads, set_threads);
     enum status st = try_open(self, err);
     // A newer RocksDB may have crashed here.
-    if (st == STATUS_CORRUPT && rocksdb_engine__make_portable(self->path)) {
-        st = try_open(self, err);
+    const enum status rewrite =
+        st == STATUS_CORRUPT ? rocksdb_engine__make_portable(self->path) : STATUS_NOT_FOUND;
+    if (rewrite == STATUS_OK) { st = try_open(self, err); }
+    if (rewrite == STATUS_IO) {
+        return err_set(err, STATUS_IO,
+                       "%s: cannot rewrite the MANIFEST of a newer RocksDB; "
+                       "free some disk space",
+                       self->path);
     }
     // RocksDB calls a store it cannot make sense of an invalid argument at times.
     if (st == STATUS_INVALID_ARGUMENT || st == STATUS_NOT_FOUND) {

@@ -219,7 +219,8 @@ struct edits {
     size_t end;
     bool ended;
     char copy_path[PATH_SIZE];
-    int copy;  // -1 until the first change
+    int copy;
+    bool needs_change;
     bool failed;
 };
 
@@ -251,7 +252,8 @@ static uint64_t next_varint(struct edits *self) {
 // Replaces the byte that was just read, in a copy of the file.
 static void replace_type(struct edits *self) {
     struct walk *walk = &self->walk;
-    if (self->copy < 0) {
+    if (!self->needs_change) {
+        self->needs_change = true;
         self->copy = open(self->copy_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
         ssize_t sent = 1;
         while (sent > 0) {
@@ -297,10 +299,10 @@ static void pass_fields(struct edits *self) {
     }
 }
 
-bool rocksdb_engine__make_portable(const char *dir) {
+enum status rocksdb_engine__make_portable(const char *dir) {
     char path[PATH_SIZE];
     const int fd = find_manifest(dir, path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (fd < 0) { return false; }
+    if (fd < 0) { return STATUS_NOT_FOUND; }
     struct edits *self = mem_alloc(sizeof(*self));
     self->walk.path = path;
     self->walk.fd = fd;
@@ -312,7 +314,8 @@ bool rocksdb_engine__make_portable(const char *dir) {
                          rename(self->copy_path, path) == 0;
     if (self->copy >= 0) { (void)close(self->copy); }
     if (self->copy >= 0 && !changed) { (void)unlink(self->copy_path); }
+    const enum status st = changed ? STATUS_OK : self->needs_change ? STATUS_IO : STATUS_NOT_FOUND;
     (void)close(fd);
     mem_free(self);
-    return changed;
+    return st;
 }

@@ -12,6 +12,7 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -148,6 +149,16 @@ static void test_rocksdb_manifest_keeps_no_key_type_that_7_8_rejects(void **stat
     engine_close(engine);
     // A block may end inside a marker.
     assert_true(retype(&dir, RANGE_DELETION, UNKNOWN_TO_7_8) > TABLES - 4);
+
+    // A store is not corrupt because the copy cannot be written, as on a full disk.
+    char copy[1024];
+    scratch_dir_join(&dir, "000000.dbtmp", copy, sizeof(copy));
+    assert_int_equal(symlink("/dev/full", copy), 0);
+    const struct rocksdb_engine_options options = {
+        .use = ROCKSDB_ENGINE_DATA, .path = dir.path, .manual_compaction = true};
+    const enum status st = rocksdb_engine_open(&options, &engine, NULL);
+    assert_true(st == STATUS_OK || st == STATUS_IO);
+    if (st == STATUS_OK) { engine_close(engine); }
 
     engine = open_store(&dir);
     struct engine_cursor *cursor = engine_cursor_create(engine, ENGINE_LOCAL);
