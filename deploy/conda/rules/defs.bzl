@@ -35,15 +35,19 @@ def _with_extension(files, *extensions):
 def _compile(context, source, headers, copts):
     output = context.actions.declare_file("_objs/%s/%so" % (context.label.name, source.short_path[:-1]))
     options = _COPTS + ["-iquote", ".", "-iquote", context.bin_dir.path] + copts + context.fragments.cpp.copts + context.attr.copts
-    if source.basename.endswith("_test.c"):
-        options.append("-O0")  # as by --per_file_copt in .bazelrc, which Bazel hides from rules
+
+    # As by --per_file_copt in .bazelrc, which Bazel hides from rules.
+    options += ["-O0"] if source.basename.endswith("_test.c") else []
+    options += ["-g2"] if source.path.startswith("api/client/") else []
     _run(context, "CppCompile", depset([source], transitive = [headers]), output, ["gcc"] + options + ["-c", source.path, "-o", output.path])
     return output
 
 def _build(context):
     """Compiles the sources. Returns the objects, and a _CInfo whose links are those of the dependencies."""
+    if "CC" in context.configuration.default_shell_env:
+        fail("the conda toolchain has only GCC: use LIGHTCONE_TOOLCHAIN=debian for clang and the sanitizers")
     deps = [dep[_CInfo] for dep in context.attr.deps if _CInfo in dep]
-    headers = depset(_with_extension(context.files.hdrs + context.files.srcs, "h"), transitive = [dep.headers for dep in deps])
+    headers = depset(_with_extension(context.files.hdrs + context.files.srcs, "h", "inc"), transitive = [dep.headers for dep in deps])
     own = ["-D" + name for name in context.attr.defines]
     own += ["-isystem%s/%s/%s" % (root, context.label.package, name) for name in context.attr.includes for root in (".", context.bin_dir.path)]
     copts = depset(own, transitive = [dep.copts for dep in deps])
