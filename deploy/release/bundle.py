@@ -46,6 +46,8 @@ def bundle(version: str, tree: Path, root: DebianRoot, build_root: DebianRoot) -
         for file in built:
             root.relocate(file)
         root.backport(built, private)
+        # A program may have loaded the system's libcrypto, which is too old for our libssl.
+        run("patchelf", "--force-rpath", "--set-rpath", f"/usr/lib/{root.triplet}:/usr/lib64:$ORIGIN/../lib/lightcone", own[-1])
         own.append(private / BACKPORT)
     files[build_root.packages[build_root.ROCKSDB]] = []
 

@@ -92,7 +92,7 @@ class Tarball(unittest.TestCase):
     def test_a_cpp_program_with_its_own_runtime_and_openssl(self):
         flags = run("pkg-config", "--cflags", "--libs", tarball("amd64") / "lib/pkgconfig/lightcone.pc").split()
         program = scratch() / "hello"
-        run("c++", "-std=c++20", "-xc++", "-", "-o", program, "-Wl,--no-as-needed", "-lstdc++", "-lssl", "-lcrypto", *flags,
+        run("c++", "-std=c++20", "-xc++", "-", "-o", program, "-Wl,--no-as-needed", "-lstdc++", "-lcrypto", *flags,
             f"-Wl,-rpath,{tarball('amd64')}/lib", input=documented("hello.c", "c-library"))
         self.assertNotRegex(run("ldd", program), r"lightcone/lib(ssl|crypto|stdc)")
         self.assertEqual(run(program, "127.0.0.1:9401"), "hello, world\n")
