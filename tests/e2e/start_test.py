@@ -71,11 +71,8 @@ class StartTest(unittest.TestCase):
     def test_a_file_without_permission_is_named(self):
         config = self.config()
         os.chmod(config, 0)
-        os.chmod(self.path, 0o755)
-        as_nobody = ["setpriv", "--reuid=65534", "--clear-groups", "--regid=65534"] if os.geteuid() == 0 else []
-        done = subprocess.run([*as_nobody, LIGHTCONED, "--config", config], capture_output=True, text=True, check=False)
-        if "setpriv" in done.stderr or "Permission denied" in done.stderr and "node.yaml" not in done.stderr:
-            self.skipTest("this user may not start the program")
+        unprivileged = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+        done = subprocess.run([*unprivileged, LIGHTCONED, "--config", config], capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)
         self.assertIn("node.yaml", done.stderr)
 
