@@ -86,7 +86,7 @@ class CrashReportTest(unittest.TestCase):
         self.assertEqual({name for name in report if bundled[name] != report[name]}, {"why", "address"})
 
     def test_a_stack_overflow_on_any_thread(self):
-        for thread in ("lightconed", "shard", "rocksdb:low", "default-executo"):
+        for thread in ("lightconed", "shard", "rocksdb:low", "grpc_global_tim"):
             with self.subTest(thread):
                 self.start("overflow")
                 self.assertEqual(functions(self.crash(signal.SIGSEGV, thread), "faults.so", self.library)[:30], ["recurse"] * 30)
