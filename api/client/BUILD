@@ -58,6 +58,7 @@ lightcone_cc_library(
         "//api/proto:methods",
         "//api/proto:wire",
         "//api/rpc:core_init",
+        "//api/rpc:keepalive",
         "//dataplane/base",
         "//dataplane/base:lock_value",
         "//dataplane/codec",

@@ -67,6 +67,7 @@ static void lc_attempt_run(struct lc_attempt *self, const struct lc_blocking *ca
     const struct lc_awaited awaited = {call->node, self->call, cq, lc__now_ns()};
     while (lc__failover_pluck(&awaited, self, lc__now_ns() + LC_TICK_MS * LC_MS).type ==
            GRPC_QUEUE_TIMEOUT) {
+        lc__link_await(call->link);
         if (call->admin.keeps_waiting != NULL && !call->admin.keeps_waiting(call->admin.ctx)) {
             (void)grpc_call_cancel(self->call, NULL);
         }

@@ -353,6 +353,16 @@ static bool lc_exceeds_remote_limit(struct slice message) {
            memcmp(message.data + message.size - size, own, size) != 0;
 }
 
+// gRPC 1.83 wraps the reason why a call was canceled or lost.
+static struct slice lc_unwrapped(struct slice message) {
+    const struct slice prefix = SLICE_LITERAL("Stream removed (");
+    if (!slice_has_prefix(message, prefix) || message.data[message.size - 1] != ')') {
+        return message;
+    }
+    return (struct slice){.data = message.data + prefix.size,
+                          .size = message.size - prefix.size - 1};
+}
+
 void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
     if (lc_find_detail(ending, out)) {
         out->certificate = ending->certificate;
@@ -360,7 +370,7 @@ void lc__error_of_call(const struct lc_ending *ending, struct lc_error *out) {
     }
     *out = (struct lc_error){.status = lc__status_of_code(ending->code),
                              .certificate = ending->certificate,
-                             .message = lc__slice(&ending->details)};
+                             .message = lc_unwrapped(lc__slice(&ending->details))};
     if (slice_equal(out->message, SLICE_LITERAL("Received http2 header with status: 413"))) {
         *out = (struct lc_error){
             .status = STATUS_RESOURCE_EXHAUSTED,

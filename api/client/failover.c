@@ -27,7 +27,6 @@ static void cancel(grpc_call *call, const char *why) {
 
 void lc__failover_start(struct lc_client *self, uint64_t now_ns) {
     if (self->tick_ns != UINT64_MAX) { return; }
-    if (self->node_count < 2 && !lc__is_name(self->nodes[0]->address)) { return; }
     self->tick_ns = now_ns + TICK_NS;
     lc__wake_for(self, self->tick_ns);
 }
@@ -104,6 +103,11 @@ void lc__failover_tick(struct lc_client *self, uint64_t now_ns) {
     self->tick_ns = UINT64_MAX;
     for (uint32_t i = 0; i < self->node_count && !self->closing; i++) {
         struct lc_node *node = self->nodes[i];
+        if (node->sent != NULL) {
+            lc__link_await(node->link);
+            lc__failover_start(self, now_ns);
+        }
+        if (self->node_count < 2 && !lc__is_name(node->address)) { return; }  // nowhere to go
         lc__standby_tick(node, now_ns);
         if (node->sent != NULL && lc__standby_replaces(node)) { move_calls(node, NOT_SERVING); }
         if (node->sent != NULL) {
@@ -142,6 +146,7 @@ uint64_t lc__failover_slice_end_ns(uint64_t until_ns) {
 }
 
 const char *lc__failover_check_in(struct lc_node *node, uint64_t since_ns) {
+    lc__link_await(node->link);
     (void)pthread_mutex_lock(&node->client->mu);
     sample(node, lc__now_ns());
     const char *why = lc__standby_replaces(node) ? NOT_SERVING : NULL;

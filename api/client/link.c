@@ -7,6 +7,7 @@
 
 #include "api/client/client_internal.h"
 #include "api/rpc/core_init.h"
+#include "api/rpc/keepalive.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
 
@@ -26,7 +27,6 @@
 #include <unistd.h>
 
 // --- Counting the bytes that a channel receives, including incomplete messages ---
-// The meter reads only socket options, and never keeps the socket open.
 // gRPC reports only whole messages, so the count comes from the kernel. gRPC also hides its socket,
 // but copies the keepalive timeout to TCP_USER_TIMEOUT. Each channel therefore gets a slightly
 // different one, which identifies the socket. The peer's address would not: two connections to one
@@ -47,28 +47,14 @@ static void lc_meter_init(struct lc_meter *self, int keepalive_timeout_ms) {
     *self = (struct lc_meter){keepalive_timeout_ms + tag, .fd = -1};
 }
 
-static bool has_tag(const struct lc_meter *self, int fd) {
-    int timeout_ms = 0;
-    socklen_t size = sizeof(timeout_ms);
-    return getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, &size) == 0 &&
-           timeout_ms == self->keepalive_timeout_ms;
-}
-
 // Returns -1 unless exactly one socket has the tag.
 static int find_socket(const struct lc_meter *self) {
-    DIR *dir = opendir("/proc/self/fd");
-    if (dir == NULL) { return -1; }
-    int found = -1;
-    int count = 0;
-    for (const struct dirent *entry = readdir(dir); entry != NULL; entry = readdir(dir)) {
-        const int fd = (int)strtol(entry->d_name, NULL, 10);
-        if (entry->d_name[0] != '.' && has_tag(self, fd)) {
-            found = fd;
-            count++;
-        }
-    }
-    (void)closedir(dir);
-    return count == 1 ? found : -1;
+    DIR *fds = opendir("/proc/self/fd");
+    if (fds == NULL) { return -1; }
+    const int found = rpc_keepalive_next(fds, self->keepalive_timeout_ms);
+    const bool is_unique = rpc_keepalive_next(fds, self->keepalive_timeout_ms) < 0;
+    (void)closedir(fds);
+    return is_unique ? found : -1;
 }
 
 // Returns the total of the established connection, or 0 if it is unknown.
@@ -77,7 +63,7 @@ static uint64_t lc_meter_read(struct lc_meter *self) {
     self->has_searched = true;
     struct tcp_info info = {0};
     socklen_t size = sizeof(info);
-    if (has_tag(self, self->fd)) {
+    if (rpc_keepalive_has_tag(self->fd, self->keepalive_timeout_ms)) {
         (void)getsockopt(self->fd, IPPROTO_TCP, TCP_INFO, &info, &size);
     }
     return info.tcpi_bytes_received;
@@ -90,6 +76,7 @@ enum {
     LC_WINDOW_SIZE = 4 << 20,
     LC_KEEPALIVE_MS = 20000,
     LC_KEEPALIVE_TIMEOUT_MS = 10000,
+    LC_KEEPALIVE_CHECK_MS = 500,
     LC_RECONNECT_MS_MIN = 20,
     LC_CONNECT_MS = 3000,
     LC_RECONNECT_MS_MAX = 1000,
@@ -110,6 +97,8 @@ struct lc_link {
     char address[LC_ADDRESS_SIZE];
     grpc_channel *channel;
     struct lc_meter meter;
+    uint64_t awaited_ns;  // when `silent_ms` was last updated
+    uint32_t silent_ms;   // how long calls have waited without a sign of life
     void *handles[LC_ROUTE_COUNT];
     struct tls_set *set;   // the latest; NULL without a folder
     uint32_t certificate;  // its number
@@ -393,6 +382,28 @@ uint64_t lc__link_received(struct lc_link *self) {
     const uint64_t size = is_connected ? lc_meter_read(&self->meter) : 0;
     (void)pthread_mutex_unlock(&self->mu);
     return size;
+}
+
+// gRPC pings only while a call is open, so silence at other times means nothing.
+// LIMIT: a connection that opens while its predecessor drains has no known socket until that one
+// closes. Meanwhile, gRPC 1.83 waits RPC_PING_TIMEOUT_MS for it.
+void lc__link_await(struct lc_link *self) {
+    (void)pthread_mutex_lock(&self->mu);
+    const uint64_t now_ns = lc__now_ns();
+    const uint64_t elapsed_ms = (now_ns - self->awaited_ns) / 1000000;
+    if (elapsed_ms >= LC_KEEPALIVE_CHECK_MS) {
+        struct lc_meter *meter = &self->meter;
+        const struct rpc_keepalive rule = {meter->keepalive_timeout_ms,
+                                           LC_KEEPALIVE_MS + LC_KEEPALIVE_TIMEOUT_MS,
+                                           LC_KEEPALIVE_CHECK_MS + LC_TICK_MS};
+        if (!rpc_keepalive_has_tag(meter->fd, rule.tag) &&
+            grpc_channel_check_connectivity_state(self->channel, 0) == GRPC_CHANNEL_READY) {
+            meter->fd = find_socket(meter);
+        }
+        self->silent_ms = rpc_keepalive_check(&rule, meter->fd, self->silent_ms, elapsed_ms);
+        self->awaited_ns = now_ns;
+    }
+    (void)pthread_mutex_unlock(&self->mu);
 }
 
 bool lc__link_is_foreign(struct lc_link *self) {

@@ -198,6 +198,8 @@ void lc__link_checked(struct lc_link *self, bool serving);
 uint32_t lc__link_node(const struct lc_link *self);
 // Returns the bytes received on this connection, or 0 if that is unknown.
 uint64_t lc__link_received(struct lc_link *self);
+// Reports that a call is waiting. Breaks the connection after 30 s of such reports and no response.
+void lc__link_await(struct lc_link *self);
 bool lc__link_is_foreign(struct lc_link *self);
 // Queues the tag when the state is no longer `state`, or at until_ns.
 void lc__link_watch(struct lc_link *self, grpc_connectivity_state state, uint64_t until_ns,

@@ -14,6 +14,14 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "keepalive",
+    srcs = ["keepalive.c"],
+    hdrs = ["keepalive.h"],
+    visibility = ["//visibility:public"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
     name = "rpc",
     srcs = glob(
         [
@@ -22,6 +30,7 @@ lightcone_cc_library(
         ],
         exclude = [
             "core_init.c",
+            "keepalive.c",
             "outbound.c",
         ],
     ),
@@ -34,6 +43,7 @@ lightcone_cc_library(
     visibility = ["//visibility:public"],
     deps = [
         ":core_init",
+        ":keepalive",
         "//api/proto:errors",
         "//api/proto:wire",
         "//controlplane/catalog:epoch_list",

@@ -7,15 +7,21 @@
 //
 // Bandwidth probing stays on: nothing else raises the window of a connection above 64 KiB, which is
 // then all that a round trip carries.
+#include "api/rpc/keepalive.h"
 #include "api/rpc/rpc_internal.h"
+#include "dataplane/base/mem.h"
+#include "dataplane/base/system_time.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     RPC_WINDOW_SIZE = 1 << 20,
     RPC_METADATA_SIZE_MAX = 16 << 10,
     RPC_KEEPALIVE_MS = 60000,
-    RPC_KEEPALIVE_TIMEOUT_MS = 20000,
+    RPC_KEEPALIVE_TIMEOUT_MS = 20000,  // also the tag of clients' sockets, so no other may use it
+    RPC_KEEPALIVE_CHECK_MS = 2000,
     RPC_PING_INTERVAL_MS_MIN = 500,  // clients behind load balancers ping as often as each second
     RPC_PING_STRIKES_MAX = 5,
     RPC_HANDSHAKE_TIMEOUT_MS = 10000,
@@ -27,7 +33,42 @@ enum {
 // Requests then pile up before admission sees them. The only switch is this variable, which is safe
 // to set before main.
 __attribute__((constructor)) static void rpc_read_on_pollers(void) {
-    if (RPC_CORE_IS_NEW) { (void)setenv("GRPC_EXPERIMENTS", "-event_engine_listener", 1); }
+    if (!RPC_CORE_IS_NEW) { return; }
+    static const char ours[] = ",-event_engine_listener";
+    const char *given = getenv("GRPC_EXPERIMENTS");
+    if (given == NULL) { given = ""; }
+    const size_t size = strlen(given) + sizeof(ours);
+    char *all = mem_alloc(size);
+    (void)snprintf(all, size, "%s%s", given, ours);
+    (void)setenv("GRPC_EXPERIMENTS", all + (all[0] == ','), 1);
+    mem_free(all);
+}
+
+// Has its own thread, because a pass over thousands of connections would delay a poller's calls.
+void *rpc__close_silent(void *server) {
+    static const struct rpc_keepalive rule = {RPC_KEEPALIVE_TIMEOUT_MS,
+                                              RPC_KEEPALIVE_MS + RPC_KEEPALIVE_TIMEOUT_MS,
+                                              RPC_KEEPALIVE_CHECK_MS};
+    struct rpc_server *self = server;
+    uint32_t *silent_ms = NULL;  // by descriptor
+    size_t count = 0;
+    for (;;) {
+        const struct timespec until = system_time_after(RPC_KEEPALIVE_CHECK_MS * UINT64_C(1000000));
+        if (sem_clockwait(&self->keepalive_stop, CLOCK_MONOTONIC, &until) == 0) { break; }
+        DIR *fds = opendir("/proc/self/fd");
+        for (int fd = 0; (fd = rpc_keepalive_next(fds, rule.tag)) >= 0;) {
+            if ((size_t)fd >= count) {
+                const size_t grown = 2 * (size_t)fd + 1;
+                silent_ms = mem_realloc(silent_ms, grown * sizeof(*silent_ms));
+                memset(silent_ms + count, 0, (grown - count) * sizeof(*silent_ms));
+                count = grown;
+            }
+            silent_ms[fd] = rpc_keepalive_check(&rule, fd, silent_ms[fd], RPC_KEEPALIVE_CHECK_MS);
+        }
+        if (fds != NULL) { (void)closedir(fds); }
+    }
+    mem_free(silent_ms);
+    return NULL;
 }
 
 static size_t rpc_arg_int(grpc_arg *args, size_t count, const char *key, int value) {

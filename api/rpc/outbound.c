@@ -51,6 +51,7 @@ struct rpc_outbound *rpc_outbound_create(const char *address, const struct rpc_o
                        number(GRPC_ARG_HTTP2_BDP_PROBE, 0),
                        number(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 4 << 20),
                        number(GRPC_ARG_KEEPALIVE_TIME_MS, KEEPALIVE_MS),
+                       number(RPC_ARG_PING_TIMEOUT_MS, KEEPALIVE_MS),  // no probes to allow for
                        number(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0)};
     const grpc_channel_args all = {sizeof(args) / sizeof(args[0]), args};
     rpc_core_init();

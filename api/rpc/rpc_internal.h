@@ -16,6 +16,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 
@@ -232,6 +233,8 @@ struct rpc_server {
     struct rpc_slot *slots[RPC_METHODS_MAX + RPC_LISTENERS_MAX];
     uint32_t slot_count;
     struct rpc_poller pollers[RPC_POLLERS_MAX];
+    pthread_t keepalive_thread;
+    sem_t keepalive_stop;
     bool started;
     bool stopped;
     struct bytes *descriptors;
@@ -260,6 +263,8 @@ struct rpc_server {
 // core.c: the settings of the transport.
 enum { RPC_ARGS_MAX = 28 };
 size_t rpc__server_args(const struct rpc_listener *listener, grpc_arg args[RPC_ARGS_MAX]);
+// Closes the connections of frozen clients, until `keepalive_stop` is posted.
+void *rpc__close_silent(void *server);
 
 // tls.c
 // Without a keeper, the port is plaintext. Returns its number, or 0 if it cannot be bound.

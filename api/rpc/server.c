@@ -282,6 +282,11 @@ void rpc_start(struct rpc_server *self) {
         }
         (void)pthread_setname_np(self->pollers[i].thread, "rpc-poller");
     }
+    (void)sem_init(&self->keepalive_stop, 0, 0);
+    if (pthread_create(&self->keepalive_thread, NULL, rpc__close_silent, self) != 0) {
+        FATAL("cannot start the keepalive thread");
+    }
+    (void)pthread_setname_np(self->keepalive_thread, "rpc-keepalive");
 }
 
 uint16_t rpc_port(const struct rpc_server *self) {
@@ -338,6 +343,9 @@ void rpc_stop(struct rpc_server *self, uint32_t drain_ms) {
     for (uint32_t i = 0; i < self->config.poller_count; i++) {
         (void)pthread_join(self->pollers[i].thread, NULL);
     }
+    (void)sem_post(&self->keepalive_stop);
+    (void)pthread_join(self->keepalive_thread, NULL);
+    (void)sem_destroy(&self->keepalive_stop);
     self->stopped = true;
 }
 

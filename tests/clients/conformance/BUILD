@@ -90,6 +90,7 @@ cluster_test(
         ("collections_model_test", 1),
         ("connection_test", 3),
         ("faults_test", 5),
+        ("keepalive_test", 3),
         ("narrow_test", 4),
         ("released_test", 2),
         ("secure_test", 1),

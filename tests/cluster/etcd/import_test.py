@@ -9,6 +9,7 @@ import signal
 import subprocess
 import time
 import unittest
+import urllib.request
 
 import grpc
 
@@ -169,6 +170,17 @@ class ImportTest(unittest.TestCase):
         wait(self.source.serves, DEADLINE, "a quorum")
         self.source.DeleteRange(key=b"missed00001")
         self.assertIn("500 keys, with 1 leases", follower.finish())
+        self.assert_copied()
+
+    def test_follow_gives_up_the_watch_on_a_frozen_member(self) -> None:
+        follower = self.follow()
+        wait(lambda: b"etcd_debugging_mvcc_watcher_total 1" in urllib.request.urlopen(f"{self.etcd.url}/metrics").read(), DEADLINE, "the watch")
+        assert self.etcd.process is not None
+        self.etcd.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.etcd.process.send_signal, signal.SIGCONT)
+        wait(lambda: "resuming after" in follower.log.read_text(), 75, "keepalive")  # gRPC 1.83 would take 80 s by default.
+        self.etcd.process.send_signal(signal.SIGCONT)
+        follower.finish()
         self.assert_copied()
 
     def test_a_lagging_member_hides_no_lease(self) -> None:

@@ -35,6 +35,12 @@ class HooksTest(unittest.TestCase):
     def test_the_supported_libraries_raise_no_alarm(self):
         self.assertEqual(self.unprotected(), [])
 
+    def test_the_operators_grpc_experiments_are_kept(self) -> None:
+        self.node.environment = {"GRPC_EXPERIMENTS": "no_such_experiment", "GRPC_VERBOSITY": "ERROR"}
+        with self.cluster:
+            self.cluster.found()
+            self.assertIn("no_such_experiment", self.node.log_text())
+
     def test_a_renamed_peek_function(self):
         self.rename(PEEK)
         self.assertEqual(self.unprotected(), ["grpc_uploads"])

@@ -15,6 +15,13 @@ lightcone_cc_library(
 )
 
 lightcone_cc_test(
+    name = "keepalive_test",
+    srcs = ["keepalive_test.c"],
+    waits = True,
+    deps = ["//api/rpc:keepalive"],
+)
+
+lightcone_cc_test(
     name = "rpc_test",
     srcs = ["rpc_test.c"],
     waits = True,
