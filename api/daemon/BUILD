@@ -85,3 +85,6 @@ lightcone_cc_binary(
     ],
     whole_program = True,
 )
+
+# Only the amd64 tarball has it.
+exports_files(["cxx_backport.c"])

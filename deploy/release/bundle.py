@@ -3,8 +3,9 @@
 
 usage: bundle.py VERSION ARCH TREE ROOT BUILD_ROOT
 
-BUILD_ROOT is the Debian root or the conda prefix that the programs were built against.
+BUILD_ROOT is the Debian root or the conda prefix that the two programs were built against. The C library is always a Debian build.
 """
+import os
 import shutil
 import sys
 from collections import defaultdict
@@ -28,27 +29,34 @@ def copy_library(root: DebianRoot, source: Path, target: Path) -> None:
         shutil.copyfile(source, target)
 
 
-def bundle(version: str, tree: Path, root: DebianRoot, build_root: DebianRoot) -> None:
-    own = [tree / "bin/lightcone", tree / "bin/lightconed", tree / "lib/liblightcone.so.0"]
-    # A directory of their own keeps ldconfig from offering them to other programs.
-    private = tree / "lib/lightcone"
-    targets = {root.library(name): private / "modules" / name for name in root.MODULES}
-    targets |= {file: private / file.name for file in root.needed([*own, *targets]) if root.owner(file).name not in SYSTEM}
-    files = defaultdict(list)
+def add_libraries(root: DebianRoot, users: list[Path], folder: Path, modules: tuple[str, ...] = ()) -> dict[Path, Path]:
+    """Copies what `users` load into a directory of its own, where ldconfig does not offer it to other programs. Returns the copies by source."""
+    targets = {root.library(name): folder / "modules" / name for name in modules}
+    targets |= {file: folder / file.name for file in root.needed([*users, *targets]) if root.owner(file).name not in SYSTEM}
     for source, target in targets.items():
         copy_library(root, source, target)
-        run("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN" if target.parent == private else "$ORIGIN/../..", target)
-        files[root.owner(source)].append(target)
-    for file in own:
-        run("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/lightcone", file)
+    for file in (*users, *targets.values()):
+        run("patchelf", "--force-rpath", "--set-rpath", Path("$ORIGIN", os.path.relpath(folder, file.parent)), file)
+    return targets
+
+
+def bundle(version: str, tree: Path, root: DebianRoot, build_root: DebianRoot) -> None:
+    programs, client, private = [tree / "bin/lightcone", tree / "bin/lightconed"], tree / "lib/liblightcone.so.0", tree / "lib/lightcone"
+    own = [*programs, client]
     if isinstance(root, CondaRoot):
-        built = own + [target for source, target in targets.items() if source in root.files]
+        copies = list(add_libraries(root, programs, private, root.MODULES).items())
+        built = programs + [target for source, target in copies if source in root.files]
         for file in built:
             root.relocate(file)
         root.backport(built, private)
-        # A program may have loaded the system's libcrypto, which is too old for our libssl.
-        run("patchelf", "--force-rpath", "--set-rpath", f"/usr/lib/{root.triplet}:/usr/lib64:$ORIGIN/../lib/lightcone", own[-1])
         own.append(private / BACKPORT)
+        # The client shares its process with whatever else the application loads, such as the system's gRPC or OpenSSL. Newer ones would clash.
+        copies += add_libraries(DebianRoot(root.path, root.arch), [client], private / "client").items()
+    else:
+        copies = list(add_libraries(root, own, private, root.MODULES).items())
+    files = defaultdict(list)
+    for source, target in copies:
+        files[root.owner(source)].append(target)
     files[build_root.packages[build_root.ROCKSDB]] = []
 
     shutil.copytree(root.path / "usr/share/common-licenses", tree / sbom.LICENSES / "common-licenses")

@@ -28,8 +28,8 @@ SETTINGS = {
 
 def add_system(version: str, root: DebianRoot, top: Path) -> None:
     usr, busybox = top / "usr", root.path / "bin/busybox"
-    private = {file.name: file for file in usr.glob("lib/lightcone/**/*.so*")}
-    targets = {file: f"lib/{file.name}" for file in root.needed([busybox, *usr.glob("bin/*"), *private.values()], skipped=private)}
+    private = list(usr.glob("lib/lightcone/**/*.so*"))
+    targets = {file: f"lib/{file.name}" for file in root.needed([busybox, *usr.glob("bin/*"), *private], {file.name for file in private})}
     targets |= {busybox: "bin/busybox", root.path / "usr/lib/os-release": "lib/os-release"}
     targets |= {file: str(file.relative_to(root.path)).removeprefix("usr/")
                 for pattern in ON_DEMAND for file in sorted(root.path.glob(pattern)) if file.is_file()}

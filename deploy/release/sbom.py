@@ -25,7 +25,7 @@ def describe(package: Package, notice: str) -> Json:
     return {
         "type": "library", "name": package.name, "version": package.version, "supplier": {"name": package.supplier}, "purl": package.purl,
         "licenses": [{"expression": package.license} if package.license else {"license": {"name": f"See {notice}"}}],
-        "evidence": {"licenses": [{"license": {"name": name}} for name in names]},
+        "evidence": {"licenses": [{"license": {"name": name}} for name in names if not package.license]},
         "properties": [{"name": f"lightcone:{package.supplier.lower()}-source", "value": package.source}],
         "components": [],
     }

@@ -46,6 +46,3 @@ cc_library(
     hdrs = ["include/lightcone.h"],
     includes = ["include"],
 )
-
-# Only the amd64 tarball has it.
-exports_files(["cxx_backport.c"])

@@ -2,9 +2,11 @@
 """The checksums, licenses, sources and bill of materials cover all that a release ships."""
 import hashlib
 import json
+import os
 import re
 import unittest
 import zipfile
+from pathlib import Path
 
 from artifacts import ARCHES, FOLDER, SOURCE, artifact, image, scratch, tarball
 from packages import VERSION
@@ -60,9 +62,24 @@ class Inventory(unittest.TestCase):
 
     def test_only_amd64_has_packages_from_conda_forge_and_none_is_copyleft(self):
         for name, artifact_entry in LISTED.items():
-            licenses = {each["licenses"][0]["expression"] for each in artifact_entry.get("components", ()) if each["supplier"]["name"] != "Debian"}
+            licenses = {part for each in artifact_entry.get("components", ()) if each["supplier"]["name"] != "Debian"
+                        for part in each["licenses"][0]["expression"].split(" AND ")}
             self.assertEqual(bool(licenses), bool(re.search("(linux|image)-amd64", name)), name)
-            self.assertLessEqual(licenses, {"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "MIT", "Zlib", "bzip2-1.0.6"})
+            self.assertLessEqual(licenses, {"Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "Zlib", "bzip2-1.0.6", "dtoa"})
+
+    def test_code_embedded_in_conda_forges_libraries_has_its_notice(self):
+        holders = {"c-ares": "WIDE Project", "libgrpc": "(?s)WIDE Project.*third_party/upb.*Yann Collet", "libprotobuf": "Yibo Cai",
+                   "libre2-11": "Lucent", "libuv": "Niels Provos", "rocksdb": "(?s)LevelDB.*Yann Collet", "zstd": "Yuta Mori"}
+        for name, pattern in holders.items():
+            self.assertRegex((tarball("amd64") / f"share/lightcone/licenses/{name}.txt").read_text(), pattern, name)
+
+    def test_a_cleaned_package_cache_is_reported_before_any_build(self):
+        environment = os.environ | {"XDG_CACHE_HOME": str(scratch())}
+        prefix = Path(run(SOURCE / "deploy/conda/prefix", env=environment).strip())
+        (prefix / "libraries/conda-meta").mkdir(parents=True)
+        (prefix / "complete").touch()
+        (prefix / "libraries/conda-meta/yaml.json").write_text(json.dumps({"name": "yaml", "version": "1", "extracted_package_dir": "/gone"}))
+        self.assertRegex(run(SOURCE / "deploy/package", "--no-install", scratch(), env=environment, code=1), r"\Athe license of yaml .*\n\Z")
 
     def test_every_package_has_its_license_and_the_texts_it_cites(self):
         for prefix, packages in bundles():

@@ -84,6 +84,16 @@ class Tarball(unittest.TestCase):
         run(*cli, "kv", "put", "users", "42", "Ada")
         self.assertEqual(run(*cli, "kv", "get", "users", "42").strip(), "Ada")
 
+    def test_openssl_loads_the_providers_of_the_system_configuration(self):
+        (self.root / "usr/lib/ssl").mkdir(parents=True)
+        self.addCleanup(shutil.rmtree, self.root / "usr")
+        (self.root / "usr/lib/ssl/openssl.cnf").write_text("openssl_conf=a\n[a]\nproviders=b\n[b]\ndefault=c\nvendor=c\n[c]\nactivate=1\n")
+        modules = "usr/lib/x86_64-linux-gnu/ossl-modules"
+        (self.root / modules).mkdir(parents=True)
+        shutil.copy(f"/{modules}/legacy.so", self.root / modules / "vendor.so")
+        trace = run(*self.enter[:2], "LD_DEBUG=libs", *self.enter[2:], f"{PREFIX}/bin/lightcone", "cert", "ca", "--dir", "/ca", "test")
+        self.assertIn(f"calling init: /{modules}/vendor.so", trace)
+
     def test_a_c_program(self):
         flags = run("pkg-config", "--cflags", "--libs", tarball("amd64") / "lib/pkgconfig/lightcone.pc").split()
         run("cc", "-xc", "-", "-o", self.root / "hello", *flags, f"-Wl,-rpath,{PREFIX}/lib", input=documented("hello.c", "c-library"))
@@ -92,9 +102,9 @@ class Tarball(unittest.TestCase):
     def test_a_cpp_program_with_its_own_runtime_and_openssl(self):
         flags = run("pkg-config", "--cflags", "--libs", tarball("amd64") / "lib/pkgconfig/lightcone.pc").split()
         program = scratch() / "hello"
-        run("c++", "-std=c++20", "-xc++", "-", "-o", program, "-Wl,--no-as-needed", "-lstdc++", "-lcrypto", *flags,
+        run("c++", "-std=c++20", "-xc++", "-", "-o", program, "-Wl,--no-as-needed", "-lstdc++", "-lcrypto", *flags, "-lgrpc",
             f"-Wl,-rpath,{tarball('amd64')}/lib", input=documented("hello.c", "c-library"))
-        self.assertNotRegex(run("ldd", program), r"lightcone/lib(ssl|crypto|stdc)")
+        self.assertNotRegex(run("ldd", program), r"lightcone/(client/)?lib(crypto|stdc)")
         self.assertEqual(run(program, "127.0.0.1:9401"), "hello, world\n")
 
     def test_the_backported_functions_of_libstdcxx(self):

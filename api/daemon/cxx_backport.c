@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The four functions that conda-forge's gRPC and RocksDB need and GCC 11's libstdc++ lacks.
-// Bundling a newer libstdc++ would break C++ programs that use liblightcone, because they load the
-// system's first. This library stands in for libstdc++ in the version checks of the dynamic linker,
-// which finds all other symbols in the real one. deploy/release/conda_root.py compiles it, and
-// fails if a function is missing.
+// The amd64 tarball's two programs cannot bundle conda-forge's libstdc++, because we cannot archive
+// its source as the GPL requires. This library stands in for it in the version checks of the
+// dynamic linker, which finds all other symbols in the system's. deploy/release/conda_root.py
+// compiles it, and fails if a function is missing.
 #include <pthread.h>
 #include <string.h>
 
