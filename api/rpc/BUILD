@@ -58,6 +58,7 @@ lightcone_cc_library(
         "//deploy/bazel/sys:protobuf_c",
         "//deploy/bazel/sys:pthread",
     ],
+    alwayslink = True,  # only gRPC calls reads.c
 )
 
 lightcone_cc_library(

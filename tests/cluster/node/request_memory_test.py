@@ -124,6 +124,27 @@ class RequestMemoryTest(FloodCase):
         self.large_puts()
         self.check()
 
+    def burst(self, connections: list[socket.socket], frame_count: int) -> None:
+        """Sends frames of an unknown type, which gRPC reads and ignores. Bursts of requests would vary with its flow control."""
+        frames = (struct.pack(">IBI", 16384 << 8 | 255, 0, 0) + bytes(16384)) * frame_count
+        self.node.pause()
+        sizes = [connection.send(frames) for connection in connections]
+        self.node.resume()
+        for connection, size in zip(connections, sizes):
+            connection.sendall(frames[size:] + struct.pack(">IBI", 8 << 8 | UploadTest.PING, 0, 0) + b"all read")
+            received = b""
+            while b"all read" not in received:
+                received += connection.recv(4096) or self.fail("the node closed the connection")
+
+    def test_bursts_on_many_connections(self) -> None:
+        for _ in range(25):
+            connections = [self.enterContext(socket.create_connection(tuple(self.node.rpc.rsplit(":", 1)), TIMEOUT)) for _ in range(16)]
+            for connection in connections:
+                connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + struct.pack(">IBI", UploadTest.SETTINGS, 0, 0))
+            for frame_count in 200, 220, 100:  # grow the read buffer twice, then leave part of it unused
+                self.burst(connections, frame_count)
+        self.check()
+
     def test_unread_gets(self):
         self.unread_gets()
         line(self.node, "rpc.pool_full", pool="reply_bytes")
