@@ -24,7 +24,8 @@ class Elsewhere(unittest.TestCase):
         (project / "BUILD").write_text(documented("BUILD", "c-library") +
                                        'cc_binary(name = "static", srcs = ["static.c"], deps = ["@lightcone//api/client"])\n')
         cache = [f"--disk_cache={os.environ['LIGHTCONE_DISK_CACHE']}"] if os.environ.get("LIGHTCONE_DISK_CACHE") else []
-        run("/usr/bin/bazel", "--batch", f"--output_base={folder}/out", "build", *cache, "--noshow_progress", "--nosandbox_debug", "//...", cwd=project)
+        run("/usr/bin/bazel", "--batch", f"--output_base={folder}/out", "build", *cache, "--noshow_progress", "--nosandbox_debug", "//...",
+            cwd=project)
 
         node = self.enterContext(subprocess.Popen([LIGHTCONED, "dev", "--data", folder / "data", "--rpc", "127.0.0.1:0"],
                                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
