@@ -52,9 +52,11 @@ void *rpc__close_silent(void *server) {
     struct rpc_server *self = server;
     uint32_t *silent_ms = NULL;  // by descriptor
     size_t count = 0;
-    for (;;) {
+    for (uint64_t began_ns = system_time_ns(CLOCK_MONOTONIC);;) {
         const struct timespec until = system_time_after(RPC_KEEPALIVE_CHECK_MS * UINT64_C(1000000));
         if (sem_clockwait(&self->keepalive_stop, CLOCK_MONOTONIC, &until) == 0) { break; }
+        const uint64_t previous_ns = began_ns;
+        began_ns = system_time_ns(CLOCK_MONOTONIC);
         DIR *fds = opendir("/proc/self/fd");
         for (int fd = 0; (fd = rpc_keepalive_next(fds, rule.tag)) >= 0;) {
             if ((size_t)fd >= count) {
@@ -63,7 +65,9 @@ void *rpc__close_silent(void *server) {
                 memset(silent_ms + count, 0, (grown - count) * sizeof(*silent_ms));
                 count = grown;
             }
-            silent_ms[fd] = rpc_keepalive_check(&rule, fd, silent_ms[fd], RPC_KEEPALIVE_CHECK_MS);
+            // Measured for each socket, because the process may be paused during a pass too.
+            const uint64_t elapsed_ms = (system_time_ns(CLOCK_MONOTONIC) - previous_ns) / 1000000;
+            silent_ms[fd] = rpc_keepalive_check(&rule, fd, silent_ms[fd], elapsed_ms);
         }
         if (fds != NULL) { (void)closedir(fds); }
     }

@@ -2,6 +2,7 @@
 // gRPC 1.83 ignores the keepalive timeout. Its ping timeout cannot replace it: that also applies to
 // bandwidth probes, whose answers wait behind data on a narrow link, and incoming bytes do not
 // extend it. So gRPC only sends the pings, and the kernel tells whether anything has come back.
+// LIMIT: that version misses a reset that arrives with data, and keeps the socket until it pings.
 #include "api/rpc/keepalive.h"
 
 #include "dataplane/base/minmax.h"

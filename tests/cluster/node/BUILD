@@ -8,6 +8,7 @@ cluster_suite(
     full = [
         "cold_reads_test",
         "entry_memory_test",
+        "keepalive_test",
         "log_segments_test",
         "request_memory_test",
         "write_stall_test",
