@@ -40,6 +40,16 @@ def add_libraries(root: DebianRoot, users: list[Path], folder: Path, modules: tu
     return targets
 
 
+def add_client_libraries(root: DebianRoot, client: Path, folder: Path) -> dict[Path, Path]:
+    """Like add_libraries, but prefers the system's OpenSSL, since the application's other libraries may need a newer one than ours."""
+    targets = add_libraries(root, [client], folder)
+    (folder / "openssl").mkdir()
+    targets |= {source: target.rename(folder / "openssl" / target.name) for source, target in targets.items() if root.owner(source).name == "libssl3"}
+    ours = Path("$ORIGIN", folder.relative_to(client.parent))
+    run("patchelf", "--force-rpath", "--set-rpath", f"{ours}:/usr/lib/{root.triplet}:/usr/lib64:{ours}/openssl", client)
+    return targets
+
+
 def bundle(version: str, tree: Path, root: DebianRoot, build_root: DebianRoot) -> None:
     programs, client, private = [tree / "bin/lightcone", tree / "bin/lightconed"], tree / "lib/liblightcone.so.0", tree / "lib/lightcone"
     own = [*programs, client]
@@ -51,7 +61,7 @@ def bundle(version: str, tree: Path, root: DebianRoot, build_root: DebianRoot) -
         root.backport(built, private)
         own.append(private / BACKPORT)
         # The client shares its process with whatever else the application loads, such as the system's gRPC or OpenSSL. Newer ones would clash.
-        copies += add_libraries(DebianRoot(root.path, root.arch), [client], private / "client").items()
+        copies += add_client_libraries(DebianRoot(root.path, root.arch), client, private / "client").items()
     else:
         copies = list(add_libraries(root, own, private, root.MODULES).items())
     files = defaultdict(list)

@@ -104,7 +104,7 @@ class Tarball(unittest.TestCase):
         program = scratch() / "hello"
         run("c++", "-std=c++20", "-xc++", "-", "-o", program, "-Wl,--no-as-needed", "-lstdc++", "-lcrypto", *flags, "-lgrpc",
             f"-Wl,-rpath,{tarball('amd64')}/lib", input=documented("hello.c", "c-library"))
-        self.assertNotRegex(run("ldd", program), r"lightcone/(client/)?lib(crypto|stdc)")
+        self.assertNotRegex(run("ldd", program), r"lib/lightcone/\S*lib(ssl|crypto|stdc)")
         self.assertEqual(run(program, "127.0.0.1:9401"), "hello, world\n")
 
     def test_the_backported_functions_of_libstdcxx(self):
