@@ -243,7 +243,11 @@ func (t *Txn) exchange(ctx context.Context, last *pb.TransactRequest) (response 
 		return nil, c.withLastFailure(err)
 	}
 	if time.Now().After(c.deadline) && !c.db.pool.busy() {
-		return nil, errorf(ErrDeadlineExceeded, "the transaction took longer than its timeout of %v", c.timeout)
+		err = errorf(ErrDeadlineExceeded, "the transaction took longer than its timeout of %v", c.timeout)
+		if t.roundTrip == nil && c.telling != nil { // The retry started too late, so recover reports what caused it.
+			err = err.then(pb.Action_ACTION_SAME_NODE)
+		}
+		return nil, err
 	}
 	if last != nil {
 		requests = append(requests, last)

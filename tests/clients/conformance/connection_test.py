@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which node a library or a command talks to, and how long it waits."""
+import itertools
 import pathlib
 import subprocess
 import tempfile
@@ -123,6 +124,14 @@ class Sessions(Identity):
         tunnel.lead_to(self.stored.node.rpc)
         db.commit(add(b"a"))
         self.assertEqual((db.get(b"a"), stranger.rows()), (b"2", {}))
+
+    def test_a_retry_that_starts_too_late_reports_the_earlier_failure(self):
+        def late(ask):
+            time.sleep(next(delays))
+            ask("get", key=b"a")
+        relay, delays = self.relay(), itertools.chain([0], itertools.repeat(SHORT / 1000))
+        relay.rule = lambda message: message.refuse("UNAVAILABLE", "SAME_NODE") if message.steps() else message.forward()
+        self.fails("UNAVAILABLE", self.connect(relay, timeout_ms=SHORT).transact, late)
 
     def test_the_first_node_is_used_again_once_it_is_back(self):
         def is_served_by(relay):
