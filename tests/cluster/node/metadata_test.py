@@ -5,16 +5,19 @@ import unittest
 import grpc
 
 from cluster import Cluster
-from stubs import pb
+from stubs import pb, rpc
 
 
 class MetadataTest(unittest.TestCase):
     def test_metadata_is_limited_to_16_kib(self) -> None:
         node, = self.enterContext(Cluster(1)).found().nodes
         for _ in range(20):
-            node.admin.NodeList(pb.NodeListRequest(), timeout=60, metadata=[("padding", "x" * 15500)])
-            with self.assertRaises(grpc.RpcError) as caught:
-                node.admin.NodeList(pb.NodeListRequest(), timeout=60, metadata=[("padding", "x" * 16400)])
+            # gRPC 1.51 closes the connection after the refusal.
+            with grpc.insecure_channel(node.rpc, [("grpc.use_local_subchannel_pool", 1)]) as channel:
+                call = rpc.AdminStub(channel).NodeList
+                call(pb.NodeListRequest(), timeout=60, metadata=[("padding", "x" * 15500)])
+                with self.assertRaises(grpc.RpcError) as caught:
+                    call(pb.NodeListRequest(), timeout=60, metadata=[("padding", "x" * 16400)])
             self.assertEqual(caught.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
 
 
