@@ -134,7 +134,7 @@ struct participant_served {
     struct node_id from;
     uint64_t id;
     struct story story;
-    struct participant_served *next_free;
+    struct participant_served *next;  // in `running` or `served_free`
 };
 
 enum {
@@ -179,7 +179,7 @@ struct participant_sent {
     uint64_t call;  // the request ID without its attempt
     struct participant_transit transit;
 };
-enum { PARTICIPANT_SENT_MAX = 1024 };
+enum { PARTICIPANT_SENT_MAX = 1024, PARTICIPANT_RUNNING_BUCKETS = 4096 };
 
 struct participant {
     struct participant_config config;
@@ -194,8 +194,8 @@ struct participant {
     struct fair_pool serving;
     struct participant_windows windows;
     struct participant_sent sent[PARTICIPANT_SENT_MAX];
-    // The requests being served, indexed like `sent`.
-    const struct participant_served *running[PARTICIPANT_SENT_MAX];
+    // The requests being served, hashed by gateway and call.
+    struct participant_served *running[PARTICIPANT_RUNNING_BUCKETS];
     struct buf message;      // being encoded for sending
     struct buf descriptors;  // delta of an answer being made
     struct buf spares[PARTICIPANT_SPARES_MAX];

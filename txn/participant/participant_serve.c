@@ -2,6 +2,7 @@
 // The replica's side of PEER_REQUEST: executed here or refused with what is known, never sent on.
 // One hop keeps a wrong map visible to the gateway that has it, and makes loops impossible.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mutant.h"
 #include "txn/participant/participant_internal.h"
@@ -13,17 +14,28 @@ static bool tells_waits(const struct participant *self) {
     return self->config.tells_waits && env_has_version(self->config.env, CLUSTER_VERSION_5);
 }
 
-// All attempts and probes of a call have the same index.
+// All attempts of a call have the same index.
 static size_t index_of(struct node_id gateway, uint64_t id) {
     enum { NODE_STRIDE = 397 };  // keeps the low places of different gateways apart
     _Static_assert((1 << PARTICIPANT_ID_PLACE_BITS) % PARTICIPANT_SENT_MAX == 0, "only the place");
     return (id + (uint64_t)gateway.v * NODE_STRIDE) % PARTICIPANT_SENT_MAX;
 }
 
+// The generation counts too, because the abandoned calls of one place may all still be running.
+static size_t bucket_of(struct node_id gateway, uint64_t id) {
+    const uint64_t call = id & ~(PARTICIPANT_ID_ATTEMPT_MASK | PARTICIPANT_ID_PROBE);
+    return hash64_u64(call + gateway.v) % PARTICIPANT_RUNNING_BUCKETS;
+}
+
 static bool probes_running_call(const struct participant *self, struct node_id from, uint64_t id) {
-    const struct participant_served *served = self->running[index_of(from, id)];
-    return served != NULL && node_id_equal(served->from, from) &&
-           ((served->id ^ id) & ~PARTICIPANT_ID_ATTEMPT_MASK) == PARTICIPANT_ID_PROBE;
+    const struct participant_served *served = self->running[bucket_of(from, id)];
+    for (; served != NULL; served = served->next) {
+        if (node_id_equal(served->from, from) &&
+            ((served->id ^ id) & ~PARTICIPANT_ID_ATTEMPT_MASK) == PARTICIPANT_ID_PROBE) {
+            return true;
+        }
+    }
+    return false;
 }
 
 // A gateway cannot tell a slow response from a lost one, so it asks again. It accepts the result of
@@ -65,11 +77,14 @@ static void refuse(struct participant *self, struct node_id to, uint64_t id, enu
 
 static void served_end(struct participant_served *served) {
     struct participant *self = served->exec.participant;
-    const size_t index = index_of(served->from, served->id);
-    if (self->running[index] == served) { self->running[index] = NULL; }
+    struct participant_served **link = &self->running[bucket_of(served->from, served->id)];
+    for (; *link != served; link = &(*link)->next) {
+        ASSERT(*link != NULL);
+    }
+    *link = served->next;
     participant_finish(&served->exec);
     fair_pool_release(&self->serving, served->exec.owner, 1);
-    served->next_free = self->served_free;
+    served->next = self->served_free;
     self->served_free = served;
     ASSERT(self->stats.served > 0);
     self->stats.served--;
@@ -104,7 +119,7 @@ static void serve(struct participant *self, struct node_id from,
         self->served_free = &self->served[self->served_count++];
     }
     struct participant_served *served = self->served_free;
-    self->served_free = served->next_free;
+    self->served_free = served->next;
     self->stats.served++;
     served->exec.participant = self;
     served->exec.owner = owner;
@@ -112,8 +127,9 @@ static void serve(struct participant *self, struct node_id from,
     served->exec.story = tells_waits(self) ? &served->story : NULL;
     served->from = from;
     served->id = request->id;
-    const size_t index = index_of(from, request->id);
-    if (self->running[index] == NULL) { self->running[index] = served; }
+    struct participant_served **head = &self->running[bucket_of(from, request->id)];
+    served->next = *head;
+    *head = served;
     struct command_response response;
     if (participant_execute(&served->exec, request, &response)) {
         served_done(&served->exec, &response);

@@ -124,6 +124,19 @@ static void test_a_running_commit_is_not_resent(void **state) {
     expect_success(100, 1);
 }
 
+// The next call reuses the gateway's slot, while the leader still runs the abandoned one.
+static void test_a_commit_behind_an_abandoned_one_is_not_resent(void **state) {
+    const struct command_mutation put = {COMMAND_PUT, KEY("b"), .value = KEY("abandoned")};
+    const struct command_commit commit = {.mutations = &put, .mutation_count = 1};
+    world_node(world, 2)->disk_hangs = world_node(world, 3)->disk_hangs = true;
+    world_commit(world_node(world, GATEWAY), &call, 3, 20000, &commit);
+    run_links(100);
+    router_cancel(world_node(world, GATEWAY)->router, &call.call);
+    assert_int_equal(call.status, STATUS_UNKNOWN_OUTCOME);
+    world_call_deinit(&call);
+    test_a_running_commit_is_not_resent(state);
+}
+
 static void test_a_burst_of_small_commits_crosses_once(void **state) {
     (void)state;
     enum { COUNT = 12 };
@@ -208,6 +221,7 @@ int main(void) {
         TEST(test_a_request_crosses_once),
         TEST(test_a_result_crosses_once),
         TEST(test_a_running_commit_is_not_resent),
+        TEST(test_a_commit_behind_an_abandoned_one_is_not_resent),
         TEST(test_a_burst_of_small_commits_crosses_once),
         TEST(test_each_lost_request_is_resent_once),
         TEST(test_each_lost_result_is_resent_once),
