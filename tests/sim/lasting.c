@@ -57,6 +57,7 @@ bool sim_lasting_break_link(struct sim_world *world) {
     world->net.blocked[from][to]++;
     world->net.blocked[to][from] += both_ways;
     world->link_ends = 1U << from | 1U << to;
+    world->early_leavers = UINT32_MAX;  // any node that leaves during this wait
     (void)sim_world_until(world, DETECTION_NS, has_failed);
     world->early_leavers = find_leavers(world);
     return true;
