@@ -615,20 +615,17 @@ void sim_faults_heal(struct sim_faults *self) {
 bool sim_faults_is_throttling(const struct sim_faults *self) {
     const struct sim_world *world = self->world;
     enum { CHUNKS_PER_S = 2000 };  // see replica__chunk_due
-    enum { BACKLOG_MIN = 64 };     // proposals, of which the tiny quantum admits one per sync
     const uint64_t chunked = (uint64_t)CHUNKS_PER_S * world->plan.snapshot_chunk_size;
     uint64_t rate = world->plan.snapshot_bytes_per_s;
     if (rate == 0 || (chunked != 0 && chunked < rate)) { rate = chunked; }
+    if (rate == 0) { return false; }
     for (uint32_t i = 0; i < world->plan.node_count; i++) {
         if (!world->nodes[i].up || (world->broken >> i & 1) != 0) { continue; }
         const struct replica_table *table = node_core_table(world->nodes[i].core);
         for (uint32_t position = 0; position < replica_table_count(table); position++) {
             struct replica_frontiers frontiers;
             replica_frontiers(replica_table_at(table, position), &frontiers);
-            if (rate != 0 && frontiers.snapshot_out_bytes >= rate) { return true; }
-            if (sim_node_quantum(&world->nodes[i]) == 1 && frontiers.pending >= BACKLOG_MIN) {
-                return true;
-            }
+            if (frontiers.snapshot_out_bytes >= rate) { return true; }
         }
     }
     return false;

@@ -56,7 +56,6 @@ void sim_faults_stop(struct sim_faults *self);
 void sim_faults_heal_but(struct sim_faults *self, uint32_t broken);
 // Ends everything.
 void sim_faults_heal(struct sim_faults *self);
-// Tells whether one of the simulator's artificial limits, which never heal, may outlast a call's
-// deadline: a rate limit or tiny chunks have cost a running snapshot a second or more, or a leader
-// with the tiny quantum has a backlog.
+// Tells whether the plan's rate limit or tiny chunks, which never heal, have cost a running
+// snapshot a second or more. A quorum may wait for it beyond one call's deadline.
 bool sim_faults_is_throttling(const struct sim_faults *self);

@@ -525,10 +525,6 @@ static void configure(struct sim_node *self, struct node_core_config *config) {
     config->served_max = 256;
 }
 
-uint64_t sim_node_quantum(const struct sim_node *self) {
-    return self->id.v % 2 == 1 ? 1 : SHARD_QUANTUM;
-}
-
 void sim_node_start(struct sim_node *self) {
     ENGINE_MAY_BLOCK("startup");
     ASSERT(!self->up);
@@ -571,7 +567,8 @@ void sim_node_start(struct sim_node *self) {
     // The workloads have few rows. Each node caches differently, and all must still agree.
     const struct spans_limits limits = {(size_t)256 << self->id.v, 1 + (self->id.v == 3)};
     spans_set_limits(apply_store(node_core_apply(self->core)), limits);
-    node_core_share_fairly(self->core, sim_node_quantum(self));
+    // With so few clients, only a tiny quantum runs out.
+    node_core_share_fairly(self->core, self->id.v % 2 == 1 ? 1 : SHARD_QUANTUM);
     sim_wall_clocks_boot(self);
     // A third of the boots has no room for a snapshot beside a state.
     self->lacks_space = hash64_u64(self->incarnation + self->boot) % 3 == 0;

@@ -109,8 +109,6 @@ struct sim_node {
 void sim_node_describe(const struct sim_node *self, struct catalog_node *out);
 void sim_node_init(struct sim_node *self, struct sim_world *world, uint32_t position);
 void sim_node_deinit(struct sim_node *self);
-// With so few clients, only a tiny quantum of fair sharing runs out. Half of the nodes have one.
-uint64_t sim_node_quantum(const struct sim_node *self);
 void sim_node_start(struct sim_node *self);
 void sim_node_crash(struct sim_node *self);
 // It stopped itself in the middle of something (FATAL): what it held in memory is abandoned.
