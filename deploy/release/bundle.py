@@ -46,7 +46,8 @@ def add_client_libraries(root: DebianRoot, client: Path, folder: Path) -> dict[P
     (folder / "openssl").mkdir()
     targets |= {source: target.rename(folder / "openssl" / target.name) for source, target in targets.items() if root.owner(source).name == "libssl3"}
     ours = Path("$ORIGIN", folder.relative_to(client.parent))
-    run("patchelf", "--force-rpath", "--set-rpath", f"{ours}:/usr/lib/{root.triplet}:/usr/lib64:{ours}/openssl", client)
+    # DT_RUNPATH, because the system's directories must not take precedence over LD_LIBRARY_PATH.
+    run("patchelf", "--set-rpath", f"{ours}:/usr/lib/{root.triplet}:/usr/lib64:{ours}/openssl", client)
     return targets
 
 

@@ -107,6 +107,15 @@ class Tarball(unittest.TestCase):
         self.assertNotRegex(run("ldd", program), r"lib/lightcone/\S*lib(ssl|crypto|stdc)")
         self.assertEqual(run(program, "127.0.0.1:9401"), "hello, world\n")
 
+    def test_the_c_library_follows_the_library_path(self):
+        folder = scratch() / "own"
+        folder.mkdir()
+        for name in "libstdc++.so.6", "libssl.so.3":
+            shutil.copy(f"/usr/lib/x86_64-linux-gnu/{name}", folder)
+        loaded = run("env", f"LD_LIBRARY_PATH={folder}", "ldd", tarball("amd64") / "lib/liblightcone.so.0")
+        for file in folder.iterdir():
+            self.assertIn(f"=> {file} ", loaded)
+
     def test_the_backported_functions_of_libstdcxx(self):
         program, folder = scratch() / "backport", tarball("amd64") / "lib/lightcone"
         run("c++", "-xc++", Path(__file__).with_name("backport.cc.in"), "-o", program, f"-L{folder}", "-llightcone-cxx", f"-Wl,-rpath,{folder}")
