@@ -62,7 +62,7 @@ class Reads(Scans):
         db, value = self.connect(self.link, self.tunnel(on_download=self.carry)), b"v" * MIB
         before = self.stored.write({b"b": value}) - 1
         self.assertEqual(db.get(b"b"), value)
-        self.assertLess(self.received, (2.25 if self.client in ("Python", "Asyncio") else 1.25) * MIB)  # They repeat it once.
+        self.assertLess(self.received, (2.25 if self.client in ("Python", "Asyncio", "JavaScript") else 1.25) * MIB)  # They may repeat it once.
         self.received = 0
         self.assertEqual([version["value"] for version in db("history", key=b"b")["versions"]], [value])
         self.assertEqual(db.transact(lambda ask: len(ask("scan", prefix=b"a", take=1000)["rows"])), (len(PAGE), 1))

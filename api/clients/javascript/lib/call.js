@@ -12,6 +12,7 @@ const { performance, runFakeTicks } = require('./clock.js');
 const { greet } = require('./greeting.js');
 
 const HEARTBEAT_MS = 2000; // between two messages of a watch or a subscription, at most
+const READS = ['Read', 'KeyHistory', 'Show']; // unary, with responses that may be large
 const PATIENCE_MS = 3000; // What a node gets for an answer. It doubles when it did not suffice.
 const PATIENCE_MAX_MS = 30000;
 const BYTES_PER_MS = 256; // A large request gets more time, as on a link this slow.
@@ -142,6 +143,8 @@ class Call {
     // HTTP/2 interleaves requests, so none may finish before those that were sent later.
     const silenceMs = timeoutMs > aloneMs && (() => Math.max(aloneMs, this.#patienceMs + throttles.bytes / BYTES_PER_MS));
     const options = { began, timeoutMs, silenceMs, deadline: Math.max(this.#deadline, began + 1), headers: this.#headers, signal: this.signal };
+    // A node on gRPC 1.83 cuts off a response at its timeout. A long one costs the node's verdict, so it needs evidence of a narrow link.
+    if (began < this.nodes.narrowUntil && READS.includes(method)) options.nodeTimeoutMs = Math.max(timeoutMs, Math.min(this.left(began), DAY_MS));
     const shared = this.#sharedStream(link, method, request.length, began);
     try {
       return await (shared ? batched.unary(shared, link, method, request, options) : wire.unary(this.nodes, link, method, request, options));

@@ -19,6 +19,7 @@ const ROUND_TRIP_MAX_MS = 5000;
 const WITNESS_TICKS = 30; // until the other nodes are dialed again
 const SEARCH_TICKS = 8; // to find a node that is serving
 const REFRESH_MS = 4500; // between the probes of a single node, from which long streams learn a new epoch
+const NARROW_MS = 30000; // for which a slow response is remembered
 const NOISE_BYTES = 1024; // per sample; more than health checks and pings need
 
 const same = (bytes) => bytes;
@@ -26,11 +27,12 @@ const isServing = (response) => response !== undefined && !NOT_SERVING.equals(re
 const pause = (ticks) => sleep(ticks * TICK_MS, undefined, { ref: false });
 
 // Notices that a large response is arriving: the connection receives data, but no call gets a result.
-function sample(link) {
+function sample(nodes, link) {
   const bytes = [...link.sockets].reduce((sum, socket) => sum + socket.bytesRead, 0);
   if (link.hasAnswered && bytes - link.sampledBytes > NOISE_BYTES && !link.hasDelivered) {
     link.receivingAt = performance.now();
     link.answers += 1;
+    nodes.narrowUntil = link.receivingAt + NARROW_MS;
   }
   link.sampledBytes = bytes;
   link.hasDelivered = false;
@@ -39,11 +41,13 @@ function sample(link) {
 class Probe {
   isDone = false;
   response; // undefined while it is pending, or if it failed
+  #nodes;
   #call;
   #wake;
 
   constructor(nodes, link, onDone) {
     const metadata = grpc.Metadata.fromHttp2Headers(nodes.cluster.headers);
+    this.#nodes = nodes;
     this.link = link;
     this.#call = link.client.makeUnaryRequest('/grpc.health.v1.Health/Check', same, same, REQUEST, metadata, (error, response) => {
       this.isDone = true;
@@ -60,7 +64,7 @@ class Probe {
         this.#wake = resolve;
         pause(1).then(resolve);
       });
-      if (!this.isDone) sample(this.link);
+      if (!this.isDone) sample(this.#nodes, this.link);
       if (this.link.calls.size === 0) this.cancel();
     }
     return this.isDone;
@@ -166,7 +170,7 @@ async function monitor(nodes, link) {
   link.isMonitored = true;
   await pause(PAUSE_TICKS);
   while (!nodes.isClosed && !link.abandoned && link.calls.size > 0) {
-    sample(link);
+    sample(nodes, link);
     if (nodes.cluster.mayHaveSeveral) await check(nodes, link);
     else if (performance.now() > link.refreshedAt + REFRESH_MS) await refresh(nodes, link);
     await pause(PAUSE_TICKS);

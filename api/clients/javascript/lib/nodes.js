@@ -56,6 +56,7 @@ class Nodes {
   newest = 0n; // the largest timestamp of a commit or snapshot that was seen
   atClose = new Set(); // functions that `close` calls and waits for
   roundTripsMs = new Map(); // by address
+  narrowUntil = -Infinity; // until then, responses are expected to arrive slowly
   homes = new Map(); // by bare name; an entry never changes
   throttles = new Throttles();
   #credentials;

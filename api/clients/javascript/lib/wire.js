@@ -91,10 +91,10 @@ function translate(nodes, link, method, error, signal) {
 }
 
 // Returns the last arguments of a gRPC call. With a `deadline`, the timeout is only for the node, because gRPC could not extend it.
-function settings(nodes, link, { timeoutMs, headers, deadline }) {
+function settings(nodes, link, { timeoutMs, nodeTimeoutMs = timeoutMs, headers, deadline }) {
   const metadata = grpc.Metadata.fromHttp2Headers({ ...headers, ...nodes.cluster.headers });
   if (link.token) metadata.set('authorization', `Bearer ${link.token}`);
-  if (deadline) metadata.set('grpc-timeout', `${Math.ceil(timeoutMs)}m`);
+  if (deadline) metadata.set('grpc-timeout', `${Math.ceil(nodeTimeoutMs)}m`);
   return [metadata, deadline ? {} : { deadline: Math.ceil(Date.now() + timeoutMs) }];
 }
 
