@@ -148,7 +148,7 @@ class Workload:
         """Runs the clients of the features that drain, or of the others."""
         stop = threading.Event()
         with contextlib.ExitStack() as stack:
-            for feature in among or self.features:
+            for feature in self.features if among is None else among:
                 for number in range(feature.clients if feature.drains == draining else 0):
                     chance = random.Random(f"{self.seed}/{type(feature).__name__}/{number}")
                     db = stack.enter_context(self.connect(chance, feature.keyspace))
