@@ -97,8 +97,7 @@ struct lc_link {
     char address[LC_ADDRESS_SIZE];
     grpc_channel *channel;
     struct lc_meter meter;
-    uint64_t awaited_ns;  // when `silent_ms` was last updated
-    uint32_t silent_ms;   // how long calls have waited without a sign of life
+    struct rpc_silence silence;  // how long calls have waited without a sign of life
     void *handles[LC_ROUTE_COUNT];
     struct tls_set *set;   // the latest; NULL without a folder
     uint32_t certificate;  // its number
@@ -389,9 +388,7 @@ uint64_t lc__link_received(struct lc_link *self) {
 // closes. Meanwhile, gRPC 1.83 waits RPC_PING_TIMEOUT_MS for it.
 void lc__link_await(struct lc_link *self) {
     (void)pthread_mutex_lock(&self->mu);
-    const uint64_t now_ns = lc__now_ns();
-    const uint64_t elapsed_ms = (now_ns - self->awaited_ns) / 1000000;
-    if (elapsed_ms >= LC_KEEPALIVE_CHECK_MS) {
+    if ((lc__now_ns() - self->silence.checked_ns) / 1000000 >= LC_KEEPALIVE_CHECK_MS) {
         struct lc_meter *meter = &self->meter;
         const struct rpc_keepalive rule = {meter->keepalive_timeout_ms,
                                            LC_KEEPALIVE_MS + LC_KEEPALIVE_TIMEOUT_MS,
@@ -400,8 +397,7 @@ void lc__link_await(struct lc_link *self) {
             grpc_channel_check_connectivity_state(self->channel, 0) == GRPC_CHANNEL_READY) {
             meter->fd = find_socket(meter);
         }
-        self->silent_ms = rpc_keepalive_check(&rule, meter->fd, self->silent_ms, elapsed_ms);
-        self->awaited_ns = now_ns;
+        rpc_keepalive_check(&rule, meter->fd, &self->silence);
     }
     (void)pthread_mutex_unlock(&self->mu);
 }

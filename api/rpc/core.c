@@ -50,28 +50,24 @@ void *rpc__close_silent(void *server) {
                                               RPC_KEEPALIVE_MS + RPC_KEEPALIVE_TIMEOUT_MS,
                                               RPC_KEEPALIVE_CHECK_MS};
     struct rpc_server *self = server;
-    uint32_t *silent_ms = NULL;  // by descriptor
+    struct rpc_silence *silences = NULL;  // by descriptor
     size_t count = 0;
-    for (uint64_t began_ns = system_time_ns(CLOCK_MONOTONIC);;) {
+    for (;;) {
         const struct timespec until = system_time_after(RPC_KEEPALIVE_CHECK_MS * UINT64_C(1000000));
         if (sem_clockwait(&self->keepalive_stop, CLOCK_MONOTONIC, &until) == 0) { break; }
-        const uint64_t previous_ns = began_ns;
-        began_ns = system_time_ns(CLOCK_MONOTONIC);
         DIR *fds = opendir("/proc/self/fd");
         for (int fd = 0; (fd = rpc_keepalive_next(fds, rule.tag)) >= 0;) {
             if ((size_t)fd >= count) {
                 const size_t grown = 2 * (size_t)fd + 1;
-                silent_ms = mem_realloc(silent_ms, grown * sizeof(*silent_ms));
-                memset(silent_ms + count, 0, (grown - count) * sizeof(*silent_ms));
+                silences = mem_realloc(silences, grown * sizeof(*silences));
+                memset(silences + count, 0, (grown - count) * sizeof(*silences));
                 count = grown;
             }
-            // Measured for each socket, because the process may be paused during a pass too.
-            const uint64_t elapsed_ms = (system_time_ns(CLOCK_MONOTONIC) - previous_ns) / 1000000;
-            silent_ms[fd] = rpc_keepalive_check(&rule, fd, silent_ms[fd], elapsed_ms);
+            rpc_keepalive_check(&rule, fd, &silences[fd]);
         }
         if (fds != NULL) { (void)closedir(fds); }
     }
-    mem_free(silent_ms);
+    mem_free(silences);
     return NULL;
 }
 

@@ -6,6 +6,7 @@
 #include "api/rpc/keepalive.h"
 
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/system_time.h"
 
 #include <fcntl.h>
 #include <linux/tcp.h>
@@ -45,16 +46,19 @@ static uint64_t silent_ms_of(int fd, int tag) {
                    info.tcpi_notsent_bytes > 0 ? info.tcpi_last_data_sent : UINT64_MAX);
 }
 
-uint32_t rpc_keepalive_check(const struct rpc_keepalive *self, int fd, uint32_t silent_ms,
-                             uint64_t elapsed_ms) {
+void rpc_keepalive_check(const struct rpc_keepalive *self, int fd, struct rpc_silence *silence) {
+    // The process may be paused at any point, so the elapsed time encloses both queries.
+    const uint64_t previous_ns = silence->checked_ns;
+    silence->checked_ns = system_time_ns(CLOCK_MONOTONIC);
     const uint64_t total_ms = silent_ms_of(fd, self->tag);
-    if (total_ms < elapsed_ms + JIFFY_MS_MAX) { silent_ms = 0; }
-    silent_ms = (uint32_t)min_u64(silent_ms + min_u64(elapsed_ms, self->step_ms_max), total_ms);
-    if (silent_ms < self->silent_ms_max) { return silent_ms; }
+    const uint64_t elapsed_ms = (system_time_ns(CLOCK_MONOTONIC) - previous_ns) / 1000000;
+    if (total_ms < elapsed_ms + JIFFY_MS_MAX) { silence->ms = 0; }
+    silence->ms = (uint32_t)min_u64(silence->ms + min_u64(elapsed_ms, self->step_ms_max), total_ms);
+    if (silence->ms < self->silent_ms_max) { return; }
     // The number may be reused at any moment, but a duplicate keeps referring to one socket.
     const int held = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    if (held < 0) { return silent_ms; }
+    if (held < 0) { return; }
     if (silent_ms_of(held, self->tag) >= self->silent_ms_max) { (void)shutdown(held, SHUT_RDWR); }
     (void)close(held);
-    return 0;
+    silence->ms = 0;
 }

@@ -17,10 +17,14 @@ struct rpc_keepalive {
     uint32_t step_ms_max;    // of a longer time between two checks, only this much counts
 };
 
+// The state of one connection. It starts as zeros.
+struct rpc_silence {
+    uint64_t checked_ns;  // on the monotonic clock
+    uint32_t ms;
+};
+
 bool rpc_keepalive_has_tag(int fd, int tag);
 // Returns the next socket with the tag, or -1. `fds` is /proc/self/fd, or NULL.
 int rpc_keepalive_next(DIR *fds, int tag);
-// Adds `elapsed_ms` to the silence of a connection, and shuts it down at the maximum. Returns the
-// value to pass as `silent_ms` next time.
-uint32_t rpc_keepalive_check(const struct rpc_keepalive *self, int fd, uint32_t silent_ms,
-                             uint64_t elapsed_ms);
+// Updates the silence of a connection, and shuts it down at the maximum.
+void rpc_keepalive_check(const struct rpc_keepalive *self, int fd, struct rpc_silence *silence);

@@ -18,7 +18,7 @@ static const struct rpc_keepalive RULE = {TAG, STEPS_MAX *STEP_MS, STEP_MS};
 struct connection {
     int fd;
     int peer;
-    uint32_t silent_ms;
+    struct rpc_silence silence;
 };
 
 static int setup(void **state) {
@@ -51,7 +51,7 @@ static bool survives(struct connection *it, uint32_t steps, void (*act)(struct c
     for (uint32_t i = 0; i < steps; i++) {
         if (act != NULL) { act(it); }
         (void)poll(NULL, 0, STEP_MS);
-        it->silent_ms = rpc_keepalive_check(&RULE, it->fd, it->silent_ms, STEP_MS);
+        rpc_keepalive_check(&RULE, it->fd, &it->silence);
     }
     return poll(&(struct pollfd){.fd = it->fd, .events = POLLRDHUP}, 1, 0) == 0;
 }
@@ -86,12 +86,12 @@ static void test_a_queue_is_a_sign_of_life_while_it_drains(void **state) {
 }
 
 static void test_a_pause_counts_as_one_step_and_hides_no_response(void **state) {
-    enum { PAUSE_MS = 2 * STEPS_MAX * STEP_MS, HOUR_MS = 3600000 };
+    enum { PAUSE_MS = 2 * STEPS_MAX * STEP_MS };
     struct connection *it = *state;
     assert_true(survives(it, STEPS_MAX - 1, NULL));
     answer(it);
     (void)poll(NULL, 0, PAUSE_MS);
-    it->silent_ms = rpc_keepalive_check(&RULE, it->fd, it->silent_ms, HOUR_MS);
+    rpc_keepalive_check(&RULE, it->fd, &it->silence);
     assert_true(survives(it, STEPS_MAX - 2, NULL));
     assert_false(survives(it, 1, NULL));
 }
