@@ -10,16 +10,11 @@ import unittest
 import grpc
 
 from cluster import Cluster, get, put
+from http2 import (ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PADDED, PING, PREFACE, PRIORITY, RST,
+                   SETTINGS, WINDOW, begin, frame)
 from stubs import pb
 
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-DATA, HEADERS, PRIORITY, RST, SETTINGS, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 2, 3, 4, 6, 7, 8, 9
-END_STREAM, ACK, END_HEADERS, PADDED = 1, 1, 4, 8
 MESSAGE_MAX = 17 << 20
-
-
-def frame(kind, flags=0, stream=0, payload=b""):
-    return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
 
 
 def header(name, value):
@@ -45,10 +40,6 @@ def headers(path=b"/lightcone.v1.Data/Read", drop=(), **more):
               b"content-type": b"application/grpc"}
     fields.update({key.encode().replace(b"_", b"-"): value for key, value in more.items()})
     return b"".join(header(name, value) for name, value in fields.items() if name not in drop)
-
-
-def begin():
-    return PREFACE + frame(SETTINGS)
 
 
 def call(head, body=b"", stream=1, end=END_STREAM):

@@ -9,6 +9,7 @@ import unittest
 
 import grpc
 
+import http2
 from cluster import Cluster, detail, get, put, serves, wait
 from log_lines import line
 from peak_memory import check_peak
@@ -126,12 +127,12 @@ class RequestMemoryTest(FloodCase):
 
     def burst(self, connections: list[socket.socket], frame_count: int) -> None:
         """Sends frames of an unknown type, which gRPC reads and ignores. Bursts of requests would vary with its flow control."""
-        frames = (struct.pack(">IBI", 16384 << 8 | 255, 0, 0) + bytes(16384)) * frame_count
+        frames = http2.frame(255, payload=bytes(16384)) * frame_count
         self.node.pause()
         sizes = [connection.send(frames) for connection in connections]
         self.node.resume()
         for connection, size in zip(connections, sizes):
-            connection.sendall(frames[size:] + struct.pack(">IBI", 8 << 8 | UploadTest.PING, 0, 0) + b"all read")
+            connection.sendall(frames[size:] + http2.frame(http2.PING, payload=b"all read"))
             received = b""
             while b"all read" not in received:
                 received += connection.recv(4096) or self.fail("the node closed the connection")
@@ -140,7 +141,7 @@ class RequestMemoryTest(FloodCase):
         for _ in range(25):
             connections = [self.enterContext(socket.create_connection(tuple(self.node.rpc.rsplit(":", 1)), TIMEOUT)) for _ in range(16)]
             for connection in connections:
-                connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + struct.pack(">IBI", UploadTest.SETTINGS, 0, 0))
+                connection.sendall(http2.begin())
             for frame_count in 200, 220, 100:  # grow the read buffer twice, then leave part of it unused
                 self.burst(connections, frame_count)
         self.check()
@@ -271,8 +272,7 @@ class ReplicatedTest(FloodCase):
 
 class UploadTest(unittest.TestCase):
     """Writes HTTP/2 frames, because a gRPC client cannot stop in the middle of a message."""
-    DATA, HEADERS, RESET, SETTINGS, PING, WINDOW = 0, 1, 3, 4, 6, 8
-    ACK, END_HEADERS, INITIAL_WINDOW = 1, 4, 4
+    INITIAL_WINDOW = 4
     CHUNK = bytes(16 << 10)
     check_memory = FloodCase.check_memory
 
@@ -288,42 +288,40 @@ class UploadTest(unittest.TestCase):
         plain = socket.create_connection(tuple(self.node.rpc.rsplit(":", 1)), TIMEOUT)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.connection = self.enterContext(context.wrap_socket(plain, server_hostname="node.lightcone"))
-        self.input = self.enterContext(self.connection.makefile("rb"))
-        self.connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-        self.send(self.SETTINGS, 0, 0, b"")
+        self.frames = http2.frames(self.enterContext(self.connection.makefile("rb")))
+        self.connection.sendall(http2.begin())
         self.window, self.credit, self.chunks_left = 65535, collections.Counter({0: 65535}), {}
 
     def send(self, kind, flags, stream, payload):
-        self.connection.sendall(struct.pack(">IBI", len(payload) << 8 | kind, flags, stream) + payload)
-        if kind == self.DATA:
+        self.connection.sendall(http2.frame(kind, flags, stream, payload))
+        if kind == http2.DATA:
             self.credit.subtract({0: len(payload), stream: len(payload)})
 
     def receive(self):
-        size, kind, flags, stream = struct.unpack(">3sBBI", self.input.read(9))
-        payload = self.input.read(int.from_bytes(size, "big"))
-        if kind == self.WINDOW:
+        kind, flags, stream, payload = next(self.frames)
+        if kind == http2.WINDOW:
             self.credit[stream] += int.from_bytes(payload, "big")
-        elif kind == self.RESET:
+        elif kind == http2.RST:
             self.chunks_left.pop(stream, None)
-        elif kind == self.PING:
-            self.send(kind, self.ACK, 0, payload)
-        elif kind == self.SETTINGS and not flags:
+        elif kind == http2.PING:
+            self.send(kind, http2.ACK, 0, payload)
+        elif kind == http2.SETTINGS and not flags:
             self.window = dict(struct.iter_unpack(">HI", payload)).get(self.INITIAL_WINDOW, self.window)
-            self.send(kind, self.ACK, 0, b"")
+            self.send(kind, http2.ACK, 0, b"")
 
     def flood(self, path):
         """Sends half of a 16 MiB message on each of 100 streams."""
         fields = {":method": "POST", ":scheme": "https", ":path": path, ":authority": "test", "te": "trailers", "content-type": "application/grpc"}
         headers = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
         for stream in range(1, 200, 2):
-            self.send(self.HEADERS, self.END_HEADERS, stream, headers)
-            self.send(self.DATA, 0, stream, struct.pack(">BI", 0, 16 << 20))
+            self.send(http2.HEADERS, http2.END_HEADERS, stream, headers)
+            self.send(http2.DATA, 0, stream, struct.pack(">BI", 0, 16 << 20))
             self.chunks_left[stream] = (8 << 20) // len(self.CHUNK)
         while any(self.chunks_left.values()):
             credit = self.credit[0]
             for stream, left in self.chunks_left.items():
                 if left and min(self.credit[0], self.window + self.credit[stream]) >= len(self.CHUNK):
-                    self.send(self.DATA, 0, stream, self.CHUNK)
+                    self.send(http2.DATA, 0, stream, self.CHUNK)
                     self.chunks_left[stream] -= 1
             if credit == self.credit[0]:
                 self.receive()
