@@ -14,6 +14,7 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 #include "dataplane/transport/transport_tls.h"
@@ -439,7 +440,7 @@ static void log_close(struct transport_connection *conn, enum status why, const 
     }
     // A peer that is away is reported once, not at each attempt.
     bool is_repeated = conn->role == TRANSPORT_TO_PEER && !was_open && peer->failure_is_logged;
-    if (is_repeated) { return; }
+    if (is_repeated || conn->is_spare) { return; }
     LOG_INFO("transport.disconnected", LOG_U64("peer", peer->node.v),
              LOG_STR("remote", conn->remote), LOG_STATUS("status", why), LOG_STR("reason", text),
              LOG_STR("direction", conn->role == TRANSPORT_TO_PEER ? "out" : "in"));
@@ -448,7 +449,7 @@ static void log_close(struct transport_connection *conn, enum status why, const 
 static void leave_peer(struct transport_connection *conn, enum status why, bool was_open) {
     struct transport *self = conn->transport;
     struct transport_peer *peer = conn->peer;
-    if (peer->in == conn) { peer->in = NULL; }
+    LL_DELETE2(peer->in, conn, older);
     if (peer->out != conn) { return; }
     peer->out = NULL;
     if (!was_open) { peer->failure_is_logged = true; }

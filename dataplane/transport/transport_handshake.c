@@ -8,12 +8,18 @@
 //   accepted: GREETING --HELLO that suits, answer HELLO--> OPEN
 //                 \--unsuited HELLO, answer REFUSAL--> ENDING --> CLOSED
 //
+// A hello does not say which node it is for, and peers keep dialing a replaced node's address. So an
+// accepted connection replaces the peer's older ones only with its first message.
+//
 // Without TLS a hello proves nothing to an attacker on the network;
 // it guards against mistakes: wrong cluster, cloned directories, processes that should be dead.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
+#include "dataplane/base/tables.h"
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
+
+static const char RECONNECTED[] = "the peer reconnected";
 
 static enum transport_purpose purpose_of(const struct transport_connection *conn) {
     return conn->role == TRANSPORT_TO_PEER ? TRANSPORT_PEER : TRANSPORT_JOIN;
@@ -71,6 +77,31 @@ static void refuse(struct transport_connection *conn, enum transport_refusal ref
     transport__connection_end(conn);
 }
 
+static void log_open(const struct transport_connection *conn) {
+    LOG_INFO("transport.connected", LOG_U64("peer", conn->hello.node.v),
+             LOG_STR("remote", conn->remote), LOG_U64("boot", conn->hello.boot),
+             LOG_STR("direction", conn->role == TRANSPORT_TO_PEER ? "out" : "in"));
+}
+
+static void add_incoming(struct transport_peer *peer, struct transport_connection *conn) {
+    conn->peer = peer;
+    conn->is_spare = peer->in != NULL;
+    LL_PREPEND2(peer->in, conn, older);
+    for (uint32_t i = 0; i < TRANSPORT_INCOMING_MAX && conn != NULL; i++) {
+        conn = conn->older;
+    }
+    if (conn != NULL) { transport__connection_close(conn, STATUS_UNAVAILABLE, RECONNECTED); }
+}
+
+void transport__handshake_promote(struct transport_connection *conn) {
+    ASSERT(conn->is_spare);
+    while (conn->older != NULL) {
+        transport__connection_close(conn->older, STATUS_UNAVAILABLE, RECONNECTED);
+    }
+    conn->is_spare = false;
+    log_open(conn);
+}
+
 static void become_open(struct transport_connection *conn, const struct transport_hello *theirs) {
     struct transport *self = conn->transport;
     conn->hello = *theirs;
@@ -83,9 +114,7 @@ static void become_open(struct transport_connection *conn, const struct transpor
         transport__timer_set(self, &conn->timer, self->config.stranger_idle_ms_max);
     } else {
         transport__timer_unset(self, &conn->timer);
-        LOG_INFO("transport.connected", LOG_U64("peer", theirs->node.v),
-                 LOG_STR("remote", conn->remote), LOG_U64("boot", theirs->boot),
-                 LOG_STR("direction", conn->role == TRANSPORT_TO_PEER ? "out" : "in"));
+        if (!conn->is_spare) { log_open(conn); }
     }
     transport__connection_touch(conn);
 }
@@ -130,11 +159,7 @@ static void accept_hello(struct transport_connection *conn, const struct transpo
     }
     if (peer != NULL) {
         transport__peer_learn(peer, theirs);
-        if (peer->in != NULL) {
-            transport__connection_close(peer->in, STATUS_UNAVAILABLE, "the peer reconnected");
-        }
-        peer->in = conn;
-        conn->peer = peer;
+        add_incoming(peer, conn);
     }
     send_hello(conn, theirs->purpose);
     become_open(conn, theirs);

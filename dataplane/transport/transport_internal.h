@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // transport_internal.h - the state behind transport.h, shared by the files of this package.
 // Invariants: I1 a connection is in `connections` from its creation until transport__close. I2 a
-//             peer's `out` is the one connection we dialled to it, `in` the one it dialled to us.
+//             peer's `out` is the one connection we dialled to it; `in` lists those it dialled.
 //             I3 `dirty` lists exactly the connections whose flag says so; none of them is closed.
 //             I4 peers are never freed before the transport is: a node id is never reused.
 // Ownership:  the transport owns peers and connections; a connection frees itself when libuv has
@@ -30,6 +30,7 @@ enum {
     TRANSPORT_BACKOFF_MS_MIN = 20,
     TRANSPORT_BACKOFF_MS_MAX = 1000,
     TRANSPORT_LOG_LINES_PER_S = 20,  // about strangers
+    TRANSPORT_INCOMING_MAX = 8,      // connections of one peer
     TRANSPORT_PLAIN_MAX = 64,        // addresses at which the next attempt is plain
     TRANSPORT_LISTENERS_MAX = TRANSPORT_PLACES_MAX,
 };
@@ -80,7 +81,7 @@ struct transport_peer {
     bool failure_is_logged;  // one line for a series of failed attempts
     struct transport_queue queue;
     struct transport_connection *out;
-    struct transport_connection *in;
+    struct transport_connection *in;  // newest first; all are OPEN
 };
 
 struct transport_connection {
@@ -103,6 +104,8 @@ struct transport_connection {
     bool is_dirty;
     bool awaits_turn;  // accepted, and not read from yet
     bool is_named;     // the user knows the id and hears of the end
+    bool is_spare;     // opened beside another of `peer->in`, and has carried no message yet
+    struct transport_connection *older;  // in `peer->in`
     struct transport_connection *dirty_next;
 
     struct transport_input input;
@@ -216,6 +219,8 @@ bool transport__connection_is_stranger(const struct transport_connection *conn);
 // transport_handshake.c
 void transport__handshake_begin(struct transport_connection *conn);  // dialled: says hello
 void transport__handshake_frame(struct transport_connection *conn, struct slice payload);
+// Before the first message of a spare connection: closes the peer's older ones.
+void transport__handshake_promote(struct transport_connection *conn);
 
 // transport_receive.c
 void transport__receive_start(struct transport_connection *conn);

@@ -179,8 +179,8 @@ void transport__peer_disconnected(struct transport_peer *peer, uint64_t open_ns,
 // The process at the other end of an older connection is dead, even if nothing said so yet.
 static void close_older(struct transport_peer *peer, uint32_t boot) {
     peer->boot = boot;
-    struct transport_connection *in = peer->in;
-    if (in != NULL && in->state == TRANSPORT_OPEN && in->hello.boot < boot) {
+    for (struct transport_connection *in = peer->in; in != NULL; in = in->older) {
+        if (in->hello.boot >= boot) { continue; }
         transport__connection_close(in, STATUS_UNAVAILABLE, "the peer restarted");
     }
     struct transport_connection *out = peer->out;
@@ -210,7 +210,9 @@ void transport__peer_met(struct transport *self, const struct transport_hello *h
 // ------------------------------------------------------------------------ what the node asks for
 
 static void close_both(struct transport_peer *peer, const char *text) {
-    if (peer->in != NULL) { transport__connection_close(peer->in, STATUS_CANCELLED, text); }
+    while (peer->in != NULL) {
+        transport__connection_close(peer->in, STATUS_CANCELLED, text);
+    }
     if (peer->out != NULL) { transport__connection_close(peer->out, STATUS_CANCELLED, text); }
 }
 
@@ -365,7 +367,7 @@ enum status transport_peer_stats(const struct transport *self, struct node_id no
     if (peer == NULL) { return STATUS_NOT_FOUND; }
     *out = (struct transport_peer_stats){
         .is_up = peer->out != NULL && peer->out->state == TRANSPORT_OPEN,
-        .is_heard = peer->in != NULL && peer->in->state == TRANSPORT_OPEN,
+        .is_heard = peer->in != NULL,
         .boot = peer->boot,
         .version = peer->version,
         .queue_bytes = peer->queue.bytes,

@@ -84,10 +84,12 @@ static void handle_frames(struct transport_connection *conn) {
         }
         if (!ready) { return; }
         conn->transport->stats.frames_received++;
+        if (conn->is_spare) { transport__handshake_promote(conn); }
+        ASSERT(conn->older == NULL);
         if (conn->state == TRANSPORT_GREETING) {
             transport__handshake_frame(conn, payload);
         } else if (payload.data[0] == TRANSPORT_ITEM_FRAGMENT && conn->peer != NULL &&
-                   conn->peer->in == conn) {
+                   conn->role == TRANSPORT_ACCEPTED) {
             handle_fragment(conn, payload);
         } else {
             handle_messages(conn, owner, payload);

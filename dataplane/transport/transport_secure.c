@@ -118,8 +118,10 @@ void transport_set_peer_certificate(struct transport *self, struct node_id node,
     if (peer == NULL) { return; }
     (void)snprintf(peer->certificate, sizeof(peer->certificate), "%s", name);
     const char *text = transport_refusal_text(TRANSPORT_REFUSAL_CERTIFICATE);
-    if (peer->in != NULL && is_misnamed(peer->in, peer)) {
-        transport__connection_close(peer->in, STATUS_UNAUTHENTICATED, text);
+    for (struct transport_connection *in = peer->in; in != NULL; in = in->older) {
+        if (is_misnamed(in, peer)) {
+            transport__connection_close(in, STATUS_UNAUTHENTICATED, text);
+        }
     }
     if (peer->out != NULL && is_misnamed(peer->out, peer)) {
         transport__connection_close(peer->out, STATUS_UNAUTHENTICATED, text);

@@ -161,28 +161,67 @@ static void greet(struct fixture *f) {
     assert_int_equal(theirs.node.v, 1);
 }
 
-// Goal: a peer that dials again under the same boot replaces its connection: the first one is half
-// open, and nothing that was said there may be delivered after what comes now.
+static int dial_again(struct fixture *f) {
+    f->fd = mesh_raw_connect(&f->mesh, 0);
+    greet(f);
+    return f->fd;
+}
+
+static void expect_delivery(struct fixture *f, int fd) {
+    uint8_t frame[256];
+    const uint64_t received = f->mesh.nodes[0].received;
+    send_raw(fd, slice_make(frame, make_frame(frame, sizeof(frame), PEER_STATUS, SLICE_EMPTY)));
+    while (f->mesh.nodes[0].received == received) {
+        mesh_spin(&f->mesh);
+    }
+}
+
+static void expect_closed(struct fixture *f, int fd) {
+    uint8_t answer[256];
+    const int current = f->fd;
+    f->fd = fd;
+    assert_int_equal(read_to_end(f, answer, sizeof(answer)), 0);
+    assert_int_equal(close(fd), 0);
+    f->fd = current;
+}
+
+// Goal: the first message on a peer's connection closes its older ones, so that nothing sent there
+// is delivered later. A hello alone closes nothing, because it may be meant for another node.
 static void test_transport_peer_dialling_again_replaces(void **state) {
     (void)state;
     struct fixture f;
-    uint8_t answer[256];
     fixture_init(&f);
     greet(&f);
-    int first = f.fd;
-    f.fd = mesh_raw_connect(&f.mesh, 0);
+    const int first = f.fd;
+    const int unused = dial_again(&f);
+    const int third = dial_again(&f);
+    const int fourth = dial_again(&f);
+    expect_delivery(&f, first);
+    expect_delivery(&f, third);
+    expect_closed(&f, first);
+    expect_closed(&f, unused);
+    expect_delivery(&f, fourth);
+    expect_closed(&f, third);
+    fixture_deinit(&f);
+}
+
+// Goal: a peer's unused connections are bounded, and all of them close when it is removed.
+static void test_transport_unused_connections_are_bounded(void **state) {
+    (void)state;
+    enum { COUNT = 20 };
+    struct fixture f;
+    int fds[COUNT];
+    fixture_init(&f);
     greet(&f);
-    int second = f.fd;
-    f.fd = first;
-    assert_int_equal(read_to_end(&f, answer, sizeof(answer)), 0);
-    assert_int_equal(close(first), 0);
-    f.fd = second;
-    send_raw(f.fd, slice_make(answer, make_frame(answer, sizeof(answer), PEER_STATUS,
-                                                 SLICE_LITERAL("second"))));
-    while (f.mesh.nodes[0].received == 0) {
-        mesh_spin(&f.mesh);
+    fds[0] = f.fd;
+    for (int i = 1; i < COUNT; i++) {
+        fds[i] = dial_again(&f);
     }
-    assert_string_equal(f.mesh.nodes[0].last_body, "second");
+    expect_closed(&f, fds[0]);
+    transport_remove_peer(f.mesh.nodes[0].transport, good_hello().node);
+    for (int i = 1; i < COUNT - 1; i++) {
+        expect_closed(&f, fds[i]);
+    }
     fixture_deinit(&f);
 }
 
@@ -576,6 +615,7 @@ int main(void) {
         cmocka_unit_test(test_transport_huge_length_is_closed_at_once),
         cmocka_unit_test(test_transport_first_frame_must_be_a_hello),
         cmocka_unit_test(test_transport_peer_dialling_again_replaces),
+        cmocka_unit_test(test_transport_unused_connections_are_bounded),
         cmocka_unit_test(test_transport_unknown_version_is_told),
         cmocka_unit_test(test_transport_corrupt_frames_of_a_peer_close),
         cmocka_unit_test(test_transport_unknown_message_type_is_skipped),
