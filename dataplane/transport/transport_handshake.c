@@ -19,8 +19,6 @@
 #include "dataplane/obs/log.h"
 #include "dataplane/transport/transport_internal.h"
 
-static const char RECONNECTED[] = "the peer reconnected";
-
 static enum transport_purpose purpose_of(const struct transport_connection *conn) {
     return conn->role == TRANSPORT_TO_PEER ? TRANSPORT_PEER : TRANSPORT_JOIN;
 }
@@ -87,16 +85,18 @@ static void add_incoming(struct transport_peer *peer, struct transport_connectio
     conn->peer = peer;
     conn->is_spare = peer->in != NULL;
     LL_PREPEND2(peer->in, conn, older);
-    for (uint32_t i = 0; i < TRANSPORT_INCOMING_MAX && conn != NULL; i++) {
+    for (uint32_t i = 0; i < TRANSPORT_SPARES_MAX && conn != NULL; i++) {
         conn = conn->older;
     }
-    if (conn != NULL) { transport__connection_close(conn, STATUS_UNAVAILABLE, RECONNECTED); }
+    if (conn != NULL && conn->is_spare) {
+        transport__connection_close(conn, STATUS_CANCELLED, NULL);
+    }
 }
 
 void transport__handshake_promote(struct transport_connection *conn) {
     ASSERT(conn->is_spare);
     while (conn->older != NULL) {
-        transport__connection_close(conn->older, STATUS_UNAVAILABLE, RECONNECTED);
+        transport__connection_close(conn->older, STATUS_UNAVAILABLE, "the peer reconnected");
     }
     conn->is_spare = false;
     log_open(conn);

@@ -30,7 +30,7 @@ enum {
     TRANSPORT_BACKOFF_MS_MIN = 20,
     TRANSPORT_BACKOFF_MS_MAX = 1000,
     TRANSPORT_LOG_LINES_PER_S = 20,  // about strangers
-    TRANSPORT_INCOMING_MAX = 8,      // connections of one peer
+    TRANSPORT_SPARES_MAX = 8,        // spare connections of one peer
     TRANSPORT_PLAIN_MAX = 64,        // addresses at which the next attempt is plain
     TRANSPORT_LISTENERS_MAX = TRANSPORT_PLACES_MAX,
 };

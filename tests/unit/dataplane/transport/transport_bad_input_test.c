@@ -205,9 +205,8 @@ static void test_transport_peer_dialling_again_replaces(void **state) {
     fixture_deinit(&f);
 }
 
-// Goal: a peer's unused connections are bounded, and all of them close when it is removed.
-static void test_transport_unused_connections_are_bounded(void **state) {
-    (void)state;
+// Goal: a peer's unused connections are bounded, and all of them close when it is gone.
+static void expect_bounded_until_gone(bool restarts) {
     enum { COUNT = 20 };
     struct fixture f;
     int fds[COUNT];
@@ -217,12 +216,27 @@ static void test_transport_unused_connections_are_bounded(void **state) {
     for (int i = 1; i < COUNT; i++) {
         fds[i] = dial_again(&f);
     }
-    expect_closed(&f, fds[0]);
-    transport_remove_peer(f.mesh.nodes[0].transport, good_hello().node);
-    for (int i = 1; i < COUNT - 1; i++) {
-        expect_closed(&f, fds[i]);
+    expect_closed(&f, fds[1]);
+    expect_delivery(&f, fds[0]);
+    f.fd = mesh_raw_connect(&f.mesh, 0);
+    struct transport_hello hello = good_hello();
+    if (restarts) {
+        uint8_t frame[512];
+        hello.boot++;
+        send_raw(f.fd, slice_make(frame, make_hello(frame, sizeof(frame), &hello)));
+    } else {
+        transport_remove_peer(f.mesh.nodes[0].transport, hello.node);
+    }
+    for (int i = 0; i < COUNT; i++) {
+        if (i != 1) { expect_closed(&f, fds[i]); }
     }
     fixture_deinit(&f);
+}
+
+static void test_transport_unused_connections_are_bounded(void **state) {
+    (void)state;
+    expect_bounded_until_gone(false);
+    expect_bounded_until_gone(true);
 }
 
 // Goal: another version is refused with a frame that says so.
