@@ -69,6 +69,8 @@ static bool succeeds(const struct catalog_node *later, const struct catalog_node
 }
 
 // A wiped machine rejoins under a new id, but still has only one clock.
+// LIMIT: a node that moves to the address of a failed node with a higher ID does not count either,
+// until that node returns or is decommissioned.
 static bool is_replaced(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known == NULL || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
