@@ -310,8 +310,11 @@ static struct command_mutation merge_of(struct command_merge merge) {
 // From jemalloc, which a sanitizer replaces.
 int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size)
     __attribute__((weak));
+size_t sanitized_heap_size(void) __asm__("__sanitizer_get_current_allocated_bytes")
+    __attribute__((weak));
 
 static int64_t heap_size(void) {
+    if (mallctl == NULL) { return (int64_t)sanitized_heap_size(); }
     uint64_t allocated = 0;
     uint64_t freed = 0;
     size_t size = sizeof(uint64_t);
@@ -328,7 +331,6 @@ static void note_heap(void *out, struct shard_id shard, struct slice key, struct
 static void expect_small_copies(struct slice keyspace, struct command_mutation write) {
     static const uint8_t bytes[60000];
     const struct command_mutation put = {COMMAND_PUT, .value = {bytes, sizeof(bytes)}};
-    if (mallctl == NULL) { skip(); }
     for (uint32_t i = 0; i < WRITES_MAX; i++) {
         assert_int_equal(fixture_apply(&f, 1, write_keys(keyspace, i, 1, put)).status, STATUS_OK);
         m->end(m->ctx);
