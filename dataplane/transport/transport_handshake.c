@@ -8,8 +8,8 @@
 //   accepted: GREETING --HELLO that suits, answer HELLO--> OPEN
 //                 \--unsuited HELLO, answer REFUSAL--> ENDING --> CLOSED
 //
-// A hello does not say which node it is for, and peers keep dialing a replaced node's address. So an
-// accepted connection replaces the peer's older ones only with its first message.
+// A hello does not say which node it is for, and peers keep dialing a replaced node's address. So
+// an accepted connection replaces the peer's older ones only with its first message.
 //
 // Without TLS a hello proves nothing to an attacker on the network;
 // it guards against mistakes: wrong cluster, cloned directories, processes that should be dead.
