@@ -88,7 +88,8 @@ class LayoutsTest(unittest.TestCase):
         for row in rows:
             self.assertIn("slow_disk", row["rounds"][0]["thread_cpu_s"], row["target"])
         self.assertIn("comparing with etcd 3.5.", text)
-        self.assertRegex(text, r"\ndefault keyspace after 1 s of load, 5 ms syncs .*\n  Two distant keys .*\n  Separate gets +unary .* 1 shard led on 1 node\n")
+        self.assertRegex(text, r"\ndefault keyspace after 1 s of load, 5 ms syncs .*\n  Two distant keys .*\n"
+                               r"  Separate gets +unary .* 1 shard led on 1 node\n")
 
         for row in rows:
             row["rounds"][0].update(ops_s={"lightcone": 300, "baseline": 400, "etcd": 100}[row["target"]], peak_mib=100)
