@@ -167,13 +167,15 @@ static int dial_again(struct fixture *f) {
     return f->fd;
 }
 
-static void expect_delivery(struct fixture *f, int fd) {
+static void expect_delivery(struct fixture *f, int fd, const char *text) {
     uint8_t frame[256];
     const uint64_t received = f->mesh.nodes[0].received;
-    send_raw(fd, slice_make(frame, make_frame(frame, sizeof(frame), PEER_STATUS, SLICE_EMPTY)));
+    const struct slice body = slice_make(text, strlen(text));
+    send_raw(fd, slice_make(frame, make_frame(frame, sizeof(frame), PEER_STATUS, body)));
     while (f->mesh.nodes[0].received == received) {
         mesh_spin(&f->mesh);
     }
+    assert_string_equal(f->mesh.nodes[0].last_body, text);
 }
 
 static void expect_closed(struct fixture *f, int fd) {
@@ -196,11 +198,11 @@ static void test_transport_peer_dialling_again_replaces(void **state) {
     const int unused = dial_again(&f);
     const int third = dial_again(&f);
     const int fourth = dial_again(&f);
-    expect_delivery(&f, first);
-    expect_delivery(&f, third);
+    expect_delivery(&f, first, "first");
+    expect_delivery(&f, third, "third");
     expect_closed(&f, first);
     expect_closed(&f, unused);
-    expect_delivery(&f, fourth);
+    expect_delivery(&f, fourth, "fourth");
     expect_closed(&f, third);
     fixture_deinit(&f);
 }
@@ -217,7 +219,7 @@ static void expect_bounded_until_gone(bool restarts) {
         fds[i] = dial_again(&f);
     }
     expect_closed(&f, fds[1]);
-    expect_delivery(&f, fds[0]);
+    expect_delivery(&f, fds[0], "kept");
     f.fd = mesh_raw_connect(&f.mesh, 0);
     struct transport_hello hello = good_hello();
     if (restarts) {
