@@ -268,6 +268,7 @@ static void upkeep(void *ctx) {
     struct node_core *self = ctx;
     node_core__schedule(self, NODE_TASK_UPKEEP,
                         env_now(self->config.env) + self->config.gossip_interval_ns);
+    node_core__skew_peers(self);
     node_core__skew_turn(self, true);
     node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);

@@ -15,6 +15,7 @@
 
 #include "controlplane/node/node_skew.h"
 
+#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
@@ -68,12 +69,13 @@ static bool succeeds(const struct catalog_node *later, const struct catalog_node
     return later->id.v > earlier->id.v && strcmp(later->peer_address, earlier->peer_address) == 0;
 }
 
-// A wiped machine rejoins under a new id, but still has only one clock.
-// LIMIT: a node that moves to the address of a failed node with a higher ID does not count either,
-// until that node returns or is decommissioned.
+// A wiped machine rejoins under a new id, but still has only one clock. A node that is still heard
+// was not wiped: it only has, or had, the address of a newer one.
 static bool is_replaced(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known == NULL || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
+    if (known == NULL || node_health_hears(self, node) || MUTANT(WIPED_CLOCK_COUNTS)) {
+        return false;
+    }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *other = catalog_node_at(self->catalog, i);
         if (succeeds(other, known) && is_eligible(self, other->id)) { return true; }

@@ -232,8 +232,8 @@ static void test_a_crash_loop_does_not_push_timestamps_ahead(void **state) {
 
 static void test_a_wiped_machine_has_one_clock(void **state) {
     (void)state;
-    fleet->wiped = 3;
     for (uint32_t node = 3; node < 5; node++) {
+        fleet->machines[node + 1] = 3;
         fleet_stop(fleet, node);
         assert_int_equal(fleet_join(fleet, 1), node + 1);
         fleet_run(fleet, 2000);
@@ -243,6 +243,24 @@ static void test_a_wiped_machine_has_one_clock(void **state) {
     boot(2, 0);
     fleet_run(fleet, SETTLE_MS);
     assert_true_time(1);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+}
+
+static void test_a_node_at_the_address_of_a_failed_node_has_a_clock(void **state) {
+    (void)state;
+    power_cut(0);
+    fleet->machines[2] = 3;
+    boot(1, 0);
+    boot(2, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_string_equal(catalog_node(fleet_catalog(fleet, 1), (struct node_id){2})->peer_address,
+                        "n3:1");
+    power_cut(7);
+    boot(1, 0);
+    boot(2, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(1);
+    assert_true_time(2);
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
@@ -283,6 +301,7 @@ int main(void) {
         CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
         CLOCK_TEST(test_a_wiped_machine_has_one_clock),
+        CLOCK_TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock),
         CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
         CLOCK_TEST(test_idleness_does_not_look_like_downtime),

@@ -87,7 +87,7 @@ static void log_durable(void *ctx, const struct log_completion *items, uint32_t 
 
 static struct catalog_node describe(const struct fleet *self, uint32_t id) {
     struct catalog_node node = {.id = {id}, .incarnation = id, .state = CATALOG_NODE_LIVE};
-    const uint32_t machine = self->wiped != 0 && id > self->wiped ? self->wiped : id;
+    const uint32_t machine = self->machines[id] != 0 ? self->machines[id] : id;
     (void)snprintf(node.peer_address, sizeof(node.peer_address), "n%u:1", machine);
     (void)snprintf(node.rpc_address, sizeof(node.rpc_address), "n%u:2", id);
     if (self->far_from != 0 && id >= self->far_from) { memcpy(node.region, "far", sizeof("far")); }

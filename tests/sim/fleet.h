@@ -57,9 +57,9 @@ struct fleet {
     bool digests_off;       // for nodes that start later
     uint32_t far_from;      // nodes from this id on join in the region "far"; 0 = none
     uint32_t region_size;   // joined nodes fill the regions r0, r1, ... in order; 0 = they do not
-    struct homes_limits home_limits;  // for nodes that start later
-    uint32_t wiped;      // nodes with higher ids have the peer address of this one; 0 = none
-    uint32_t late_node;  // starts at cluster version 10, and stores no later one
+    struct homes_limits home_limits;       // for nodes that start later
+    uint32_t machines[FLEET_IDS_MAX + 1];  // by id: whose peer address it uses; 0 = its own
+    uint32_t late_node;                    // starts at cluster version 10, and stores no later one
     bool (*drops)(enum peer_message_type type, struct slice body);  // may be NULL
     struct buf payload;                                             // of the next call
     struct buf answer;                                              // of the latest
