@@ -181,6 +181,7 @@ static void check_hello(struct transport_connection *conn, const struct transpor
     if (refusal == TRANSPORT_REFUSAL_NONE && peer != NULL &&
         !node_id_equal(peer->node, theirs->node)) {
         refusal = TRANSPORT_REFUSAL_WRONG_NODE;
+        peer->is_displaced = true;
         transport__peer_met(conn->transport, theirs);
     }
     if (refusal != TRANSPORT_REFUSAL_NONE) {

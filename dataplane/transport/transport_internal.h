@@ -29,6 +29,8 @@ enum {
     TRANSPORT_WIRE_BYTES_MAX = 128 << 20,  // sealed bytes of one connection
     TRANSPORT_BACKOFF_MS_MIN = 20,
     TRANSPORT_BACKOFF_MS_MAX = 1000,
+    // Keeps the dials of a full cluster to a replaced node within its successor's handshake limit.
+    TRANSPORT_BACKOFF_MS_DISPLACED = 4000,
     TRANSPORT_LOG_LINES_PER_S = 20,  // about strangers
     TRANSPORT_SPARES_MAX = 8,        // spare connections of one peer
     TRANSPORT_PLAIN_MAX = 64,        // addresses at which the next attempt is plain
@@ -78,6 +80,7 @@ struct transport_peer {
     uint32_t version;      // the newest of the cluster's that its program speaks, 0 = not heard yet
     char certificate[TLS_WORD_SIZE];  // its name on record, empty = none
     uint32_t backoff_ms;
+    bool is_displaced;       // another node answered the current attempt
     bool failure_is_logged;  // one line for a series of failed attempts
     struct transport_queue queue;
     struct transport_connection *out;

@@ -84,6 +84,10 @@ static bool has_two_addresses(const struct transport_peer *peer) {
            strcmp(peer->given, peer->announced) != 0;
 }
 
+static bool has_other_places(const struct transport_peer *peer) {
+    return has_two_addresses(peer) || peer->place_count > 1;
+}
+
 static const char *address_of(const struct transport_peer *peer) {
     bool announced = peer->given[0] == '\0' || (peer->tries_announced && has_two_addresses(peer));
     return announced ? peer->announced : peer->given;
@@ -124,7 +128,8 @@ void transport__peer_dial(struct transport_peer *peer) {
     struct transport_connection *conn = transport__connection_create(self, TRANSPORT_TO_PEER);
     conn->peer = peer;
     peer->out = conn;
-    if (has_two_addresses(peer) || peer->place_count > 1) {
+    peer->is_displaced = false;
+    if (has_other_places(peer)) {
         // Nobody may answer at an address of yesterday: the others are not kept waiting for long.
         transport__timer_set(self, &conn->timer, self->config.handshake_ms_max / IMPATIENCE);
     }
@@ -154,6 +159,8 @@ static void move_to(struct transport_peer *peer, const char *address, uint32_t b
 
 void transport__peer_disconnected(struct transport_peer *peer, uint64_t open_ns, enum status why) {
     struct transport *self = peer->transport;
+    // A peer that lost its only address announces a new one by dialing.
+    const bool is_displaced = peer->is_displaced && !has_other_places(peer);
     // What was open once is worth another attempt; elsewhere nothing was tried yet.
     if (open_ns == 0 && next_place(peer)) {
         transport__timer_set(self, &peer->redial, TRANSPORT_BACKOFF_MS_MIN);
@@ -171,6 +178,7 @@ void transport__peer_disconnected(struct transport_peer *peer, uint64_t open_ns,
     if (peer->backoff_ms > TRANSPORT_BACKOFF_MS_MAX) {
         peer->backoff_ms = TRANSPORT_BACKOFF_MS_MAX;
     }
+    if (is_displaced) { peer->backoff_ms = TRANSPORT_BACKOFF_MS_DISPLACED; }
     uint32_t half = peer->backoff_ms / 2;
     uint32_t jitter = (uint32_t)(loop_random(self->loop) % (half + 1));
     transport__timer_set(self, &peer->redial, half + jitter);
@@ -370,6 +378,7 @@ enum status transport_peer_stats(const struct transport *self, struct node_id no
         .is_heard = peer->in != NULL,
         .boot = peer->boot,
         .version = peer->version,
+        .backoff_ms = peer->backoff_ms,
         .queue_bytes = peer->queue.bytes,
         .messages_dropped = peer->queue.dropped,
     };

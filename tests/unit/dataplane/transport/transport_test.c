@@ -536,12 +536,16 @@ static void test_transport_wrong_node_at_address_is_noticed(void **state) {
                                         transport_address(mesh.nodes[1].transport)),
                      STATUS_OK);
     // Node 2 has taken over the address of node 3. Dialing it must not break its own connection.
-    for (uint64_t i = 0; mesh_stats(&mesh, 0).refusals[TRANSPORT_REFUSAL_WRONG_NODE] < 3; i++) {
+    for (uint64_t i = 0; mesh_stats(&mesh, 0).refusals[TRANSPORT_REFUSAL_WRONG_NODE] < 2; i++) {
         assert_int_equal(mesh.nodes[0].downs, 0);
         mesh_send_numbered(&mesh, PEER_RAFT, i, 8);
         mesh_spin(&mesh);
     }
     assert_int_equal(mesh.nodes[0].downs, 0);
+    struct transport_peer_stats stats;
+    assert_int_equal(transport_peer_stats(mesh.nodes[0].transport, (struct node_id){3}, &stats),
+                     STATUS_OK);
+    assert_int_equal(stats.backoff_ms, 4000);
     mesh_deinit(&mesh);
 }
 
