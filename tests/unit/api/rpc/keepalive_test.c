@@ -8,11 +8,12 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-enum { TAG = 54321, STEP_MS = 10, STEPS_MAX = 30 };
+enum { TAG = 54321, STEP_MS = 10, STEPS_MAX = 30, PAUSE_MS = 2 * STEPS_MAX * STEP_MS };
 static const struct rpc_keepalive RULE = {TAG, STEPS_MAX *STEP_MS, STEP_MS};
 
 struct connection {
@@ -20,6 +21,15 @@ struct connection {
     int peer;
     struct rpc_silence silence;
 };
+
+static int query_pause_ms;
+
+// Replaces the C library's function, to pause the process in the middle of a check.
+int getsockopt(int fd, int level, int optname, void *optval, socklen_t *optlen) {
+    (void)poll(NULL, 0, query_pause_ms);
+    query_pause_ms = 0;
+    return (int)syscall(SYS_getsockopt, fd, level, optname, optval, optlen);
+}
 
 static int setup(void **state) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -86,7 +96,6 @@ static void test_a_queue_is_a_sign_of_life_while_it_drains(void **state) {
 }
 
 static void test_a_pause_counts_as_one_step_and_hides_no_response(void **state) {
-    enum { PAUSE_MS = 2 * STEPS_MAX * STEP_MS };
     struct connection *it = *state;
     assert_true(survives(it, STEPS_MAX - 1, NULL));
     answer(it);
@@ -94,6 +103,15 @@ static void test_a_pause_counts_as_one_step_and_hides_no_response(void **state) 
     rpc_keepalive_check(&RULE, it->fd, &it->silence);
     assert_true(survives(it, STEPS_MAX - 2, NULL));
     assert_false(survives(it, 1, NULL));
+}
+
+static void test_a_pause_within_a_check_hides_no_response(void **state) {
+    struct connection *it = *state;
+    assert_true(survives(it, STEPS_MAX - 1, NULL));
+    answer(it);
+    query_pause_ms = PAUSE_MS;
+    assert_true(survives(it, STEPS_MAX - 2, NULL));
+    assert_int_equal(query_pause_ms, 0);
 }
 
 static void test_a_socket_without_the_tag_is_left_alone(void **state) {
@@ -109,6 +127,7 @@ int main(void) {
         TEST(test_only_responses_keep_a_connection_open),
         TEST(test_a_queue_is_a_sign_of_life_while_it_drains),
         TEST(test_a_pause_counts_as_one_step_and_hides_no_response),
+        TEST(test_a_pause_within_a_check_hides_no_response),
         TEST(test_a_socket_without_the_tag_is_left_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -40,6 +40,7 @@ lightcone_cc_library(
         "//dataplane/base",
         "//dataplane/codec",
         "//dataplane/loop",
+        "//dataplane/obs",
         "//dataplane/transport",
     ],
 ) for name in [

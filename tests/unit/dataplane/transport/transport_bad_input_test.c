@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What arrives from programs that are no peers, and from peers that are sick: garbage, lies about
 // lengths, silence, slow readers. Each: no crash, no leak, the reason counted, peers unharmed.
+#include "dataplane/obs/log.h"
 #include "dataplane/transport/transport.h"
 #include "dataplane/transport/transport_fragment.h"
 #include "dataplane/transport/transport_frame.h"
@@ -187,6 +188,12 @@ static void expect_closed(struct fixture *f, int fd) {
     f->fd = current;
 }
 
+static void count_connects(void *ctx, enum log_level level, const char *line, size_t size) {
+    (void)level;
+    static const char event[] = "event=transport.connected ";
+    *(uint32_t *)ctx += memmem(line, size, event, sizeof(event) - 1) != NULL;
+}
+
 // Goal: the first message on a peer's connection closes its older ones, so that nothing sent there
 // is delivered later. A hello alone closes nothing, because it may be meant for another node.
 static void test_transport_peer_dialling_again_replaces(void **state) {
@@ -194,12 +201,17 @@ static void test_transport_peer_dialling_again_replaces(void **state) {
     struct fixture f;
     fixture_init(&f);
     greet(&f);
+    static uint32_t connects;
+    log_set_sink(count_connects, &connects);
     const int first = f.fd;
     const int unused = dial_again(&f);
     const int third = dial_again(&f);
     const int fourth = dial_again(&f);
     expect_delivery(&f, first, "first");
+    assert_int_equal(connects, 0);
     expect_delivery(&f, third, "third");
+    assert_int_equal(connects, 1);
+    log_set_sink(NULL, NULL);
     expect_closed(&f, first);
     expect_closed(&f, unused);
     expect_delivery(&f, fourth, "fourth");
