@@ -116,6 +116,8 @@ struct node_core {
     bool skew_dirty;                 // an answer came since
     bool gave_away;                  // in this quarantine
     uint64_t offer_due_ns;           // when leaderships are offered again
+    uint32_t next_node;              // the catalog's next node ID, as last seen
+    uint64_t joined_ns;              // when this node learned of the newest node
 
     bool catalog_dirty;
     uint64_t stored_version;  // of the stored copy of the catalog; 0 = there is none

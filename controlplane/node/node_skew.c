@@ -69,13 +69,16 @@ static bool succeeds(const struct catalog_node *later, const struct catalog_node
     return later->id.v > earlier->id.v && strcmp(later->peer_address, earlier->peer_address) == 0;
 }
 
-// A wiped machine rejoins under a new id, but still has only one clock. A node that is still heard
-// was not wiped: it only has, or had, the address of a newer one.
+// A wiped node falls silent before its successor joins.
+static bool is_running(const struct node_core *self, struct node_id node) {
+    return node_health_hears(self, node) && node_health_heard_since(self, node, self->joined_ns);
+}
+
+// A wiped machine rejoins under a new id, but still has only one clock. A running node may also
+// share an address with a newer node, after one of them has moved.
 static bool is_replaced(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known == NULL || node_health_hears(self, node) || MUTANT(WIPED_CLOCK_COUNTS)) {
-        return false;
-    }
+    if (known == NULL || is_running(self, node) || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *other = catalog_node_at(self->catalog, i);
         if (succeeds(other, known) && is_eligible(self, other->id)) { return true; }
@@ -109,6 +112,10 @@ static void add_witnesses(struct node_core *self) {
 
 void node_core__skew_peers(struct node_core *self) {
     const struct catalog_node *me = &self->config.self;
+    if (self->next_node != catalog_node_next(self->catalog)) {
+        self->next_node = catalog_node_next(self->catalog);
+        self->joined_ns = env_now(self->config.env);
+    }
     add_witnesses(self);
     for (uint32_t i = 0; i < self->support.peer_count; i++) {
         const struct node_id node = self->support.peers[i].node;

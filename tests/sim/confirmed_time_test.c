@@ -3,6 +3,7 @@
 // wrong clocks.
 #include "controlplane/catalog/catalog.h"
 #include "controlplane/node/node_clock.h"
+#include "controlplane/node/node_skew.h"
 #include "dataplane/hlc/hlc_time.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/fleet.h"
@@ -246,6 +247,23 @@ static void test_a_wiped_machine_has_one_clock(void **state) {
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
+static bool has_vote(uint32_t node) {
+    const struct hlc_skew_peer *peer = hlc_skew_find(node_core_skew(core(1)), node);
+    return peer != NULL && peer->counts;
+}
+
+static void test_a_machine_that_rejoins_at_once_never_votes_twice(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    fleet->machines[4] = 3;
+    assert_int_equal(fleet_join(fleet, 1), 4);
+    for (uint32_t ms = 0; ms < 3000; ms += FLEET_STEP_MS) {
+        assert_false(has_vote(3) && has_vote(4));
+        fleet_run(fleet, FLEET_STEP_MS);
+    }
+    assert_true(has_vote(4));
+}
+
 static void test_a_node_at_the_address_of_a_failed_node_has_a_clock(void **state) {
     (void)state;
     power_cut(0);
@@ -301,6 +319,7 @@ int main(void) {
         CLOCK_TEST(test_clocks_that_disagree_take_the_median_after_an_outage),
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
         CLOCK_TEST(test_a_wiped_machine_has_one_clock),
+        CLOCK_TEST(test_a_machine_that_rejoins_at_once_never_votes_twice),
         CLOCK_TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock),
         CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
