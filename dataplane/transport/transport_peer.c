@@ -159,7 +159,7 @@ static void move_to(struct transport_peer *peer, const char *address, uint32_t b
 
 void transport__peer_disconnected(struct transport_peer *peer, uint64_t open_ns, enum status why) {
     struct transport *self = peer->transport;
-    // A peer that lost its only address announces a new one by dialing.
+    // If a peer that lost its only address returns, its first dial ends this wait.
     const bool is_displaced = peer->is_displaced && !has_other_places(peer);
     // What was open once is worth another attempt; elsewhere nothing was tried yet.
     if (open_ns == 0 && next_place(peer)) {
