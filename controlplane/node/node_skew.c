@@ -15,7 +15,6 @@
 
 #include "controlplane/node/node_skew.h"
 
-#include "controlplane/node/health/node_health.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
@@ -69,16 +68,19 @@ static bool succeeds(const struct catalog_node *later, const struct catalog_node
     return later->id.v > earlier->id.v && strcmp(later->peer_address, earlier->peer_address) == 0;
 }
 
-// A wiped node falls silent before its successor joins.
-static bool is_running(const struct node_core *self, struct node_id node) {
-    return node_health_hears(self, node) && node_health_heard_since(self, node, self->joined_ns);
+// A wiped node's messages can arrive late, but it cannot answer a request that was sent after its
+// successor joined.
+static bool survived_last_join(const struct node_core *self, struct node_id node) {
+    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
+    return peer != NULL && peer->sent_ns > self->joined_ns;
 }
 
 // A wiped machine rejoins under a new id, but still has only one clock. A running node may also
 // share an address with a newer node, after one of them has moved.
 static bool is_replaced(const struct node_core *self, struct node_id node) {
     const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known == NULL || is_running(self, node) || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
+    if (known == NULL || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
+    if (survived_last_join(self, node)) { return false; }
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *other = catalog_node_at(self->catalog, i);
         if (succeeds(other, known) && is_eligible(self, other->id)) { return true; }
@@ -104,7 +106,7 @@ static void add_witnesses(struct node_core *self) {
     const uint32_t count = catalog_node_count(self->catalog);
     for (uint32_t i = 0; i < count && witness_count(self) < WITNESSES_MIN; i++) {
         const struct node_id node = catalog_node_at(self->catalog, (me.v + i) % count)->id;
-        if (!node_id_equal(node, me) && counts(self, node)) {
+        if (!node_id_equal(node, me) && is_eligible(self, node)) {
             replica_table_add_peer(self->table, node);
         }
     }

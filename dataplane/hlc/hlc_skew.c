@@ -202,6 +202,7 @@ bool hlc_skew_on_exchange(struct hlc_skew *self, uint32_t node,
     if (peer == NULL || !measure(exchange, &sample)) { return false; }
     note_physics(peer, exchange);
     peer->distance_us = exchange->distance_us;
+    peer->sent_ns = exchange->sent_ns;
     keep(self, peer, &sample);
     return true;
 }

@@ -67,6 +67,7 @@ struct hlc_skew_peer {
     bool agrees;           // out: one of the majority, by the latest verdict
     uint64_t floor_us;     // light needs this long; 0 = nothing known
     uint64_t distance_us;  // of the latest exchange
+    uint64_t sent_ns;      // when the request of that exchange was sent
     uint64_t violations;   // one-way times below that
     uint64_t steps;        // how often what was known of it became void
     uint32_t sample_count;

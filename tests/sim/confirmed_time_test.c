@@ -255,6 +255,10 @@ static bool has_vote(uint32_t node) {
 static void test_a_machine_that_rejoins_at_once_never_votes_twice(void **state) {
     (void)state;
     fleet_stop(fleet, 3);
+    fleet->nodes[3].delay_ms = 1500;  // so that its last messages arrive after the join
+    boot(3, 0);
+    fleet_run(fleet, 3000);
+    fleet_stop(fleet, 3);
     fleet->machines[4] = 3;
     assert_int_equal(fleet_join(fleet, 1), 4);
     for (uint32_t ms = 0; ms < 3000; ms += FLEET_STEP_MS) {
