@@ -6,6 +6,7 @@ import gzip
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import tempfile
@@ -32,6 +33,11 @@ def node_files(bundle: Bundle, node: int) -> set[str]:
 def redacted_fields(bundle: Bundle) -> set[str]:
     return {f"{it['event']} {field}" for name, text in bundle.files.items() if name.endswith(".log")
             for it in parse(text) for field, value in it.items() if REDACTED in value}
+
+
+def without_txn_ids(report: object) -> str:
+    """A report may quote a slow request, whose transaction ID a bundle replaces with a hash."""
+    return re.sub(r"=(hash-[0-9a-f]{16}|[0-9a-f]{32})\b", "=ID", json.dumps(report, indent=1))
 
 
 def alive(second: int, node: int = 1, more: str = "") -> str:
@@ -211,7 +217,7 @@ class OutageTest(unittest.TestCase):
         self.assertEqual((bundle.missing, redacted_fields(bundle)), ({"cluster": "no response"}, set()))
         report = json.loads(cli("report", "--format", "json", *saved, address=cluster.addresses).stdout)
         self.assertIn("clock", {fault["kind"] for fault in report["faults"]})
-        self.assertEqual(bundle.json("report.json"), report)
+        self.assertEqual(without_txn_ids(bundle.json("report.json")), without_txn_ids(report))
 
     def test_logs_that_are_long_hung_or_disabled(self) -> None:
         cluster = self.enterContext(Cluster(1, http=True)).found()
