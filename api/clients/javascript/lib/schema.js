@@ -200,6 +200,7 @@ message ScanRequest {
   bytes cursor = 20;
   bool raw = 21;
   bool ends_at_limit = 22;
+  bool snapshot_per_page = 23;
 }
 message CountRequest {
   string keyspace = 1;
@@ -793,6 +794,7 @@ message KeyspaceCreateRequest {
   bool strict = 10;
   bool etcd = 11;
   KeyspaceOptions options = 12;
+  bool no_strict = 13;
 }
 message KeyspaceCreateResponse {
   Keyspace keyspace = 1;

@@ -1239,11 +1239,12 @@ class KeyspaceAlterResponse(_message.Message):
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
 class KeyspaceCreateRequest(_message.Message):
-    __slots__ = ["etcd", "everywhere", "homes", "name", "options", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
+    __slots__ = ["etcd", "everywhere", "homes", "name", "no_strict", "options", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
     ETCD_FIELD_NUMBER: _ClassVar[int]
     EVERYWHERE_FIELD_NUMBER: _ClassVar[int]
     HOMES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    NO_STRICT_FIELD_NUMBER: _ClassVar[int]
     OPTIONS_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
@@ -1256,6 +1257,7 @@ class KeyspaceCreateRequest(_message.Message):
     everywhere: bool
     homes: str
     name: str
+    no_strict: bool
     options: KeyspaceOptions
     policy: Policy
     replicas: int
@@ -1264,7 +1266,7 @@ class KeyspaceCreateRequest(_message.Message):
     strict: bool
     text_keys: bool
     ttl_ms: int
-    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ..., strict: bool = ..., etcd: bool = ..., options: _Optional[_Union[KeyspaceOptions, _Mapping]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., replicas: _Optional[int] = ..., shard_count: _Optional[int] = ..., splits: _Optional[_Iterable[bytes]] = ..., ttl_ms: _Optional[int] = ..., policy: _Optional[_Union[Policy, _Mapping]] = ..., everywhere: bool = ..., homes: _Optional[str] = ..., text_keys: bool = ..., strict: bool = ..., etcd: bool = ..., options: _Optional[_Union[KeyspaceOptions, _Mapping]] = ..., no_strict: bool = ...) -> None: ...
 
 class KeyspaceCreateResponse(_message.Message):
     __slots__ = ["homes", "keyspace", "warnings"]
@@ -2235,7 +2237,7 @@ class RevocationListResponse(_message.Message):
     def __init__(self, revocations: _Optional[_Iterable[_Union[Revocation, _Mapping]]] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["at", "at_least", "consistency", "cursor", "end", "ends_at_limit", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "raw", "reverse", "shard_timeout_ms", "start"]
+    __slots__ = ["at", "at_least", "consistency", "cursor", "end", "ends_at_limit", "hlc", "home_state", "ignore_fence", "keys_only", "keyspace", "keyspace_id", "limit", "max_staleness_us", "one_snapshot", "page_rows", "partial", "partial_token", "raw", "reverse", "shard_timeout_ms", "snapshot_per_page", "start"]
     AT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
@@ -2257,6 +2259,7 @@ class ScanRequest(_message.Message):
     RAW_FIELD_NUMBER: _ClassVar[int]
     REVERSE_FIELD_NUMBER: _ClassVar[int]
     SHARD_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_PER_PAGE_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
     at: int
     at_least: int
@@ -2279,8 +2282,9 @@ class ScanRequest(_message.Message):
     raw: bool
     reverse: bool
     shard_timeout_ms: int
+    snapshot_per_page: bool
     start: bytes
-    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ..., cursor: _Optional[bytes] = ..., raw: bool = ..., ends_at_limit: bool = ...) -> None: ...
+    def __init__(self, keyspace: _Optional[str] = ..., keyspace_id: _Optional[int] = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., limit: _Optional[int] = ..., page_rows: _Optional[int] = ..., reverse: bool = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, str]] = ..., at_least: _Optional[int] = ..., hlc: _Optional[int] = ..., at: _Optional[int] = ..., max_staleness_us: _Optional[int] = ..., one_snapshot: bool = ..., ignore_fence: bool = ..., partial: bool = ..., shard_timeout_ms: _Optional[int] = ..., partial_token: _Optional[bytes] = ..., home_state: bool = ..., cursor: _Optional[bytes] = ..., raw: bool = ..., ends_at_limit: bool = ..., snapshot_per_page: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
     __slots__ = ["cursor", "header", "missing", "more", "partial_token", "resume", "rows"]
