@@ -6,7 +6,7 @@
 // See:        docs/how-to/upgrade.md "Upgrades"
 #pragma once
 
-#define RELEASE_VERSION "0.5"
+#define RELEASE_VERSION "0.6"
 
 // "unknown" unless deploy/package built the program. Link //dataplane/base:commit to use it.
 extern const char release_commit[];

@@ -18,7 +18,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: admin
-      image: lightcone:0.5
+      image: lightcone:0.6
       command: [sleep, infinity]
       workingDir: /tmp
       env:

@@ -81,7 +81,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: node
-          image: lightcone:0.5
+          image: lightcone:0.6
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -29,7 +29,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: runner
-          image: lightcone:0.5
+          image: lightcone:0.6
           command: [lightcone, job, run]
           env:
             - {name: LIGHTCONE_ADDRESS, value: "lightcone-peers:7401"}

@@ -12,7 +12,7 @@
 
 // The cluster versions of all releases, oldest first.
 static const uint32_t releases[] = {CLUSTER_VERSION_1, CLUSTER_VERSION_10, CLUSTER_VERSION_11,
-                                    CLUSTER_VERSION_12};
+                                    CLUSTER_VERSION_12, CLUSTER_VERSION_13};
 
 static struct prng stream(const struct sim_plan *self, const char *name) {
     struct prng prng;

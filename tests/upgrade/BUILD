@@ -64,6 +64,7 @@ cluster_test(
     "1cc20c6",
     "db2454d",
     "74287c2",
+    "ae4b5e5",
 ]]
 
 cluster_test(

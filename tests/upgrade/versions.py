@@ -13,7 +13,7 @@ from typing import NamedTuple
 from cluster import LIGHTCONED
 
 HERE = pathlib.Path(__file__).resolve().parent
-LATEST = 13  # the format version of today's binary; the tests compare it with what a node reports
+LATEST = 14  # the format version of today's binary; the tests compare it with what a node reports
 
 
 class Former(NamedTuple):

@@ -19,7 +19,8 @@ class Refusal:
         self.assertEqual(self.stored.rows(), {})
 
 
-for suffix, release, go_cases in (("Release2", "1cc20c6", Refusal), ("Release3", "db2454d", Refusal), ("Release4", "74287c2", Cases)):
+for suffix, release, go_cases in (("Release2", "1cc20c6", Refusal), ("Release3", "db2454d", Refusal), ("Release4", "74287c2", Cases),
+                                  ("Release5", "ae4b5e5", Cases)):
     program = subprocess.check_output([ROOT / "tests/upgrade/former", release], text=True).strip() + "/lightconed"
     for_clients(globals(), Cases, ("C", "Python", "JavaScript"), suffix, program=program)
     for_clients(globals(), go_cases, ("Go",), suffix, program=program)

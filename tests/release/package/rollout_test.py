@@ -8,7 +8,8 @@ from control_plane import ControlPlane, is_terminating
 from programs import CHECKOUT, documented, run
 
 FILES = {file.stem: file.read_text() for file in (CHECKOUT / "deploy/kubernetes").glob("*.yaml")}
-RELEASES = {"1cc20c6": ("cluster", "admin"), "db2454d": ("cluster", "admin", "backup"), "74287c2": ("cluster", "admin", "backup")}
+RELEASES = {"1cc20c6": ("cluster", "admin"), "db2454d": ("cluster", "admin", "backup"), "74287c2": ("cluster", "admin", "backup"),
+            "ae4b5e5": ("cluster", "admin", "jobs")}
 plane = None
 
 
