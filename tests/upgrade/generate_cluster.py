@@ -89,7 +89,11 @@ class ClusterWriter(Writer):
     def everything(self) -> dict[str, Any]:
         self.move()
         self.catalogue()
-        inputs = {"past": self.data(b"flushed"), "commits": self.commits}
+        if self.version >= 13:
+            self.jobs()
+        inputs: dict[str, Any] = {"past": self.data(b"flushed"), "commits": self.commits}
+        if self.version >= 13:
+            inputs.update(self.run_feed(inputs["past"]))
         if self.version >= 12:
             inputs["copied"] = self.copy()
             self.remove_home()
@@ -126,11 +130,11 @@ def generate(former: Former) -> None:
         seen = observe(cluster, former.version, inputs)
         assert all(seen.values()), f"a query found nothing: {[name for name in seen if not seen[name]]}"
         (copy / "expected.json").write_text(json.dumps({"inputs": inputs, "seen": seen}, indent=1))
-        pack(copy, archive_of(former, 3))
+        pack(copy, archive_of(former, "cluster"))
 
 
 if __name__ == "__main__":
     for release in RELEASES[1:]:
-        if not archive_of(release, 3).exists():
+        if not archive_of(release, "cluster").exists():
             generate(release)
-            print(archive_of(release, 3).name, flush=True)
+            print(archive_of(release, "cluster").name, flush=True)

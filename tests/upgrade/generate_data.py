@@ -13,16 +13,39 @@ import pathlib
 import queue
 import shutil
 import socket
+import subprocess
+import sys
 import tarfile
+import tempfile
 import time
 from typing import Any
 
 from cluster import Cluster, put, wait
-from stored import DAY_MS, TIMEOUT, admin, archive_of, cluster_at, command, etcd, messages, observe, outcomes, rows
+from stored import (DAY_MS, FEED_FILE, RUN_JOBS, TIMEOUT, admin, archive_of, changes, clock_at, cluster_at, command, etcd, messages, newest_epoch,
+                    observe, outcomes, rows, running)
 from stubs import pb, rpc
-from versions import TABLE, Former
+from versions import HERE, TABLE, Former
 
 QUIET_S = 12  # without a new table for so long, flushes and garbage collection have finished
+WATERMARK_S = 7 * 3600  # A shard asks for a watermark six hours after a cross-shard commit.
+# Runs with the release's own Python client.
+COLLECTION = """
+import sys
+import lightcone
+
+url, tag = sys.argv[1:]
+with lightcone.connect(url) as db:
+    users = db.collection("users")
+    users.put(f"ada-{tag}", {"email": f"ada@{tag}.example", "city": "Rome", "age": 36})
+    users.create_index("email", {"email": "string"}, unique=True)
+    users.create_index("city", {"city": "string", "age": "integer"})
+    users.create_index("dropped", {"age": "number"})
+    users.drop_index("dropped")
+    users.put(f"ada-{tag}", {"email": f"ada@{tag}.example", "city": "Oslo", "age": 37})
+    users.put((tag, 7), {"city": "Oslo"})
+    users.put("deleted", {"email": "deleted@example.com", "city": "Oslo"})
+    users.delete("deleted")
+"""
 
 
 def write(key: bytes, value: bytes) -> dict[str, Any]:
@@ -33,7 +56,9 @@ class Writer:
     def __init__(self, cluster: Cluster, former: Former) -> None:
         self.cluster, self.node, self.version = cluster, cluster.nodes[0], former.version
         self.cli, self.folder = former.built("lightcone"), self.node.data.parent
+        self.former = former
         self.commits: list[str] = []
+        self.revisions: list[int] = []
 
     def command(self, line: str) -> None:
         command(self.cli, self.node, f"--timeout {1000 * TIMEOUT} {line}")
@@ -88,6 +113,45 @@ class Writer:
             admin(node, "CertRevoke", add={"subject": "user/app", "key_sha256": "ab" * 32})
             admin(node, "CertRevoke", add={"subject": "node/lost", "key_sha256": "cd" * 32, "older_than_s": 1700000000})
             self.command("ledger keygen example.com/books --out books")
+        if self.version >= 13:
+            self.keyspace("people")
+
+    def jobs(self) -> None:
+        """Only the feed ever runs. Its path is absolute, as jobs require, but names the runner's working directory."""
+        self.command(f"job create feed search --keyspace main --old --start a --to /proc/self/cwd/{FEED_FILE}")
+        for name, options in {
+                "backup nightly": "--all --keep 30d --to s3://backups/prod --s3-config s3.conf --key-file backup.key",
+                "ledger audit": "--keyspace books --to s3://audit/books --s3-config s3.conf --signing-key books.key --interval 5s",
+                "outbox mail": "--keyspace main --topic mail --to https://mail.example/hook --secret-file hook.secret --concurrency 3",
+                "feed deleted": "--keyspace main --to /deleted"}.items():
+            self.command(f"job create {name} {options}")
+            self.command(f"job pause {name.split()[1]}")
+        admin(self.node, "JobChange", action=pb.JOB_ACTION_DELETE, name="deleted", id=admin(self.node, "JobList").jobs[-1].id)
+
+    def run_feed(self, past: int) -> dict[str, Any]:
+        """Leaves the feed's position after all commits so far, and a change index from `past` on. Returns the inputs of version 13."""
+        last = changes(self.node, past)[-1]["timestamp"]
+        with running(self.cli, self.node, RUN_JOBS):
+            wait(lambda: admin(self.node, "JobList").jobs[0].status.position >= last, 120, "the feed's position")
+        (self.folder / FEED_FILE).unlink()
+        return {"epoch": newest_epoch(self.node), "revisions": self.revisions, "fed": self.commit(write(b"unfed", b""))}
+
+    def await_watermark(self) -> None:
+        """Restarts the single node, whose clock has been behind by WATERMARK_S, at the date of the archive."""
+        old = min(self.commit(write(b"a-old", value), write(b"z-old", value)) for value in (b"garbage", b""))
+        number = next(item.id for item in admin(self.node, "KeyspaceList").keyspaces if item.name == "main")
+        self.node.stop()
+        self.node.environment = clock_at(self.former, 0)
+        self.node.start()
+        self.cluster.wait_until_whole()
+        # No call shows the watermark. A leader asks for it just before it raises the GC threshold.
+        wait(lambda: admin(self.node, "ShardRetain", keyspace_id=number).gc > old, 120, "garbage collection")
+
+    def collection(self, tag: bytes) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            packed = subprocess.check_output(["git", "-C", HERE.parents[1], "archive", f"{self.former.commit}:api/clients/python"])
+            subprocess.run(["tar", "-x", "-C", folder], input=packed, check=True)
+            subprocess.run([sys.executable, "-c", COLLECTION, f"lightcone://{self.node.rpc}/people", tag.decode()], cwd=folder, check=True)
 
     def copy(self) -> list[str]:
         """Restores `main` under another keyspace ID. Returns the successful commits, whose outcomes a backup keeps."""
@@ -135,6 +199,11 @@ class Writer:
             self.commit({"put_expiring": {"key": b"expired-" + tag, "value": tag, "ttl_ms": 1}})
             self.commit({"put_expiring": {"key": b"day-" + tag, "value": tag, "ttl_ms": DAY_MS}},
                         {"put_expiring": {"key": b"years-" + tag, "value": tag, "expires_at": past + (3000 * DAY_MS * 1000 << 12)}})
+        if self.version >= 13:
+            self.node.data_service.TxnStatus(pb.TxnStatusRequest(keyspace="main", txn_id=tag.ljust(16), key=b"settled", settle=True), timeout=TIMEOUT)
+            self.collection(tag)
+            self.revisions += [etcd(self.cluster).Put(key=b"history", value=b"%s-%d" % (tag, it)).header.revision for it in range(2)]
+            etcd(self.cluster).Compact(revision=self.revisions[len(self.revisions) // 2])
         if self.version >= 12:
             client = etcd(self.cluster)
             client.Put(key=b"key", value=tag)
@@ -192,14 +261,21 @@ def pack(folder: pathlib.Path, target: pathlib.Path) -> None:
 
 
 def generate(former: Former) -> None:
-    cluster, version = cluster_at(former, 0), former.version
+    version = former.version
+    cluster = cluster_at(former, -WATERMARK_S if version >= 13 else 0)
     node = cluster.nodes[0]
     node.program = former.built("lightconed")
     with cluster:
         writer = Writer(cluster.found(), former)
         assert max(admin(node, "ClusterStatus").cluster_version, 1) == version
         writer.catalogue()
-        inputs = {"past": writer.data(b"flushed"), "commits": writer.commits}
+        if version >= 13:
+            writer.await_watermark()
+            writer.jobs()
+        inputs: dict[str, Any] = {"past": writer.data(b"flushed"), "commits": writer.commits}
+        if version >= 13:
+            inputs.update(writer.run_feed(inputs["past"]))
+            writer.command(f"shard merge {Cluster.shards('main', node)[-2].id}")
         if version >= 6:
             admin(node, "ShardSplit", shard=Cluster.shards("main", node)[0].id, key=b"d")
         if version >= 8:

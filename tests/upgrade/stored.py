@@ -1,17 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the generator of the stored data directories and their test share: the clock, and the queries whose answers are compared."""
 import base64
+import contextlib
 import hashlib
+import json
 import os
 import pathlib
 import subprocess
 import sys
+import tarfile
 import time
-from typing import Any, Iterable
+from typing import Any, Iterable, Iterator
 
+import grpc
 from google.protobuf.json_format import MessageToDict  # type: ignore[import]
 
-from cluster import Cluster, Node, get, wait
+import lightcone
+from cluster import Cluster, Node, detail, get, wait
 from stubs import pb, rpc
 from versions import HERE, Former
 
@@ -22,10 +27,22 @@ from etcd_servers import EtcdCluster  # noqa: E402
 DAY_MS = 86400000
 TIMEOUT = 30
 HOMES = "carts@region1", "carts@region2"
+FEED_FILE = "feed.jsonl"
+RUN_JOBS = "job run --secrets ."
 
 
-def archive_of(former: Former, nodes: int = 1) -> pathlib.Path:
-    return HERE / "data" / f"{former.version:02}-{former.commit}{'-cluster' * (nodes > 1)}.tar.xz"
+def archive_of(former: Former, kind: str = "") -> pathlib.Path:
+    """`kind` is empty for the single node, "cluster" or "crashed"."""
+    return HERE / "data" / f"{former.version:02}-{former.commit}{kind and '-' + kind}.tar.xz"
+
+
+def unpack(archive: pathlib.Path, cluster: Cluster, prefix: str = "") -> Any:
+    """Extracts the files with this prefix into the cluster's folder, and returns expected.json."""
+    with tarfile.open(archive) as files:
+        files.extractall(cluster.directory.name, [entry for entry in files if entry.name.startswith(prefix)])
+        expected = files.extractfile("expected.json")
+        assert expected is not None
+        return json.load(expected)
 
 
 def written_at_s(former: Former) -> int:
@@ -33,14 +50,33 @@ def written_at_s(former: Former) -> int:
     return 1798761600 if former.version >= 12 else 1704067200
 
 
-def cluster_at(former: Former, age_s: int, nodes: int = 1) -> Cluster:
-    """Returns a cluster for which this version's directories were written so many seconds ago."""
+def clock_at(former: Former, age_s: int) -> dict[str, str]:
+    """Returns the environment of a program for which this version's directories were written so many seconds ago."""
     shim = (HERE.parents[1] / "bazel-bin/tests/upgrade/clock_shim.so").resolve(strict=True)
-    environment = {"LD_PRELOAD": str(shim), "CLOCK_SHIM_OFFSET_S": str(written_at_s(former) + age_s - int(time.time()))}
-    cluster = EtcdCluster(nodes) if former.version >= 12 else Cluster(nodes)
+    return {"LD_PRELOAD": str(shim), "CLOCK_SHIM_OFFSET_S": str(written_at_s(former) + age_s - int(time.time()))}
+
+
+def cluster_at(former: Former, age_s: int, nodes: int = 1, **more: Any) -> Cluster:
+    """Returns a cluster with that clock. `more` is passed to Cluster."""
+    environment = clock_at(former, age_s)
+    cluster = EtcdCluster(nodes, **more) if former.version >= 12 else Cluster(nodes, **more)
     for node in cluster.nodes:
         node.environment = environment
     return cluster
+
+
+def wait_until_open(cluster: Cluster) -> None:
+    """Waits until the started nodes have replaced their stored addresses, and all shards have leaders."""
+    started = [node for node in cluster.nodes if node.process is not None]
+
+    def has_new_addresses() -> bool:
+        assert all(node.alive for node in started), "a node has exited"
+        with contextlib.suppress(grpc.RpcError):
+            return all({it.rpc_address for it in admin(node, "NodeList").nodes} >= {it.rpc for it in started} for node in started)
+        return False
+    wait(has_new_addresses, 120, "the new addresses")
+    if started == cluster.nodes:
+        cluster.wait_until_whole()
 
 
 def etcd(cluster: Cluster) -> Any:
@@ -53,6 +89,23 @@ def command(program: str, node: Node, line: str) -> None:
     """Runs a CLI command with the node's clock, beside its data directory."""
     subprocess.run([program, "--address", node.rpc, *line.split()], cwd=node.data.parent, env={**os.environ, **node.environment},
                    stdout=subprocess.DEVNULL, timeout=120, check=True)
+
+
+@contextlib.contextmanager
+def running(program: str, node: Node, line: str) -> Iterator[None]:
+    """Like `command`, for one that runs until it is stopped."""
+    with subprocess.Popen([program, "--address", node.rpc, *line.split()], cwd=node.data.parent, env={**os.environ, **node.environment},
+                          stdout=subprocess.DEVNULL) as process:
+        try:
+            yield
+        finally:
+            process.terminate()
+
+
+def feed_events(node: Node) -> list[Any]:
+    """Returns what the feed job has delivered."""
+    path = node.data.parent / FEED_FILE
+    return [json.loads(line) for line in path.read_bytes().split(b"\n")[:-1]] if path.exists() else []
 
 
 def plain(value: Any) -> Any:
@@ -94,17 +147,62 @@ def outcomes(node: Node, keyspace: str, commits: list[str]) -> list[dict[str, An
     return pick((node.data_service.Commit(request, timeout=TIMEOUT) for request in requests), "txn_id result timestamp failed_condition")
 
 
-def restorable(cluster: Cluster) -> dict[str, Any]:
-    """Reads the records of version 12 that a cluster backup preserves."""
+def changes(node: Node, after: int) -> list[dict[str, Any]]:
+    """Returns the changes of `main` from that timestamp until now."""
+    now = node.data_service.Read(pb.ReadRequest(keyspace="main", keys=[b"both"]), timeout=TIMEOUT).header.hlc
+    found: list[Any] = []
+    stream = node.data_service.Watch(pb.WatchRequest(keyspace="main", after=after, resolved_interval_ms=200, expirations=True), timeout=TIMEOUT)
+    for page in stream:
+        found += page.changes
+        if page.resolved >= now:
+            break
+    stream.cancel()
+    return pick(sorted(found, key=lambda change: (change.timestamp, change.key)), "key timestamp value deleted expired expires_at")
+
+
+def newest_epoch(node: Node, known: int = 0) -> int | None:
+    """Returns None if the known epoch is not in the cluster's history."""
+    try:
+        _, call = node.admin.MapGet.with_call(pb.MapGetRequest(), timeout=TIMEOUT, metadata=[("lightcone-epoch", f"{known:016x}")])
+    except grpc.RpcError as error:
+        assert detail(error).reason == "WRONG_CLUSTER", error
+        return None
+    return int(dict(call.initial_metadata()).get("lightcone-epoch", f"{known:x}"), 16)
+
+
+def etcd_history(cluster: Cluster, revisions: list[int]) -> list[str]:
+    """Returns the value of `history` at each revision, or the error."""
+    def read(revision: int) -> str:
+        try:
+            return str(plain(etcd(cluster).Range(key=b"history", revision=revision).kvs[0].value))
+        except grpc.RpcError as error:
+            return str(error.details())
+    return [read(revision) for revision in revisions]
+
+
+def collection(node: Node) -> dict[str, Any]:
+    with lightcone.connect(f"lightcone://{node.rpc}/people", timeout=TIMEOUT) as db:
+        users = db.collection("users")
+        return {"by city": [found.value for found in users.find("city", "Oslo")],
+                "by email": [found.value for found in users.find("email", "ada@flushed.example")], "problems": len(users.verify())}
+
+
+def restorable(cluster: Cluster, version: int) -> dict[str, Any]:
+    """Reads the records from version 12 on that a cluster backup preserves."""
     node, client = cluster.nodes[0], etcd(cluster)
     leases = sorted(it.ID for it in client.LeaseLeases().leases)
-    return {
-        "modes": {it.name: pick([it], "strict etcd") + pick([it.options], "provenance max_size max_ops max_bandwidth")
-                  for it in admin(node, "KeyspaceList").keyspaces},
+    options = "provenance max_size max_ops max_bandwidth" + (" manual_compaction" if version >= 13 else "")
+    seen = {
+        "modes": {it.name: pick([it], "strict etcd") + pick([it.options], options)
+                  for it in admin(node, "KeyspaceList").keyspaces if it.name != "lightcone-jobs"},
         "revocations": pick(admin(node, "RevocationList").revocations, "subject key_sha256 older_than_s"),
         "etcd keys": pick(client.Range(**EVERYTHING).kvs, "key value version lease"),
         "leases": [[it.ID, it.grantedTTL, *map(plain, it.keys)] for it in (client.LeaseTimeToLive(ID=lease, keys=True) for lease in leases)],
     }
+    if version >= 13:
+        seen["job definitions"] = pick(admin(node, "JobList").jobs, "name spec")
+        seen["collection"] = collection(node)
+    return seen
 
 
 def observe(cluster: Cluster, version: int, inputs: dict[str, Any]) -> dict[str, Any]:
@@ -139,13 +237,21 @@ def observe(cluster: Cluster, version: int, inputs: dict[str, Any]) -> dict[str,
         seen["grants"] = pick(admin(node, "GrantList").grants, "id user role keyspace prefix by at")
         seen["tokens"] = pick(admin(node, "TokenList").tokens, "id user expires expired by at")
     if version >= 12:
-        seen.update(restorable(cluster))
+        seen.update(restorable(cluster, version))
         seen["revisions"] = pick(etcd(cluster).Range(**EVERYTHING).kvs, "create_revision mod_revision")
         seen["name times"] = pick(keyspaces, "named_at previously_named_at")
         seen["writers"] = pick((writer for it in admin(node, "KeyHistory", keyspace="books", key=b"key").versions for writer in it.writers),
                                "txn_id user note")
         seen["backup status"] = pick(admin(node, "ShardRetain", keyspace_id=ids["main"]).backups, "id saved due")
         seen["restored outcomes"] = outcomes(node, "copy", inputs["copied"])
+    if version >= 13:
+        seen["jobs"] = pick(admin(node, "JobList").jobs, "id paused created by status")
+        late = (pb.CommitRequest(keyspace="main", txn_id=tag.ljust(16), mutations=[{"put": {"key": b"settled"}}])
+                for tag in (b"flushed", b"unflushed"))
+        seen["settled IDs"] = [node.data_service.Commit.future(request, timeout=TIMEOUT).code().name for request in late]
+        seen["changes"] = changes(node, inputs["past"])
+        seen["known epochs"] = [newest_epoch(node, epoch) is not None for epoch in (inputs["epoch"], inputs["epoch"] - 1)]
+        seen["etcd history"] = etcd_history(cluster, inputs["revisions"])
     if "followed" in inputs:
         reads = [node.data_service.Read(pb.ReadRequest(keyspace=home, keys=[b"conflict"]), timeout=TIMEOUT) for home in HOMES]
         seen["concurrent values"] = pick((other for read in reads for other in read.rows[0].others), "value")

@@ -1,45 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """Today's binary opens the data directories and backups that the binary of each format version wrote (generate_data.py)."""
 import contextlib
-import json
-import tarfile
 import unittest
 
-import grpc
-
+import lightcone
 from cluster import LIGHTCONE, Cluster, get, wait
-from stored import DAY_MS, HOMES, TIMEOUT, admin, archive_of, cluster_at, command, etcd, messages, observe, restorable, rows, written_at_s
+from stored import (DAY_MS, HOMES, RUN_JOBS, TIMEOUT, admin, archive_of, changes, cluster_at, collection, command, etcd, etcd_history, feed_events,
+                    messages, observe, restorable, rows, running, unpack, wait_until_open, written_at_s)
 from stubs import pb
 from versions import FORMER, LATEST, RELEASES, TABLE
 
 MINUTES_S, YEAR_S = 600, 365 * DAY_MS // 1000
 
 
-def unpack(former, cluster, prefix):
-    """Extracts the files with this prefix into the cluster's folder, and returns expected.json."""
-    with tarfile.open(archive_of(former, len(cluster.nodes))) as archive:
-        archive.extractall(cluster.directory.name, [entry for entry in archive if entry.name.startswith(prefix)])
-        return json.load(archive.extractfile("expected.json"))
-
-
 def unversioned(found):
     return [{**row, "version": 0} for row in found]
-
-
-def wait_until_open(cluster):
-    def has_new_address():
-        if not all(node.alive for node in cluster.nodes):
-            raise AssertionError("a node has exited")
-        with contextlib.suppress(grpc.RpcError):
-            return all({it.rpc_address for it in admin(node, "NodeList").nodes} == {it.rpc for it in cluster.nodes} for node in cluster.nodes)
-    wait(has_new_address, 120)
-    cluster.wait_until_whole()
 
 
 @contextlib.contextmanager
 def opened(former, age_s, nodes=1):
     cluster = cluster_at(former, age_s, nodes)
-    expected = unpack(former, cluster, "")
+    expected = unpack(archive_of(former, "cluster" if nodes > 1 else ""), cluster)
     with cluster:
         wait_until_open(cluster)
         yield cluster, expected
@@ -80,6 +61,27 @@ class StoredTest(unittest.TestCase):
         admin(node, "KeyspaceAlter", keyspace="main", ttl_ms=DAY_MS)  # from now on the gateway adds a TTL to the retried puts
         self.assertEqual(observe(cluster, former.version, expected["inputs"])["outcomes"], expected["seen"]["outcomes"])
         self.check_writes(cluster, former)
+        if former.version >= 13:
+            self.check_feed(node, expected["inputs"]["fed"])
+            self.check_indexes(node)
+
+    def check_feed(self, node, first):
+        """The feed job resumes with the first commit that it had not delivered."""
+        def delivered():
+            return sorted(int(event["timestamp"]) for event in feed_events(node) if event["kind"] != "resolved")
+        missed = [change["timestamp"] for change in changes(node, first - 1) if change["key"] >= "a"]
+        with running(LIGHTCONE, node, RUN_JOBS):
+            wait(lambda: len(delivered()) >= len(missed), 120, "the missed changes")
+        self.assertEqual(delivered(), missed)
+
+    def check_indexes(self, node):
+        with lightcone.connect(f"lightcone://{node.rpc}/people", timeout=TIMEOUT) as db:
+            users = db.collection("users")
+            with self.assertRaises(lightcone.Duplicate):
+                users.put("impostor", {"email": "ada@unflushed.example"})
+            users.delete("ada-flushed")
+        found = collection(node)
+        self.assertEqual((len(found["by city"]), found["by email"], found["problems"]), (3, [], 0))
 
     def check_stock(self, node):
         """One home can sell what both have left, and no more."""
@@ -142,13 +144,15 @@ class StoredTest(unittest.TestCase):
             with self.subTest(former), opened(former, YEAR_S) as (cluster, expected):
                 for keyspace, stored in expected["seen"]["rows"].items():
                     self.assertEqual(rows(cluster.nodes[0], former.version, keyspace), [row for row in stored if not 0 < row["expires_at"] < now])
+                if former.version >= 13:
+                    self.assertEqual(etcd_history(cluster, expected["inputs"]["revisions"]), expected["seen"]["etcd history"])
 
     def test_a_full_and_an_incremental_backup_restore_into_a_new_cluster(self):
         for former in (former for former in TABLE if former.version >= 8):
             cluster = cluster_at(former, MINUTES_S)
             node = cluster.nodes[0]
             with self.subTest(former), cluster:
-                stored = unpack(former, cluster.found(), "backups/")["seen"]["rows"]["main"]
+                stored = unpack(archive_of(former), cluster.found(), "backups/")["seen"]["rows"]["main"]
                 command(LIGHTCONE, node, "backup verify backups")
                 command(LIGHTCONE, node, "backup restore backups --into restored")
                 self.assertEqual(unversioned(rows(node, former.version, "restored")), unversioned(stored))
@@ -156,7 +160,7 @@ class StoredTest(unittest.TestCase):
     def test_a_cluster_backup_restores_into_a_new_cluster(self):
         for former in (former for former in TABLE if former.version >= 12):
             with self.subTest(former), cluster_at(former, MINUTES_S) as cluster:
-                stored = unpack(former, cluster.found(), "all/")["seen"]
+                stored = unpack(archive_of(former), cluster.found(), "all/")["seen"]
                 command(LIGHTCONE, cluster.nodes[0], "backup restore all --all")
-                for name, found in restorable(cluster).items():
+                for name, found in restorable(cluster, former.version).items():
                     self.assertEqual(found, stored[name], name)
