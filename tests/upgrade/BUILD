@@ -31,14 +31,23 @@ VERSIONS = [
     ":former_files",
 ]
 
+ARCHIVES = VERSIONS + glob(["data/*.tar.xz"]) + [
+    "stored.py",
+    ":clock_shim.so",
+    "//tests/cluster/etcd:support",
+]
+
 cluster_test(
     name = "stored_test",
-    data = VERSIONS + glob(["data/*.tar.xz"]) + [
-        "stored.py",
-        ":clock_shim.so",
-        "//tests/cluster/etcd:support",
-    ],
+    data = ARCHIVES,
     slow = ["StoredTest.test_the_cluster_of_a_release_opens_upgrades_and_restarts_with_all_its_data"],
+)
+
+cluster_test(
+    name = "crashed_test",
+    data = ARCHIVES + ["crashed.py"],
+    shard_count = 5,
+    tags = ["full"],
 )
 
 [cluster_test(
