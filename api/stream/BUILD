@@ -14,13 +14,21 @@ lightcone_cc_library(
 )
 
 lightcone_cc_library(
+    name = "lock_line",
+    srcs = ["lock_line.c"],
+    hdrs = ["lock_line.h"],
+    visibility = ["//tests/unit/api/stream:__pkg__"],
+    deps = ["//dataplane/base"],
+)
+
+lightcone_cc_library(
     name = "stream",
     srcs = glob(
         [
             "*.c",
             "stream_*.h",
         ],
-        exclude = ["lock_wait.c"],
+        exclude = ["lock_*.c"],
     ),
     hdrs = [
         "effect_wire.h",
@@ -28,6 +36,7 @@ lightcone_cc_library(
     ],
     visibility = ["//visibility:public"],
     deps = [
+        ":lock_line",
         ":lock_wait",
         "//api/access",
         "//api/data",

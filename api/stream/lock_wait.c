@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A waiter reads the key once and then follows its changes, so renewals cause no reads. An expiry
-// writes nothing, and is confirmed by a read.
+// The first waiter in a line reads the key once and then follows its changes, so renewals cause no
+// reads. An expiry writes nothing, and is confirmed by a read. The others only look up their ids.
 //
 // A resent request may find the lock taken by its own earlier attempt, or by a successor. It
 // therefore looks up its id before waiting, and again whenever its own owner appears. If the id has
@@ -48,6 +48,14 @@ struct slice lock_value_text(const struct lock_value *self) {
 
 // --- Events ---
 
+bool lock_wait_on_owner(struct lock_wait *self, struct slice owner) {
+    if (self->id != LOCK_ID_UNUSED || !slice_equal(owner, lock_value_owner(&self->mine))) {
+        return false;
+    }
+    self->id = LOCK_ID_UNCHECKED;
+    return true;
+}
+
 static void learn(struct lock_wait *self, const struct command_row *row, struct hlc_ts at) {
     if (hlc_before(at, self->at)) { return; }
     const bool is_held = row->found && lock_value_has_form(row->value);
@@ -56,7 +64,7 @@ static void learn(struct lock_wait *self, const struct command_row *row, struct 
     if (self->turns == 0 || !slice_equal(owner, lock_value_owner(&self->holder))) {
         self->turns++;
         const bool is_mine = slice_equal(owner, lock_value_owner(&self->mine));
-        if (self->id == LOCK_ID_UNUSED && is_mine) { self->id = LOCK_ID_UNCHECKED; }
+        (void)lock_wait_on_owner(self, owner);
         self->was_passed = self->turns > 1 && is_held && !is_mine;
     }
     self->at = at;
@@ -116,13 +124,24 @@ enum lock_step lock_wait_next(struct lock_wait *self, uint64_t now_ns, struct hl
                               uint64_t *out_wake_ns) {
     ASSERT(self->attempt != LOCK_TRYING);
     const bool may_try = self->mine.size > 0 && self->attempt == LOCK_UNTRIED;
+    const bool stands_by = may_try && now_ns < self->turn_ns;
+    if (stands_by) {
+        // Owners that come and go meanwhile have not passed it.
+        self->state = LOCK_UNKNOWN;
+        self->turns = 0;
+        self->was_passed = false;
+    }
     if (may_try && (self->state == LOCK_FREE || self->was_passed || self->id == LOCK_ID_USED ||
                     now_ns >= self->until_ns)) {
         self->attempt = LOCK_TRYING;
         return LOCK_COMMIT;
     }
-    if (self->state == LOCK_UNKNOWN) { return LOCK_READ; }
+    if (self->state == LOCK_UNKNOWN && !stands_by) { return LOCK_READ; }
     if (may_try && self->id == LOCK_ID_UNCHECKED) { return LOCK_CHECK_ID; }
+    if (stands_by) {
+        *out_wake_ns = min_u64(self->turn_ns, self->until_ns);
+        return LOCK_STAND_BY;
+    }
     if (self->state == LOCK_FOREIGN) { return LOCK_REFUSE; }
     if (self->attempt == LOCK_TRIED) { return LOCK_GIVE_UP; }
     return await_expiry(self, now_ns, clock, out_wake_ns);

@@ -30,6 +30,7 @@ struct slice lock_value_text(const struct lock_value *self);
 
 enum lock_step {
     LOCK_SLEEP,     // until the key changes, or the given time
+    LOCK_STAND_BY,  // without a watch, until the line moves or the given time
     LOCK_READ,      // strongly; then call lock_wait_on_read
     LOCK_CHECK_ID,  // look up the transaction's outcome; then call lock_wait_on_id
     LOCK_COMMIT,    // if the condition fails, call lock_wait_on_busy
@@ -42,6 +43,7 @@ struct lock_wait {
     // Set by an acquisition before its first step.
     struct lock_value mine;
     uint64_t until_ns;  // when it stops waiting
+    uint64_t turn_ns;   // before each step: from when its line lets it try (lock_line.h)
     // Read-only.
     enum { LOCK_UNKNOWN, LOCK_FREE, LOCK_HELD, LOCK_FOREIGN } state;
     struct hlc_ts at;  // the state is that of this timestamp
@@ -55,7 +57,8 @@ struct lock_wait {
     uint64_t reread_ns;  // an overdue expiry is not checked again before this
 };
 
-// Returns the next step, and for LOCK_SLEEP its end (UINT64_MAX = none). `clock` is the node's.
+// Returns the next step, and when a sleep or standby ends (UINT64_MAX = never). `clock` is the
+// node's.
 enum lock_step lock_wait_next(struct lock_wait *self, uint64_t now_ns, struct hlc_ts clock,
                               uint64_t *out_wake_ns);
 void lock_wait_on_read(struct lock_wait *self, const struct command_row *row, struct hlc_ts at,
@@ -63,6 +66,8 @@ void lock_wait_on_read(struct lock_wait *self, const struct command_row *row, st
 void lock_wait_on_change(struct lock_wait *self, const struct command_row *row);
 // The changes are no longer available, so the key has to be read again.
 void lock_wait_on_gap(struct lock_wait *self);
+// The first in its line has seen this owner take the lock. Returns whether that calls for a step.
+bool lock_wait_on_owner(struct lock_wait *self, struct slice owner);
 void lock_wait_on_id(struct lock_wait *self, bool has_outcome);
 void lock_wait_on_busy(struct lock_wait *self);
 

@@ -8,6 +8,7 @@
 
 #include "api/node/node.h"
 #include "api/rpc/rpc.h"
+#include "api/stream/lock_line.h"
 
 enum { STREAMS_MAX = 4096 };
 
@@ -16,6 +17,7 @@ struct data;
 struct streams {
     struct node *node;
     struct data *data;
+    struct lock_lines lock_lines;
 };
 
 // Registers the methods, before the server starts.

@@ -4,6 +4,7 @@
 #include "api/access/access.h"
 #include "api/data/answers.h"
 #include "api/proto/lightcone.fields.h"
+#include "api/stream/lock_line.h"
 #include "api/stream/lock_wait.h"
 #include "api/stream/stream_internal.h"
 #include "dataplane/base/minmax.h"
@@ -31,7 +32,8 @@ struct request {
 struct waiter {
     struct stream stream;  // first
     struct lock_wait wait;
-    struct buf key;  // a full key
+    struct lock_line_entry entry;  // of an acquisition that may wait
+    struct buf key;                // a full key
     struct txn_id txn;
     struct command_stamp stamp;
     bool has_note;
@@ -42,7 +44,7 @@ struct waiter {
     struct router_call call;
     struct buf payload;
     struct command_certificate certificate;  // of the latest read or commit
-    uint64_t turns;                          // as the observer was told
+    uint64_t turns;                          // as the observer or the line was told
     bool is_calling;
 };
 
@@ -57,6 +59,36 @@ static struct slice txn_of(const struct waiter *self) {
 static void wake(void *ctx) {
     struct waiter *self = ctx;
     timer_by(node_core_timers(self->stream.core), &self->timer, TIMER_AT_ONCE);
+}
+
+// --- The line ---
+
+static void join_line(struct waiter *self) {
+    char remote[RPC_REMOTE_SIZE];
+    self->entry = (struct lock_line_entry){.wake = wake, .ctx = self};
+    lock_line_join(&self->stream.streams->lock_lines, &self->entry, key_of(self),
+                   slice_from_string(rpc_call_remote(rpc_call_of(self), remote)),
+                   loop_monotonic_ns());
+}
+
+static void leave_line(struct waiter *self, enum lock_exit exit) {
+    lock_line_leave(&self->stream.streams->lock_lines, &self->entry, exit, loop_monotonic_ns());
+}
+
+// Those behind it watch nothing, but must also leave a node that cannot reach the shard.
+static void note_stall(const struct waiter *self, bool is_stalled) {
+    struct lock_line *line = self->entry.line;
+    if (line != NULL && line->entries == &self->entry) { line->is_stalled = is_stalled; }
+}
+
+// The new owner may be an earlier copy of a request that waits further back.
+static void tell_line(struct waiter *self) {
+    if (self->entry.line == NULL || self->wait.state != LOCK_HELD) { return; }
+    self->turns = self->wait.turns;
+    for (struct lock_line_entry *it = self->entry.next; it != NULL; it = it->next) {
+        struct waiter *other = it->ctx;
+        if (lock_wait_on_owner(&other->wait, lock_value_owner(&self->wait.holder))) { wake(other); }
+    }
 }
 
 // --- Responses ---
@@ -142,6 +174,7 @@ static void on_commit(struct waiter *self, const struct router_result *result) {
     codec_reader_init(&r, result->payload);
     if (result->status == STATUS_CONDITION_FAILED) {
         self->stream.commit = SLICE_EMPTY;
+        leave_line(self, loop_monotonic_ns() < self->until_ns ? LOCK_EXIT_LOST : LOCK_EXIT_TIMEOUT);
         lock_wait_on_busy(&self->wait);
         wake(self);
     } else if (result->status != STATUS_OK) {
@@ -165,6 +198,7 @@ static void on_done(struct router_call *call, const struct router_result *result
         return;
     }
     const enum status st = (call->kind == COMMAND_READ ? on_read : on_status)(self, result);
+    note_stall(self, st == STATUS_UNAVAILABLE || st == STATUS_DEADLINE_EXCEEDED);
     if (st == STATUS_OK) {
         wake(self);
     } else {
@@ -267,13 +301,20 @@ static void step(void *ctx) {
     struct node_core *core = self->stream.core;
     if (self->is_calling || self->stream.is_replaced) { return; }
     take_changes(self);
-    if (self->wait.mine.size == 0 && self->turns != self->wait.turns) { stream__wake(self); }
+    if (self->turns != self->wait.turns && self->wait.mine.size == 0) { stream__wake(self); }
+    if (self->turns != self->wait.turns) { tell_line(self); }
+    self->wait.turn_ns = lock_line_turn_ns(&self->entry);
     uint64_t wake_ns = UINT64_MAX;
     const struct hlc_ts clock = hlc_peek(node_core_hlc(core), node_core_wall_us(core));
     struct err err;
     switch (lock_wait_next(&self->wait, loop_monotonic_ns(), clock, &wake_ns)) {
     case LOCK_SLEEP:
         sleep_until(self, wake_ns);
+        break;
+    case LOCK_STAND_BY:
+        close_watch(self);
+        self->turns = 0;
+        timer_by(node_core_timers(core), &self->timer, wake_ns);
         break;
     case LOCK_READ:
         call(self, COMMAND_READ);
@@ -302,7 +343,9 @@ static void step(void *ctx) {
 
 static bool is_stalled(const struct stream *stream) {
     const struct waiter *self = (const struct waiter *)stream;
-    return self->watch != NULL && watch_is_stalled(self->watch);
+    if (self->watch == NULL) { return self->entry.line != NULL && self->entry.line->is_stalled; }
+    note_stall(self, watch_is_stalled(self->watch));
+    return watch_is_stalled(self->watch);
 }
 
 static void end(struct stream *stream) {
@@ -312,6 +355,7 @@ static void end(struct stream *stream) {
         gateway_cancel(node_core_gateway(stream->core), &self->call);
     }
     close_watch(self);
+    leave_line(self, LOCK_EXIT_DONE);
     timer_stop(node_core_timers(stream->core), &self->timer);
     buf_deinit(&self->key);
     buf_deinit(&self->payload);
@@ -437,6 +481,7 @@ static enum status take_acquire(struct stream *stream, struct slice message, str
     self->ttl_ms = request.ttl_ms;
     self->has_note = request.note.size > 0;
     lock_value_init(&self->wait.mine, request.owner, request.text);
+    if (request.wait_ms > 0 && has_ttls) { join_line(self); }
     return STATUS_OK;
 }
 

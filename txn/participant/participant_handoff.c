@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// When a client's lock becomes free, all waiters race to put its key, and those nearest to the
-// leader would always win. So the gateways that have lost a race take turns, in the order of their
-// node ids. The leader follows the commits of such a lock, and holds back attempts like this:
+// When a client's lock becomes free, the first waiter of each gateway races to put its key, and the
+// one nearest to the leader would always win. So the gateways that have lost a race take turns,
+// in the order of their node ids. The leader follows the commits of such a lock, and holds back
+// attempts like this:
 //
 //   held | being released | next gateway hears of it | its commit arrives | anyone
 //        |<-------- all attempts wait -------------->|<-- others wait --->|
 //
-// Waiters cannot be queued themselves, because clients use a new owner and id for each attempt.
-// Those that share a gateway are proposed in random order.
+// Each gateway orders its own waiters (api/stream/lock_line.h).
 #include "dataplane/base/assert.h"
 #include "dataplane/base/lock_value.h"
 #include "dataplane/base/mark.h"
@@ -19,7 +19,6 @@
 enum {
     REACTION_NS = 2000000,  // of a gateway, apart from the network
     MARGIN_NS = 3000000,
-    SHUFFLE_NS = 100000,
     // A waiter that has just lost is back within this time, plus this many round trips.
     RETRY_NS = 2000000000,
     RETRY_TRIPS = 10,
@@ -73,7 +72,6 @@ static uint64_t turn_ns(const struct participant_exec *self,
 
 bool participant__awaits_turn(struct participant_exec *self,
                               const struct command_commit_reader *commit) {
-    const bool has_waited = self->lock.kind != PARTICIPANT_NO_LOCK;
     self->lock = participant_lock_use_of(*commit);
     if (!self->lock.is_marked) { self->lock.kind = PARTICIPANT_NO_LOCK; }
     const struct participant_handoff *handoff = slot_of(self);
@@ -85,11 +83,9 @@ bool participant__awaits_turn(struct participant_exec *self,
     if (handoff->release == NULL && now_ns < handoff->held_until_ns) { return false; }
     const uint64_t halfway_ns = self->arrived_ns + (self->deadline_ns - self->arrived_ns) / 2;
     const uint64_t until_ns = min_u64(turn_ns(self, handoff), halfway_ns);
-    if (has_waited && now_ns >= until_ns) { return false; }
+    if (now_ns >= until_ns) { return false; }
     MARK("participant.awaits_lock_turn");
-    const uint64_t ticket_ns = 1 + env_random(self->participant->config.env) % SHUFFLE_NS;
-    return participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self),
-                                     max_u64(now_ns, until_ns) + ticket_ns);
+    return participant__park_in_line(self, WAITROOM_PASSES_BY, line_of(self), until_ns);
 }
 
 static void note_loser(struct participant_handoff *self, const struct participant_exec *loser,

@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients that wait for a lock in the node."""
+import concurrent.futures
+import os
 import subprocess
+import threading
 import unittest
+
+import grpc
 
 from cluster import ROOT, TOLERATE_SLOW_DISK, Cluster, put, transfer, wait
 from command_case import CommandCase
 from grpc_proxy import Breakpoint
+from scrape import series
 from slow_sync import slow_sync_library
 from stubs import pb
 
@@ -54,6 +60,109 @@ class LockWaitTest(CommandCase):
         self.assertEqual(self.result()[0], "CANCELLED")
         self.node.data_service.Acquire(self.acquires[0], timeout=60)  # The request arrives late.
         self.assertEqual(self.rows(), {})
+
+
+class Contender:
+    """A client with its own connection."""
+
+    def __init__(self, case, node, key):
+        channel = case.enterContext(grpc.insecure_channel(node.rpc, [("grpc.use_local_subchannel_pool", 1)]))
+        self.call = channel.unary_unary("/lightcone.v1.Data/Acquire", pb.AcquireRequest.SerializeToString, pb.AcquireResponse.FromString)
+        self.node, self.key, self.failures = node, key, 0
+
+    def ask(self, wait_ms=600_000, **fields):
+        self.request = pb.AcquireRequest(**{"keyspace": "t", "key": self.key, "owner": os.urandom(10), "txn_id": os.urandom(16),
+                                            "ttl_ms": 600_000, "wait_ms": wait_ms, **fields})
+        return self.call.future(self.request, timeout=120)
+
+    def take(self, wait_ms=600_000):
+        while not (response := self.ask(wait_ms).result()).token:
+            self.failures += 1
+        return response
+
+    def release(self, response):
+        self.node.data_service.Commit(pb.CommitRequest(keyspace="t", mutations=[{"delete": {"key": self.key}}],
+                                                       conditions=[{"key": self.key, "value_equals": response.value}]), timeout=60)
+
+
+class LineTest(unittest.TestCase):
+    """Many calls that wait for one lock."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(3, http=True)).found()
+        cls.cluster.create("t", shards=1)
+
+    def contenders(self, count, nodes=1):
+        return [Contender(self, self.cluster.nodes[i % nodes], self.id().encode()) for i in range(count)]
+
+    def enqueue(self, contender, start):
+        """Returns what `start` returns, once its call has reached the node."""
+        def open_calls():
+            return series(contender.node)["rpc_in_flight_requests"]
+        before = open_calls()
+        started = start()
+        wait(lambda: open_calls() > before, 60, "the call")
+        return started
+
+    # Regression: every waiter committed at each release.
+    def test_a_handoff_costs_one_attempt_per_node_and_no_node_starves(self):
+        def work(contender):
+            response = contender.take()
+            contender.release(response)
+            return response.token, contender.node.number
+        holder, *contenders = self.contenders(61, nodes=3)
+        held = holder.take()
+        with concurrent.futures.ThreadPoolExecutor(len(contenders)) as pool:
+            futures = [self.enqueue(it, lambda: pool.submit(work, it)) for it in contenders]
+            holder.release(held)
+            order = [node for _, node in sorted(future.result() for future in futures)]
+        self.assertLessEqual(sum(it.failures for it in contenders), 4 * len(contenders))
+        self.assertEqual(len(set(order[:20])), 3)
+
+    def test_waiters_are_served_in_order_past_canceled_and_silent_ones(self):
+        holder, canceled, silent, *others = self.contenders(8)
+        held = holder.take()
+        first = self.enqueue(canceled, canceled.ask)
+        second = self.enqueue(silent, lambda: silent.ask(ttl_ms=300))
+        calls = [self.enqueue(it, it.ask) for it in others]
+        first.cancel()
+        holder.release(held)
+        self.assertTrue(second.result().token)
+        for contender, call in zip(others, calls):
+            self.assertTrue(call.result().token)
+            contender.release(call.result())
+
+    def test_a_client_with_short_calls_is_not_starved_by_patient_ones(self):
+        def hog(contender):
+            while not done.is_set():
+                response = contender.take()
+                turns.append(response.token)
+                done.wait(0.1)
+                contender.release(response)
+                if len(turns) > 100:
+                    done.set()
+        hasty, *patient = self.contenders(7)
+        done, turns = threading.Event(), []
+        with concurrent.futures.ThreadPoolExecutor(len(patient)) as pool:
+            futures = [pool.submit(hog, it) for it in patient]
+            wait(lambda: len(turns) > 2, 60, "contention")
+            response = hasty.take(wait_ms=250)
+            was_starved = done.is_set()
+            done.set()
+            hasty.release(response)
+            for future in futures:
+                future.result()
+        self.assertFalse(was_starved)
+
+    def test_a_resent_request_behind_others_learns_that_it_has_won(self):
+        holder, resender, other = self.contenders(3)
+        held = holder.take()
+        original = self.enqueue(resender, resender.ask)
+        self.addCleanup(self.enqueue(other, other.ask).cancel)
+        copy = self.enqueue(resender, lambda: resender.call.future(resender.request, timeout=600))
+        holder.release(held)
+        self.assertEqual(copy.result(60).token, original.result().token)
 
 
 class LaggingReplicaTest(unittest.TestCase):

@@ -6,3 +6,9 @@ lightcone_cc_test(
     srcs = ["lock_wait_test.c"],
     deps = ["//api/stream:lock_wait"],
 )
+
+lightcone_cc_test(
+    name = "lock_line_test",
+    srcs = ["lock_line_test.c"],
+    deps = ["//api/stream:lock_line"],
+)

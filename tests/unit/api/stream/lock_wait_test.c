@@ -136,6 +136,44 @@ static void test_an_earlier_attempt_may_win_during_the_wait(void **state) {
     expect(&wait, 3 * SECOND, LOCK_SLEEP);
 }
 
+static struct lock_wait second_in_line(void) {
+    struct lock_wait wait = acquisition();
+    wait.turn_ns = UINT64_MAX;
+    expect(&wait, SECOND, LOCK_CHECK_ID);
+    lock_wait_on_id(&wait, false);
+    assert_int_equal(expect(&wait, SECOND, LOCK_STAND_BY), UNTIL);
+    return wait;
+}
+
+static void test_a_waiter_behind_another_only_commits_when_its_wait_ends(void **state) {
+    struct lock_wait wait = second_in_line();
+    (void)state;
+    expect(&wait, UNTIL, LOCK_COMMIT);
+    lock_wait_on_busy(&wait);
+    reads(&wait, UNTIL, THEIRS, 0);
+    expect(&wait, UNTIL, LOCK_GIVE_UP);
+}
+
+static void test_a_waiter_behind_another_finds_its_earlier_attempt(void **state) {
+    struct lock_wait wait = second_in_line();
+    (void)state;
+    assert_false(lock_wait_on_owner(&wait, SLICE_LITERAL(THEIRS)));
+    assert_true(lock_wait_on_owner(&wait, SLICE_LITERAL(MINE)));
+    expect(&wait, SECOND, LOCK_CHECK_ID);
+    lock_wait_on_id(&wait, true);
+    expect(&wait, SECOND, LOCK_COMMIT);
+}
+
+static void test_a_handoff_during_a_standby_causes_no_commit(void **state) {
+    struct lock_wait wait = waiter(0);
+    (void)state;
+    changes(&wait, 2 * SECOND, NULL, 0);
+    wait.turn_ns = 3 * SECOND;
+    assert_int_equal(expect(&wait, 2 * SECOND, LOCK_STAND_BY), 3 * SECOND);
+    reads(&wait, 3 * SECOND, "ffffffffffffffffffffffffffffffff", 0);
+    expect(&wait, 3 * SECOND, LOCK_SLEEP);
+}
+
 static void test_a_late_change_is_ignored(void **state) {
     struct lock_wait wait = {0};
     (void)state;
@@ -165,6 +203,9 @@ int main(void) {
         cmocka_unit_test(test_a_wait_ends_with_a_commit),
         cmocka_unit_test(test_a_resent_request_does_not_wait),
         cmocka_unit_test(test_an_earlier_attempt_may_win_during_the_wait),
+        cmocka_unit_test(test_a_waiter_behind_another_only_commits_when_its_wait_ends),
+        cmocka_unit_test(test_a_waiter_behind_another_finds_its_earlier_attempt),
+        cmocka_unit_test(test_a_handoff_during_a_standby_causes_no_commit),
         cmocka_unit_test(test_a_late_change_is_ignored),
         cmocka_unit_test(test_a_wait_leaves_time_for_the_commit),
     };

@@ -11,7 +11,7 @@
 
 #define OWNER        "0123456789abcdef012310cc10cc10cc"
 #define FORMER_OWNER "ffffffffffffffffffff10cc10cc10cc"
-enum { LEADER = 1, FOLLOWER = 2, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000, RACES = 30 };
+enum { LEADER = 1, FOLLOWER = 2, DISTANT = 4, ROUND_TRIP_MS = 40, TIMEOUT_MS = 3000 };
 enum { TTL_MS = 6000 };
 
 static struct world *world;
@@ -145,17 +145,6 @@ static void test_turns_are_remembered_while_the_lock_is_held(void **state) {
     expect_rotation(ROUND_TRIP_MS, 5000);
 }
 
-static void test_waiters_on_one_gateway_share_its_turns(void **state) {
-    (void)state;
-    uint32_t wins[3] = {0};
-    for (uint32_t i = 0; i < RACES; i++) {
-        wins[run((struct race){OWNER, {LEADER, LEADER, LEADER}, 0, 0})]++;
-    }
-    for (size_t i = 0; i < 3; i++) {
-        assert_in_range(wins[i], RACES / 10, RACES);
-    }
-}
-
 static void test_a_missed_turn_is_kept_for_the_retry(void **state) {
     (void)state;
     give_distant_gateway_next_turn();
@@ -287,7 +276,6 @@ int main(void) {
         TEST(test_gateways_take_turns),
         TEST(test_a_gateway_beyond_the_retry_interval_gets_its_turns),
         TEST(test_turns_are_remembered_while_the_lock_is_held),
-        TEST(test_waiters_on_one_gateway_share_its_turns),
         TEST(test_a_missed_turn_is_kept_for_the_retry),
         TEST(test_a_gateway_that_stays_away_forfeits_its_turn),
         TEST(test_a_poller_does_not_take_the_turn_at_a_release),
