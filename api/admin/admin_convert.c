@@ -2,6 +2,7 @@
 // admin_convert.c - the catalogue's values as protobuf messages, in the memory of the call.
 
 #include "api/admin/admin_keyspace.h"
+#include "controlplane/catalog/catalog_host.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_recovery.h"
 
@@ -82,6 +83,8 @@ Lightcone__V1__Node *admin__node(struct admin_call *call, const struct catalog_n
     out->rpc_address = admin__text(call, node->rpc_address);
     out->region = admin__text(call, node->region);
     out->zone = admin__text(call, node->zone);
+    const struct slice host = catalog_host_name(node);
+    out->host = memcpy(admin__alloc(call, host.size + 1), host.data, host.size);
     out->latitude_microdegrees = node->latitude_microdegrees;
     out->longitude_microdegrees = node->longitude_microdegrees;
     out->state = node_state(node->state);

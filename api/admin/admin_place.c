@@ -8,6 +8,7 @@
 #include "api/admin/admin_internal.h"
 #include "controlplane/catalog/catalog_merge.h"
 #include "controlplane/node/node_operations.h"
+#include "controlplane/operations/operations_explain.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/shard/shard_quorum.h"
 
@@ -96,6 +97,16 @@ static void check_margin(struct admin_call *call, const struct shard_descriptor 
     }
 }
 
+struct plan_listener {
+    struct admin_call *call;
+    Lightcone__V1__ShardPlan *plan;
+};
+
+static void add_blocker(void *ctx, const char *text) {
+    const struct plan_listener *self = ctx;
+    add_text(self->call, self->plan->blockers, &self->plan->n_blockers, "%s", text);
+}
+
 static const char *verb_of(const struct shard_replica *held, const struct shard_target *target) {
     if (held == NULL) { return NULL; }
     if (target == NULL) { return "remove"; }
@@ -138,6 +149,9 @@ static Lightcone__V1__ShardPlan *plan_of(struct admin_call *call,
     find_steps(call, shard, plan);
     check_newcomers(call, shard, plan);
     check_margin(call, shard, plan);
+    struct plan_listener listener = {call, plan};
+    operations_check_hosts(node_core_operations(admin__core(call)), &call->place,
+                           &(struct operations_listener){&listener, .blocker = add_blocker});
     return plan;
 }
 

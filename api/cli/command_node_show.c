@@ -70,6 +70,7 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     TABLE_FIELD(&table, "clock", "%s", admin_json_skew_state(show->skew_state));
     TABLE_FIELD(&table, "location", "%s / %s (%.2f, %.2f)", node->region, node->zone,
                 node->latitude_microdegrees / 1e6, node->longitude_microdegrees / 1e6);
+    if (node->host[0] != '\0') { TABLE_FIELD(&table, "host", "%s", node->host); }
     TABLE_FIELD(&table, "addresses", "clients %s, peers %s", node->rpc_address, node->peer_address);
     TABLE_FIELD(&table, "replicas", "%" PRIu64 ", leading %" PRIu64, show->replica_count,
                 show->leader_count);

@@ -32,7 +32,7 @@ static void print_verdict(struct cli *cli, const Lightcone__V1__NodeSkewResponse
                    text_format_offset(skew->majority_low_us, low),
                    text_format_offset(skew->majority_high_us, high));
     } else {
-        table_cell(&table, "none: %" PRIu32 " of %" PRIu32 " nodes agree", skew->agreeing_count,
+        table_cell(&table, "none: %" PRIu32 " of %" PRIu32 " clocks agree", skew->agreeing_count,
                    skew->node_count);
     }
     table_cell(&table, "error");

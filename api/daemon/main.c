@@ -137,6 +137,7 @@ static void options_from(const struct node_config *config, struct daemon_options
                 .join_count = config->join_count,
                 .region = config->region,
                 .zone = config->zone,
+                .host = config->host,
                 .latitude_microdegrees = config->latitude_microdegrees,
                 .longitude_microdegrees = config->longitude_microdegrees,
                 .insecure = config->insecure,

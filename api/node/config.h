@@ -42,6 +42,7 @@ struct node_config {
     uint32_t join_count;
     char region[NODE_CONFIG_NAME_SIZE_MAX];
     char zone[NODE_CONFIG_NAME_SIZE_MAX];
+    char host[NODE_CONFIG_ADDRESS_SIZE_MAX];
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;

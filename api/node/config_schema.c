@@ -61,8 +61,14 @@ const struct config__setting CONFIG__SETTINGS[] = {
              "unreachable peers. A host name stands for all its addresses. The list may include "
              "this node."},
     {TEXT(CONFIG__NAME, "region", region),
-     .help = "The node's region. Replicas are spread across regions first, then zones."},
+     .help =
+         "The node's region. Replicas are spread across regions first, then zones, then hosts."},
     {TEXT(CONFIG__NAME, "zone", zone), .help = "The node's availability zone."},
+    {TEXT(CONFIG__NAME, "host", host), .optional = true,
+     .help = "The machine that the node runs on, as a name that is unique in the cluster. Nodes on "
+             "one host count as one failure domain and one clock. Defaults to `advertise.peer` "
+             "without the port, so set it if nodes on one machine advertise different names or "
+             "addresses, as containers do."},
     {SETTING(CONFIG__DEGREES, "latitude", latitude_microdegrees, 0, 90),
      .help = "The node's latitude, with at most six decimals."},
     {SETTING(CONFIG__DEGREES, "longitude", longitude_microdegrees, 0, 180),

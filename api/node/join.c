@@ -31,6 +31,7 @@ void join_request_encode(struct codec_writer *w, const struct catalog_node *self
     put_text(w, self->zone);
     codec_put_u32(w, (uint32_t)self->latitude_microdegrees);
     codec_put_u32(w, (uint32_t)self->longitude_microdegrees);
+    if (self->host[0] != '\0') { put_text(w, self->host); }
 }
 
 enum status join_request_decode(struct slice body, struct catalog_node *out) {
@@ -45,6 +46,7 @@ enum status join_request_decode(struct slice body, struct catalog_node *out) {
     get_text(&r, node.zone, sizeof(node.zone));
     node.latitude_microdegrees = (int32_t)codec_get_u32(&r);
     node.longitude_microdegrees = (int32_t)codec_get_u32(&r);
+    if (codec_remaining(&r) > 0) { get_text(&r, node.host, sizeof(node.host)); }
     if (node.incarnation == 0) { codec_fail(&r); }
     enum status st = codec_finish(&r);
     if (st == STATUS_OK) { *out = node; }

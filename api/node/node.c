@@ -358,6 +358,7 @@ static void describe_self(struct node *self) {
               transport_address(self->transport));
     copy_text(self->self.region, sizeof(self->self.region), options->region);
     copy_text(self->self.zone, sizeof(self->self.zone), options->zone);
+    copy_text(self->self.host, sizeof(self->self.host), options->host);
     copy_text(self->self.certificate, sizeof(self->self.certificate),
               options->tls != NULL ? tls_keeper_name(options->tls)->name : NULL);
     self->self.latitude_microdegrees = options->latitude_microdegrees;

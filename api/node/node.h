@@ -25,6 +25,7 @@ struct node_options {
     uint32_t join_count;
     const char *region;
     const char *zone;
+    const char *host;  // NULL or empty: that of the advertised peer address
     int32_t latitude_microdegrees;
     int32_t longitude_microdegrees;
     bool insecure;

@@ -46,11 +46,19 @@ static void ask_to_join(struct node *self, uint32_t place) {
         transport_dial_address(self->transport, address, connection) != STATUS_OK) {
         return;
     }
+    // A node's clock counts as soon as it has joined, so its host must be known by then. Older
+    // releases reject a request that names one.
+    struct catalog_node asker = self->self;
+    if (asker.host[0] != '\0') {
+        if (transport_connection_hello(self->transport, *connection) == NULL) { return; }
+        const uint32_t version = transport_connection_version(self->transport, *connection);
+        if (version < CLUSTER_VERSION_HOST_DOMAINS) { asker.host[0] = '\0'; }
+    }
     struct buf body;
     buf_init(&body, JOIN_BODY_SIZE_MAX);
     struct codec_writer w;
     codec_writer_init(&w, &body);
-    join_request_encode(&w, &self->self);
+    join_request_encode(&w, &asker);
     ASSERT(w.status == STATUS_OK);
     (void)!transport_send_to_connection(self->transport, *connection, buf_slice(&body));
     buf_deinit(&body);
@@ -146,6 +154,7 @@ static void registered(struct router_call *call, const struct router_result *res
 static void register_joiner(struct node *self, struct node_joiner *joiner) {
     struct catalog_register_node command = {.node = joiner->self};
     command.node.state = CATALOG_NODE_LIVE;
+    if (self->cluster.version < CLUSTER_VERSION_HOST_DOMAINS) { command.node.host[0] = '\0'; }
     struct codec_writer w = codec_rewrite(&joiner->payload);
     catalog_register_node_encode(&w, &command);
     ASSERT(w.status == STATUS_OK);

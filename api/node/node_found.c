@@ -2,6 +2,7 @@
 // Founds a cluster: fixes its id and its members in this node's durable identity, then welcomes
 // them. A seed that is late is not left out unasked: the group would begin smaller than meant.
 #include "api/node/node_internal.h"
+#include "controlplane/catalog/catalog_host.h"
 
 #include <string.h>
 
@@ -136,11 +137,33 @@ static uint32_t common_version(const struct node *self) {
     return version;
 }
 
-static void consider(struct join_cluster *cluster, uint32_t replicas,
-                     const struct node_joiner *joiner) {
-    if (joiner != NULL && cluster->member_count < replicas &&
-        join_find(cluster, joiner->self.incarnation) == NULL) {
-        add_member(cluster, &joiner->self);
+static bool share_host(const struct catalog_node *a, const struct catalog_node *b) {
+    return slice_equal(catalog_host_name(a), catalog_host_name(b));
+}
+
+static bool is_on_member_host(const struct node *self, const struct join_cluster *cluster,
+                              const struct catalog_node *node) {
+    for (uint32_t i = 0; i < self->joiner_count; i++) {
+        const struct catalog_node *other = &self->joiners[i].self;
+        if (join_find(cluster, other->incarnation) != NULL && share_host(other, node)) {
+            return true;
+        }
+    }
+    return share_host(&self->self, node);
+}
+
+// Ids follow the order of the join list, then that of arrival.
+static void add_members(const struct node *self, struct join_cluster *cluster, uint32_t replicas,
+                        bool may_share_host) {
+    const uint32_t seeds = self->options.join_count;
+    for (uint32_t i = 0; i < seeds + self->joiner_count && cluster->member_count < replicas; i++) {
+        const struct node_joiner *joiner =
+            i < seeds ? joiner_at(self, i) : &self->joiners[i - seeds];
+        if (joiner != NULL && is_connected(self, joiner) &&
+            join_find(cluster, joiner->self.incarnation) == NULL &&
+            (may_share_host || !is_on_member_host(self, cluster, &joiner->self))) {
+            add_member(cluster, &joiner->self);
+        }
     }
 }
 
@@ -153,15 +176,8 @@ enum status node_init_cluster(struct node *self, uint32_t replicas, struct err *
     cluster.version = cluster.founded_version;
     random_cluster_id(&cluster.cluster);
     add_member(&cluster, &self->self);
-    // Ids follow the order of the join list, then that of arrival.
-    for (uint32_t i = 0; i < self->options.join_count; i++) {
-        consider(&cluster, replicas, joiner_at(self, i));
-    }
-    for (uint32_t i = 0; i < self->joiner_count; i++) {
-        if (is_connected(self, &self->joiners[i])) {
-            consider(&cluster, replicas, &self->joiners[i]);
-        }
-    }
+    add_members(self, &cluster, replicas, false);
+    add_members(self, &cluster, replicas, true);
     st = node__take_identity(self, &cluster, err);
     for (uint32_t i = 0; st == STATUS_OK && i < self->joiner_count; i++) {
         const struct join_member *member =

@@ -6,6 +6,7 @@
 #include "api/node/node_internal.h"
 #include "api/node/node_monitor.h"
 #include "controlplane/catalog/catalog_homes.h"
+#include "controlplane/catalog/catalog_host.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "controlplane/node/health/node_health.h"
 #include "controlplane/node/homes/node_homes.h"
@@ -280,6 +281,17 @@ static void check_region_loss(struct node_verdict *self, const struct operations
            audit->at_risk.count, plural(audit->at_risk.count));
 }
 
+static void check_hosts(struct node_verdict *self, const struct operations_host_quorums *found,
+                        enum node_severity severity, const char *advice) {
+    const struct catalog_node *node = catalog_node(self->catalog, found->node);
+    if (found->count == 0 || node == NULL) { return; }
+    const struct slice host = catalog_host_name(node);
+    report(self, NODE_CHECK_PLACEMENT, severity,
+           "%" PRIu32 " shard%s with a quorum on one host, for example shard %" PRIu64 " on %.*s%s",
+           found->count, plural(found->count), found->shard.v, (int)host.size,
+           (const char *)host.data, advice);
+}
+
 static void check_shards(struct node_verdict *self, const struct catalog *catalog,
                          const struct node_survey *survey) {
     report_shards(self, NODE_CHECK_LEADERS, NODE_CRITICAL, &survey->leaderless, "without a leader");
@@ -296,6 +308,9 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     check_policy(self, catalog, &survey->placement.survival, "--survive");
     check_policy(self, catalog, &survey->placement.regions, "--regions");
     check_policy(self, catalog, &survey->placement.readers, "--read-regions");
+    check_hosts(self, &survey->placement.hosts, NODE_WARNING, "");
+    check_hosts(self, &survey->placement.few_hosts, NODE_NOTICE,
+                "; avoiding that takes live nodes on three hosts in the allowed regions");
     check_region_loss(self, &survey->placement);
     if (survey->placement.catalog != CATALOG_SURVIVE_AUTO) {
         report(self, NODE_CHECK_PLACEMENT, NODE_WARNING,

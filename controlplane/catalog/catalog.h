@@ -98,6 +98,8 @@ struct catalog_node {
     uint8_t slot_shift;  // see catalog_slot.h
     // The host:port of further client services, which the API layer numbers; empty = not served.
     char services[CATALOG_SERVICES_MAX][CATALOG_ADDRESS_SIZE_MAX];
+    // Needs CLUSTER_VERSION_HOST_DOMAINS. Usually empty, so read it through catalog_host.h.
+    char host[CATALOG_ADDRESS_SIZE_MAX];
 };
 // Tells whether registering with this name would change the record's.
 bool catalog_node_takes_name(const struct catalog_node *self, const char *certificate);

@@ -59,7 +59,8 @@ static bool catalog_node_same(const struct catalog_node *a, const struct catalog
            strcmp(a->rpc_address, b->rpc_address) == 0 && strcmp(a->region, b->region) == 0 &&
            strcmp(a->zone, b->zone) == 0 && a->latitude_microdegrees == b->latitude_microdegrees &&
            a->longitude_microdegrees == b->longitude_microdegrees && a->state == b->state &&
-           strcmp(a->certificate, b->certificate) == 0 && catalog_node_same_services(a, b);
+           strcmp(a->certificate, b->certificate) == 0 && catalog_node_same_services(a, b) &&
+           strcmp(a->host, b->host) == 0;
 }
 
 static enum status catalog_apply_register(struct catalog *self,
@@ -71,6 +72,9 @@ static enum status catalog_apply_register(struct catalog *self,
     }
     if (st == STATUS_OK && catalog__has_services(&command->node)) {
         st = catalog__check_version(self, CLUSTER_VERSION_RECORDS, "advertising a service", err);
+    }
+    if (st == STATUS_OK && command->node.host[0] != '\0') {
+        st = catalog__check_version(self, CLUSTER_VERSION_HOST_DOMAINS, "naming a host", err);
     }
     if (st != STATUS_OK) { return st; }
     const struct catalog_node *known = catalog_node_by_incarnation(self, command->node.incarnation);

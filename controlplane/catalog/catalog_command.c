@@ -27,19 +27,27 @@ void catalog_register_node_encode(struct codec_writer *w,
                                   const struct catalog_register_node *self) {
     codec_put_u8(w, CATALOG_REGISTER_NODE);
     catalog__put_node_self(w, &self->node);
-    const bool serves = catalog__has_services(&self->node);
-    if (self->node.certificate[0] == '\0' && !serves) { return; }
+    // The optional fields end with the last one that is set.
+    const bool has_host = self->node.host[0] != '\0';
+    const bool has_services = has_host || catalog__has_services(&self->node);
+    if (self->node.certificate[0] == '\0' && !has_services) { return; }
     catalog__put_text(w, self->node.certificate, sizeof(self->node.certificate));
-    if (serves) { catalog__put_services(w, &self->node); }
+    if (has_services) { catalog__put_services(w, &self->node); }
+    if (has_host) { catalog__put_text(w, self->node.host, sizeof(self->node.host)); }
 }
 
 static void catalog_register_node_decode(struct codec_reader *r, struct catalog_node *out) {
     catalog__get_node_self(r, out);
     if (r->status != STATUS_OK || codec_remaining(r) == 0) { return; }
     catalog__get_text(r, out->certificate, sizeof(out->certificate));
+    if (codec_remaining(r) == 0) {
+        if (out->certificate[0] == '\0') { codec_fail(r); }
+        return;
+    }
+    catalog__get_services(r, out);
     if (codec_remaining(r) > 0) {
-        catalog__get_services(r, out);
-    } else if (out->certificate[0] == '\0') {
+        catalog__get_host(r, out);
+    } else if (!catalog__has_services(out)) {
         codec_fail(r);
     }
 }
@@ -289,6 +297,8 @@ enum status catalog_register_node_check(const struct catalog_register_node *self
     st = catalog_check_text("region", node->region, sizeof(node->region), err);
     if (st != STATUS_OK) { return st; }
     st = catalog_check_text("zone", node->zone, sizeof(node->zone), err);
+    if (st != STATUS_OK) { return st; }
+    st = catalog_check_text("host", node->host, sizeof(node->host), err);
     if (st != STATUS_OK) { return st; }
     st = catalog_check_text("certificate", node->certificate, sizeof(node->certificate), err);
     if (st != STATUS_OK) { return st; }

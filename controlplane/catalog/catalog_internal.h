@@ -132,6 +132,7 @@ uint32_t catalog__get_nodes(struct codec_reader *r, struct node_id out[CATALOG_N
 // What a node says of itself: everything but state and version.
 void catalog__put_node_self(struct codec_writer *w, const struct catalog_node *node);
 void catalog__get_node_self(struct codec_reader *r, struct catalog_node *out);
+void catalog__get_host(struct codec_reader *r, struct catalog_node *out);
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node);
 NODISCARD enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *out);
 void catalog__keyspace_encode(struct codec_writer *w, const struct catalog_keyspace *keyspace);

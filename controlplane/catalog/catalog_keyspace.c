@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Applies CREATE_KEYSPACE. Every replica must place the shards alike, so load is counted from the
 // replicated shards, and the command lists the nodes that its proposer found unfit.
+#include "controlplane/catalog/catalog_host.h"
 #include "controlplane/catalog/catalog_internal.h"
 #include "controlplane/catalog/catalog_options.h"
 #include "controlplane/placement/placement.h"
@@ -47,12 +48,15 @@ static enum tier tier_of(const struct catalog *self, const struct catalog_create
     return node->state == CATALOG_NODE_DEAD ? TIER_DEAD : TIER_EXCLUDED;
 }
 
-static struct placement_node candidate(const struct catalog_create_keyspace *command,
+static struct placement_node candidate(const struct catalog *self,
+                                       const struct catalog_create_keyspace *command,
                                        const struct catalog_node *node) {
     const struct slice region = slice_from_string(node->region);
+    const bool has_hosts = self->cluster_version >= CLUSTER_VERSION_HOST_DOMAINS;
     return (struct placement_node){.id = node->id,
                                    .region = region,
                                    .zone = slice_from_string(node->zone),
+                                   .host = has_hosts ? catalog_host_of(self, node) : SLICE_EMPTY,
                                    .leader_rank =
                                        is_unfit(command, node->id)
                                            ? CATALOG_REGIONS_MAX + 1
@@ -68,7 +72,9 @@ static uint32_t catalog_placement_nodes(const struct catalog *self,
     for (enum tier tier = TIER_FIT; tier <= TIER_DEAD; tier++) {
         for (uint32_t i = 0; i < self->node_count && (tier == TIER_FIT || count < wanted); i++) {
             const struct catalog_node *node = &self->nodes[i];
-            if (tier_of(self, command, node) == tier) { out[count++] = candidate(command, node); }
+            if (tier_of(self, command, node) == tier) {
+                out[count++] = candidate(self, command, node);
+            }
         }
     }
     return count;
@@ -98,7 +104,7 @@ static void secure_quorum(const struct catalog *self, const struct catalog_creat
             worst = i;
         }
         if (2 * down < count) { return; }
-        if (usable) { nodes[worst] = candidate(command, spare); }
+        if (usable) { nodes[worst] = candidate(self, command, spare); }
     }
 }
 

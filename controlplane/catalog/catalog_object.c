@@ -80,7 +80,11 @@ void catalog__get_services(struct codec_reader *r, struct catalog_node *out) {
     for (uint32_t i = 0; i < CATALOG_SERVICES_MAX; i++) {
         catalog__get_text(r, out->services[i], sizeof(out->services[i]));
     }
-    if (!catalog__has_services(out)) { codec_fail(r); }
+}
+
+void catalog__get_host(struct codec_reader *r, struct catalog_node *out) {
+    catalog__get_text(r, out->host, sizeof(out->host));
+    if (out->host[0] == '\0') { codec_fail(r); }
 }
 
 enum {
@@ -88,9 +92,20 @@ enum {
     IS_FENCED = 0x40,
     HAS_CERTIFICATE = 0x20,
     HAS_SERVICES = 0x10,
-    HAS_SLOT_SHIFT = 0x08
+    HAS_EXTENSION = 0x08
 };
-_Static_assert((int)CATALOG_NODE_STATE_COUNT <= (int)HAS_SLOT_SHIFT, "they share a byte");
+_Static_assert((int)CATALOG_NODE_STATE_COUNT <= (int)HAS_EXTENSION, "they share a byte");
+
+// The extension is one byte: the slot shift, and this flag.
+enum { HAS_HOST = 0x80 };
+_Static_assert((int)CATALOG_SLOT_COUNT <= (int)HAS_HOST, "they share a byte");
+
+static void get_extension(struct codec_reader *r, struct catalog_node *out) {
+    const uint8_t extension = codec_get_u8(r);
+    out->slot_shift = extension & (uint8_t)~HAS_HOST;
+    if (extension == 0 || out->slot_shift >= CATALOG_SLOT_COUNT) { codec_fail(r); }
+    if ((extension & HAS_HOST) != 0) { catalog__get_host(r, out); }
+}
 
 // A node without an intent and a certificate is encoded as version 1 has it.
 void catalog__node_encode(struct codec_writer *w, const struct catalog_node *node) {
@@ -99,14 +114,15 @@ void catalog__node_encode(struct codec_writer *w, const struct catalog_node *nod
     const bool has_intent = intent->since.v != 0 || intent->boot != 0 || intent->by[0] != '\0';
     const bool named = node->certificate[0] != '\0';
     const bool serves = catalog__has_services(node);
+    const uint8_t extension = (uint8_t)(node->slot_shift | (node->host[0] != '\0' ? HAS_HOST : 0));
     codec_put_u8(w, (uint8_t)(node->state | (has_intent ? HAS_INTENT : 0) |
                               (node->fenced ? IS_FENCED : 0) | (named ? HAS_CERTIFICATE : 0) |
-                              (serves ? HAS_SERVICES : 0) |
-                              (node->slot_shift != 0 ? HAS_SLOT_SHIFT : 0)));
+                              (serves ? HAS_SERVICES : 0) | (extension != 0 ? HAS_EXTENSION : 0)));
     codec_put_varint(w, node->version);
     if (named) { catalog__put_text(w, node->certificate, sizeof(node->certificate)); }
     if (serves) { catalog__put_services(w, node); }
-    if (node->slot_shift != 0) { codec_put_u8(w, node->slot_shift); }
+    if (extension != 0) { codec_put_u8(w, extension); }
+    if ((extension & HAS_HOST) != 0) { catalog__put_text(w, node->host, sizeof(node->host)); }
     if (!has_intent) { return; }
     codec_put_u64(w, intent->since.v);
     codec_put_u32(w, intent->boot);
@@ -123,12 +139,12 @@ enum status catalog__node_decode(struct codec_reader *r, struct catalog_node *ou
         catalog__get_text(r, node.certificate, sizeof(node.certificate));
         if (node.certificate[0] == '\0') { codec_fail(r); }
     }
-    if ((state & HAS_SERVICES) != 0) { catalog__get_services(r, &node); }
-    if ((state & HAS_SLOT_SHIFT) != 0) {
-        node.slot_shift = codec_get_u8(r);
-        if (node.slot_shift == 0 || node.slot_shift >= CATALOG_SLOT_COUNT) { codec_fail(r); }
+    if ((state & HAS_SERVICES) != 0) {
+        catalog__get_services(r, &node);
+        if (!catalog__has_services(&node)) { codec_fail(r); }
     }
-    state &= (uint8_t) ~(IS_FENCED | HAS_CERTIFICATE | HAS_SERVICES | HAS_SLOT_SHIFT);
+    if ((state & HAS_EXTENSION) != 0) { get_extension(r, &node); }
+    state &= (uint8_t) ~(IS_FENCED | HAS_CERTIFICATE | HAS_SERVICES | HAS_EXTENSION);
     if ((state & HAS_INTENT) != 0) {
         state -= HAS_INTENT;
         node.intent.since.v = codec_get_u64(r);

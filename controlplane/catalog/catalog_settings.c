@@ -29,7 +29,7 @@ static const struct catalog_key_info KEYS[CATALOG_KEY_COUNT] = {
                                          "downtime before a node's replicas are replaced"},
     [CATALOG_KEY_NODES_DEAD_AFTER_MANY_MS] = {"nodes.dead_after_many_ms", false, 3600000, 2000,
                                               WEEK_MS,
-                                              "downtime before replacement if many nodes are down"},
+                                              "downtime before replacement if many hosts are down"},
     [CATALOG_KEY_CATALOG_VOTERS_MAX] = {"catalog.voters_max", false, 5, 1, 5,
                                         "maximum number of catalog voters"},
     [CATALOG_KEY_CATALOG_GROW_AFTER_MS] = {"catalog.grow_after_ms", false, 30000, 0, WEEK_MS,

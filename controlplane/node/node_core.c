@@ -268,7 +268,6 @@ static void upkeep(void *ctx) {
     struct node_core *self = ctx;
     node_core__schedule(self, NODE_TASK_UPKEEP,
                         env_now(self->config.env) + self->config.gossip_interval_ns);
-    node_core__skew_peers(self);
     node_core__skew_turn(self, true);
     node_corruption_poll(self);
     (void)apply_collect(self->apply, NODE_COLLECT_MAX);
@@ -438,6 +437,8 @@ static void take_catalog(struct node_core *self) {
     self->registered = me != NULL && is_described_by(&self->config.self, me) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS ||
                         catalog_node_same_services(me, &self->config.self)) &&
+                       (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_HOST_DOMAINS ||
+                        strcmp(me->host, self->config.self.host) == 0) &&
                        (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9 ||
                         !catalog_node_takes_name(me, self->config.self.certificate));
     if (!self->registered && !self->registering) { node_core__resume(self, NODE_TASK_REGISTER); }

@@ -118,6 +118,8 @@ struct node_core {
     uint64_t offer_due_ns;           // when leaderships are offered again
     uint32_t next_node;              // the catalog's next node ID, as last seen
     uint64_t joined_ns;              // when this node learned of the newest node
+    uint64_t skew_group_epoch;       // of the catalog's replica, when the votes were computed
+    uint32_t skew_first_new_node;    // of the rebuild order, likewise
 
     bool catalog_dirty;
     uint64_t stored_version;  // of the stored copy of the catalog; 0 = there is none

@@ -29,6 +29,10 @@ void node_core__register_on_time(void *ctx) {
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_RECORDS) {
         memset(command.node.services, 0, sizeof(command.node.services));
     }
+    // A node that has no copy of the catalog yet must not erase the host that it joined with.
+    if (!env_has_version(self->config.env, CLUSTER_VERSION_HOST_DOMAINS)) {
+        command.node.host[0] = '\0';
+    }
     command.node.state = CATALOG_NODE_LIVE;
     if (catalog_cluster_version(self->catalog) < CLUSTER_VERSION_9) {
         command.node.certificate[0] = '\0';

@@ -10,11 +10,12 @@
 // without a leader would serve nobody. Such leaderships are offered again every few seconds.
 //
 // LIMIT: clocks are compared among the nodes that exchange support: the members of the control
-// plane, those that share a shard, and others up to WITNESSES_MIN. In a larger cluster each node
-// judges by its neighbours.
+// plane, those that share a shard, and others until there are WITNESSES_MIN hosts. In a larger
+// cluster each node judges by its neighbours.
 
 #include "controlplane/node/node_skew.h"
 
+#include "controlplane/catalog/catalog_host.h"
 #include "controlplane/node/node_clock.h"
 #include "controlplane/node/node_core_internal.h"
 #include "controlplane/node/node_operations.h"
@@ -25,7 +26,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #define OFFER_NS UINT64_C(5000000000)
 enum { WITNESSES_MIN = 6 };
@@ -37,6 +37,24 @@ static void record_round_trip(struct node_id peer, uint64_t ns) {
     struct metric *series = metric_acquire(METRIC_peer_round_trip_duration_seconds, label, NULL);
     metric_observe(series, ns);
     metric_release(series);
+}
+
+// A wiped machine can rejoin under another host name while its last measurements still count. It
+// cannot answer a request that was sent after it rejoined. So a new node is measured only once each
+// older one has answered such a request, or has been silent for so long that it no longer counts.
+static bool may_vote_twice(const struct node_core *self, struct node_id node) {
+    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
+    if (peer == NULL || peer->sample_count > 0 || node.v < self->config.self.id.v) { return false; }
+    if (catalog_node(self->catalog, node) == NULL) { return !node_core__is_member(self, node); }
+    for (uint32_t i = 0; i < self->skew.peer_count; i++) {
+        const struct hlc_skew_peer *older = &self->skew.peers[i];
+        struct hlc_skew_sample sample;
+        if (older->node < node.v && older->sent_ns < self->joined_ns &&
+            hlc_skew_best(&self->skew, older, env_now(self->config.env), &sample)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void on_measured(void *ctx, struct node_id peer, const struct support_exchange *exchange) {
@@ -51,6 +69,7 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
         .distance_us = support_distance_ns(&self->support, peer) / 1000,
     };
     record_round_trip(peer, support_find(&self->support, peer)->round_trip_ns);
+    if (may_vote_twice(self, peer)) { return; }
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 
@@ -64,52 +83,65 @@ static bool is_eligible(const struct node_core *self, struct node_id node) {
     return node_core__is_member(self, node);
 }
 
-static bool succeeds(const struct catalog_node *later, const struct catalog_node *earlier) {
-    return later->id.v > earlier->id.v && strcmp(later->peer_address, earlier->peer_address) == 0;
-}
-
-// A wiped node's messages can arrive late, but it cannot answer a request that was sent after its
-// successor joined.
-static bool survived_last_join(const struct node_core *self, struct node_id node) {
-    const struct hlc_skew_peer *peer = hlc_skew_find(&self->skew, node.v);
-    return peer != NULL && peer->sent_ns > self->joined_ns;
-}
-
-// A wiped machine rejoins under a new id, but still has only one clock. A running node may also
-// share an address with a newer node, after one of them has moved.
-static bool is_replaced(const struct node_core *self, struct node_id node) {
-    const struct catalog_node *known = catalog_node(self->catalog, node);
-    if (known == NULL || MUTANT(WIPED_CLOCK_COUNTS)) { return false; }
-    if (survived_last_join(self, node)) { return false; }
-    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
-        const struct catalog_node *other = catalog_node_at(self->catalog, i);
-        if (succeeds(other, known) && is_eligible(self, other->id)) { return true; }
+// Returns the number that hlc_skew has for a node's host. `hosts` is from catalog_hosts. A node
+// that has not registered yet counts as a host of its own.
+static uint32_t host_number(const struct node_core *self, const uint8_t *hosts,
+                            struct node_id node) {
+    const uint32_t count = catalog_node_count(self->catalog);
+    uint32_t own = CATALOG_NODES_MAX;
+    uint32_t other = CATALOG_NODES_MAX;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct node_id id = catalog_node_at(self->catalog, i)->id;
+        if (node_id_equal(id, self->config.self.id)) { own = hosts[i]; }
+        if (node_id_equal(id, node)) { other = hosts[i]; }
     }
-    return succeeds(&self->config.self, known);
+    if (other == CATALOG_NODES_MAX || MUTANT(WIPED_CLOCK_COUNTS)) { return node.v; }
+    return other == own ? 0 : catalog_node_at(self->catalog, other)->id.v;
 }
 
-static bool counts(const struct node_core *self, struct node_id node) {
-    return is_eligible(self, node) && !is_replaced(self, node);
-}
-
-static uint32_t witness_count(const struct node_core *self) {
+// Counts the other hosts whose clocks this node measures.
+static uint32_t witness_count(const struct node_core *self, const uint8_t *hosts) {
+    uint32_t seen[HLC_SKEW_PEERS_MAX + 1] = {0};
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->support.peer_count; i++) {
-        count += counts(self, self->support.peers[i].node);
+        const struct node_id node = self->support.peers[i].node;
+        if (!is_eligible(self, node)) { continue; }
+        const uint32_t host = host_number(self, hosts, node);
+        uint32_t at = 0;
+        while (at <= count && seen[at] != host) {
+            at++;
+        }
+        if (at > count) { seen[++count] = host; }
     }
     return count;
 }
 
 // A node that shares few shards would otherwise take a few wrong clocks for a majority.
-static void add_witnesses(struct node_core *self) {
+static void add_witnesses(struct node_core *self, const uint8_t *hosts) {
     const struct node_id me = self->config.self.id;
     const uint32_t count = catalog_node_count(self->catalog);
-    for (uint32_t i = 0; i < count && witness_count(self) < WITNESSES_MIN; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         const struct node_id node = catalog_node_at(self->catalog, (me.v + i) % count)->id;
-        if (!node_id_equal(node, me) && is_eligible(self, node)) {
-            replica_table_add_peer(self->table, node);
+        if (node_id_equal(node, me) || !is_eligible(self, node) ||
+            support_find(&self->support, node) != NULL) {
+            continue;
         }
+        if (witness_count(self, hosts) >= WITNESSES_MIN) { return; }
+        replica_table_add_peer(self->table, node);
     }
+}
+
+// Returns 0 on a node without a replica of the catalog.
+static uint64_t group_epoch(const struct node_core *self) {
+    const struct replica *replica = replica_table_find(self->table, SHARD_CATALOG);
+    return replica != NULL ? replica_descriptor(replica)->config_epoch : 0;
+}
+
+// Checks all that the votes depend on, except the catalog, whose changes recompute them anyway.
+static bool votes_are_stale(const struct node_core *self) {
+    return self->skew.peer_count != self->support.peer_count ||
+           self->skew_group_epoch != group_epoch(self) ||
+           self->skew_first_new_node != node_recovery_order(self)->first_new_node;
 }
 
 void node_core__skew_peers(struct node_core *self) {
@@ -118,7 +150,11 @@ void node_core__skew_peers(struct node_core *self) {
         self->next_node = catalog_node_next(self->catalog);
         self->joined_ns = env_now(self->config.env);
     }
-    add_witnesses(self);
+    self->skew_group_epoch = group_epoch(self);
+    self->skew_first_new_node = node_recovery_order(self)->first_new_node;
+    uint8_t hosts[CATALOG_NODES_MAX];
+    catalog_hosts(self->catalog, hosts);
+    add_witnesses(self, hosts);
     for (uint32_t i = 0; i < self->support.peer_count; i++) {
         const struct node_id node = self->support.peers[i].node;
         const struct catalog_node *peer = catalog_node(self->catalog, node);
@@ -128,7 +164,8 @@ void node_core__skew_peers(struct node_core *self) {
                                          peer->latitude_microdegrees, peer->longitude_microdegrees);
         }
         // The tables are equally large.
-        (void)hlc_skew_set_peer(&self->skew, node.v, counts(self, node), floor_us);
+        (void)hlc_skew_set_peer(&self->skew, node.v, is_eligible(self, node), floor_us);
+        hlc_skew_set_host(&self->skew, node.v, host_number(self, hosts, node));
     }
 }
 
@@ -151,7 +188,9 @@ void node_core__skew_complete(struct node_core *self) {
     if (!self->skew.incomplete || self->catalog_dirty || catalog_version(self->catalog) == 0) {
         return;
     }
-    if (witness_count(self) == 0 && !node_core_is_current(self)) { return; }
+    uint8_t hosts[CATALOG_NODES_MAX];
+    catalog_hosts(self->catalog, hosts);
+    if (witness_count(self, hosts) == 0 && !node_core_is_current(self)) { return; }
     self->skew.incomplete = false;
     node_core__skew_turn(self, true);
 }
@@ -196,7 +235,7 @@ static bool yields_leadership(const struct node_core *self) {
 void node_core__skew_turn(struct node_core *self, bool due) {
     if (!due && !self->skew_dirty) { return; }
     const uint64_t now_ns = env_now(self->config.env);
-    if (self->skew.peer_count != self->support.peer_count) { node_core__skew_peers(self); }
+    if (votes_are_stale(self)) { node_core__skew_peers(self); }
     self->skew_dirty = false;
     const enum hlc_skew_state before = self->skew_state;
     const bool was_in_doubt = node_core_clock_status(self).in_doubt;

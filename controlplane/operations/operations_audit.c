@@ -15,8 +15,21 @@ static bool violates_regions(const struct operations_survey *survey,
     return (members & ~operations__nodes_in(survey, keyspace->policy.allowed)) != 0;
 }
 
+static void audit_hosts(const struct operations_survey *survey,
+                        const struct shard_descriptor *shard, struct operations_audit *audit) {
+    const struct catalog_node *node =
+        operations__critical_host(survey, operations__members(survey, shard, SHARD_VOTER));
+    if (node == NULL) { return; }
+    struct operations_desired desired;
+    operations__desired(survey, shard, &desired);
+    struct operations_host_quorums *found =
+        operations__has_enough_hosts(survey, desired.eligible) ? &audit->hosts : &audit->few_hosts;
+    *found = (struct operations_host_quorums){found->count + 1, shard->id, node->id};
+}
+
 static void audit_catalog(const struct operations_survey *survey,
                           const struct shard_descriptor *shard, struct operations_audit *audit) {
+    audit_hosts(survey, shard, audit);
     const struct catalog_keyspace *strictest = operations__strictest(survey->operations->catalog);
     if (strictest != NULL && operations__is_exposed(survey, shard, strictest->policy.survive)) {
         audit->catalog = strictest->policy.survive;
@@ -31,6 +44,7 @@ void operations_audit(const struct operations *self, uint32_t begin, uint32_t en
         const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
         if (shard_id_equal(shard->id, SHARD_CATALOG)) { audit_catalog(survey, shard, audit); }
         if (keyspace == NULL || catalog_keyspace_is_deleted(keyspace)) { continue; }
+        audit_hosts(survey, shard, audit);
         const struct catalog_node *critical = operations__critical_region(survey, shard);
         if (operations__violates_goal(survey, shard)) {
             audit->survival.count++;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A round of the controller. States of nodes go first and alone, since all else follows from them.
 // Then orders that cannot end are cancelled, and shards get targets by the urgency of their cause.
+#include "controlplane/catalog/catalog_host.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -17,17 +18,20 @@ const char *operations_cause_name(enum operations_cause cause) {
 
 // --- Nodes --------------------------------------------------------------------------------------
 
-// Many silent nodes at once are a network's fault more often than their own.
+// Many silent hosts at once are a network's fault more often than their own.
 static bool many_are_silent(const struct operations *self) {
-    uint32_t nodes = 0;
-    uint32_t silent = 0;
+    uint8_t host_of[CATALOG_NODES_MAX];
+    catalog_hosts(self->catalog, host_of);
+    uint64_t hosts = 0;
+    uint64_t silent = 0;
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         const struct catalog_node *node = catalog_node_at(self->catalog, i);
         if (catalog_node_departs(node) || node->state == CATALOG_NODE_DEAD) { continue; }
-        nodes++;
-        silent += !operations__is_alive(self, node->id);
+        hosts |= operations__bit(host_of[i]);
+        if (!operations__is_alive(self, node->id)) { silent |= operations__bit(host_of[i]); }
     }
-    return silent > MANY_ABOVE && silent * MANY_PART > nodes;
+    const uint32_t count = operations__count(silent);
+    return count > MANY_ABOVE && count * MANY_PART > operations__count(hosts);
 }
 
 int64_t operations__grace_ns(const struct operations *self, const struct catalog_node *node) {

@@ -15,13 +15,13 @@ static enum operations_cause unfit_by_state(const struct operations_place *place
 }
 
 // Silent nodes count: a region that is away for a while changes no placement.
-static enum catalog_survive widest_domain(const struct operations_survey *survey,
-                                          const struct operations_desired *desired) {
+static uint64_t eligible_nodes(const struct operations_survey *survey,
+                               const struct operations_desired *desired) {
     uint64_t nodes = 0;
     for (uint32_t i = 0; i < survey->count; i++) {
         if (desired->unfit[i] == OPERATIONS_CAUSE_NONE) { nodes |= operations__bit(i); }
     }
-    return operations__widest_goal(survey, nodes & ~desired->outside);
+    return nodes & ~desired->outside;
 }
 
 // --- The catalog's own group ------------------------------------------------------------------
@@ -43,6 +43,13 @@ static bool spreads_large_group(const struct operations_survey *survey, uint64_t
     return usable >= GROUP_LARGE;
 }
 
+// Returns whether five of `nodes` would have their quorum on one host, while three voters need not.
+static bool stacks_large_group(const struct operations_survey *survey, uint64_t nodes,
+                               const struct operations_desired *desired) {
+    return operations__has_enough_hosts(survey, desired->eligible) &&
+           operations__least_stacked(survey, nodes & desired->eligible, GROUP_LARGE) > 0;
+}
+
 // The group shrinks last, when a leaving voter holds nothing else: a decommission that is stuck and
 // then cancelled has not cost it a voter. A fenced voter never returns, so it goes at once.
 static uint32_t group_voters(const struct operations_survey *survey,
@@ -62,8 +69,13 @@ static uint32_t group_voters(const struct operations_survey *survey,
         able += votes ? place->alive && !leaves : (desired->takers & operations__bit(i)) != 0;
     }
     if (left && staying < now) { return group_size(staying); }
-    if (able > GROUP_SMALL &&
-        !spreads_large_group(survey, voters | desired->takers, desired->survive)) {
+    if (now > GROUP_SMALL && operations__critical_host(survey, voters) != NULL &&
+        stacks_large_group(survey, desired->eligible, desired)) {
+        return GROUP_SMALL;
+    }
+    const uint64_t candidates = voters | desired->takers;
+    if (able > GROUP_SMALL && (stacks_large_group(survey, candidates, desired) ||
+                               !spreads_large_group(survey, candidates, desired->survive))) {
         able = GROUP_SMALL;
     }
     const uint64_t most =
@@ -77,6 +89,10 @@ static uint32_t group_voters(const struct operations_survey *survey,
 static bool is_urgent(const struct operations_survey *survey, const struct shard_descriptor *shard,
                       const struct operations_desired *desired) {
     uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    if (operations__critical_host(survey, voters) != NULL &&
+        operations__has_enough_hosts(survey, desired->eligible)) {
+        return true;
+    }
     for (; voters != 0; voters &= voters - 1) {
         if (desired->unfit[operations__first(voters)] == OPERATIONS_CAUSE_DEAD) { return true; }
     }
@@ -104,7 +120,8 @@ static void desired_for_catalog(const struct operations_survey *survey,
         fit |= operations__bit(i);
         if (steady) { out->takers |= operations__bit(i); }
     }
-    out->survive = widest_domain(survey, out);
+    out->eligible = eligible_nodes(survey, out);
+    out->survive = operations__widest_goal(survey, out->eligible);
     if (is_urgent(survey, shard, out)) { out->takers = fit; }
     out->voters = group_voters(survey, shard, out);
     out->wants_learner =
@@ -174,8 +191,10 @@ void operations__desired(const struct operations_survey *survey,
             out->rank[i] = (uint8_t)catalog_region_place(policy->leaders, region);
         }
     }
-    out->survive =
-        policy->survive == CATALOG_SURVIVE_AUTO ? widest_domain(survey, out) : policy->survive;
+    out->eligible = eligible_nodes(survey, out);
+    out->survive = policy->survive == CATALOG_SURVIVE_AUTO
+                       ? operations__widest_goal(survey, out->eligible)
+                       : policy->survive;
 }
 
 // --- The score ----------------------------------------------------------------------------------
@@ -211,17 +230,21 @@ static uint32_t way_to_majority(struct operations_survey *survey, uint32_t from,
 struct operations_score operations__score(struct operations_survey *survey,
                                           const struct operations_desired *desired,
                                           uint64_t voters) {
-    const uint32_t bound = desired->voters > 1 ? (desired->voters - 1) / 2 : 1;
+    const uint32_t bound = operations__bound(desired->voters);
     struct operations_score score = {.away = CATALOG_REGIONS_MAX, .far = UINT32_MAX};
     uint8_t regions[CATALOG_NODES_MAX] = {0};
     uint8_t zones[CATALOG_NODES_MAX] = {0};
+    uint8_t hosts[CATALOG_NODES_MAX] = {0};
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
         const uint32_t at = operations__first(rest);
         const uint32_t in_region = ++regions[survey->places[at].region];
         const uint32_t in_zone = ++zones[survey->places[at].zone];
+        const uint32_t on_host = ++hosts[survey->places[at].host];
         score.exposed += desired->survive == CATALOG_SURVIVE_REGION && in_region > bound;
         score.exposed += desired->survive == CATALOG_SURVIVE_ZONE && in_zone > bound;
+        score.stacked += on_host > bound;
         score.crowded += in_zone > 1;
+        score.cohosted += on_host > 1;
         if (desired->rank[at] < score.away) { score.away = desired->rank[at]; }
     }
     for (uint64_t rest = voters; rest != 0; rest &= rest - 1) {
@@ -234,9 +257,16 @@ struct operations_score operations__score(struct operations_survey *survey,
     return score;
 }
 
-int operations__compare(struct operations_score a, struct operations_score b) {
+int operations__compare_safety(struct operations_score a, struct operations_score b) {
     if (a.exposed != b.exposed) { return a.exposed < b.exposed ? -1 : 1; }
+    return (a.stacked > b.stacked) - (a.stacked < b.stacked);
+}
+
+int operations__compare(struct operations_score a, struct operations_score b) {
+    const int safety = operations__compare_safety(a, b);
+    if (safety != 0) { return safety; }
     if (a.away != b.away) { return a.away < b.away ? -1 : 1; }
     if (a.far != b.far) { return a.far < b.far ? -1 : 1; }
-    return (a.crowded > b.crowded) - (a.crowded < b.crowded);
+    if (a.crowded != b.crowded) { return a.crowded < b.crowded ? -1 : 1; }
+    return (a.cohosted > b.cohosted) - (a.cohosted < b.cohosted);
 }

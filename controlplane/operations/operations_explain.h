@@ -49,6 +49,9 @@ void operations_check_goal(const struct operations *self, const struct catalog_k
 // unreachable or have a bad disk.
 void operations_check_voters(const struct operations *self, const struct catalog_keyspace *keyspace,
                              const struct operations_listener *listener);
+// Reports as a blocker that new members for an existing shard needlessly have a quorum on one host.
+void operations_check_hosts(const struct operations *self, const struct catalog_place_shard *place,
+                            const struct operations_listener *listener);
 // Returns whether the node is unreachable or has a bad disk.
 bool operations_is_unfit(const struct operations *self, struct node_id node);
 // FAILED_PRECONDITION: a region in this list of a policy has no node.
@@ -78,7 +81,16 @@ struct operations_violations {
     uint32_t keyspace;  // of the last one
 };
 
+// Shards, including the catalog's, whose quorum is on one host.
+struct operations_host_quorums {
+    uint32_t count;
+    struct shard_id shard;  // the last one
+    struct node_id node;    // on its host
+};
+
 struct operations_audit {
+    struct operations_host_quorums hosts;      // although they may use three hosts
+    struct operations_host_quorums few_hosts;  // and they may not
     struct operations_violations survival;
     struct operations_violations regions;
     struct operations_violations readers;  // a read region has no replica

@@ -123,7 +123,15 @@ bool operations__describe_exposure(const struct operations_survey *survey,
     struct operations_desired desired;
     struct exposure exposure;
     operations__desired(survey, shard, &desired);
-    if (!is_exposed(survey, shard, desired.survive, &exposure)) { return false; }
+    if (!is_exposed(survey, shard, desired.survive, &exposure)) {
+        char quorum[OPERATIONS_TEXT_SIZE / 2];
+        const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+        if (!operations__describe_critical_host(survey, voters, quorum, sizeof(quorum))) {
+            return false;
+        }
+        (void)snprintf(out, OPERATIONS_TEXT_SIZE, "shard %" PRIu64 " has %s", shard->id.v, quorum);
+        return true;
+    }
     char id[sizeof("4294967295")];
     (void)snprintf(id, sizeof(id), "%" PRIu32, exposure.node->id.v);
     const char *const names[CATALOG_SURVIVE_COUNT] = {

@@ -220,6 +220,7 @@ struct operations_place {
     enum catalog_node_state state;  // a preview changes it
     uint32_t region;                // position of the first node there
     uint32_t zone;                  // likewise
+    uint32_t host;                  // likewise
     bool alive;
     bool sick;
     bool impaired;        // it adds to no safety margin
@@ -275,23 +276,28 @@ struct operations_desired {
     bool pinned;                   // it is in cooldown, and not even `survive` moves it
     bool nowhere;                  // no node is in a region that the policy allows
     bool wants_learner;
-    uint64_t outside;                                // nodes in regions that are not allowed
-    uint64_t takers;                                 // nodes that may get a replica of it
+    uint64_t outside;   // nodes in regions that are not allowed
+    uint64_t eligible;  // nodes that may keep a voter, even if they are silent for now
+    uint64_t takers;    // nodes that may get a replica of it
     enum operations_cause unfit[CATALOG_NODES_MAX];  // why a replica is to leave a node
     uint8_t rank[CATALOG_NODES_MAX];                 // of its region among those for leaders
 };
 // Smaller is better; the first that differs decides.
 struct operations_score {
-    uint32_t exposed;  // voters above the bound of a domain that may be lost
-    uint32_t away;     // rank of the best region that has a voter
-    uint32_t far;      // from there to the nearest majority, in classes of 10 ms
-    uint32_t crowded;  // voters that share a zone
+    uint32_t exposed;   // voters above the bound of a domain that may be lost
+    uint32_t stacked;   // voters above that bound on one host
+    uint32_t away;      // rank of the best region that has a voter
+    uint32_t far;       // from there to the nearest majority, in classes of 10 ms
+    uint32_t crowded;   // voters that share a zone
+    uint32_t cohosted;  // voters that share a host
 };
 void operations__desired(const struct operations_survey *survey,
                          const struct shard_descriptor *shard, struct operations_desired *out);
 struct operations_score operations__score(struct operations_survey *survey,
                                           const struct operations_desired *desired,
                                           uint64_t voters);
+// Compares only the terms that say which failures the shard survives.
+int operations__compare_safety(struct operations_score a, struct operations_score b);
 int operations__compare(struct operations_score a, struct operations_score b);
 
 // --- operations_goal.c ---
@@ -325,6 +331,24 @@ bool operations__violates_goal(const struct operations_survey *survey,
 bool operations__describe_exposure(const struct operations_survey *survey,
                                    const struct shard_descriptor *shard,
                                    char out[OPERATIONS_TEXT_SIZE]);
+
+// --- operations_hosts.c ---
+// Returns how many of a shard's voters one failure domain may hold.
+uint32_t operations__bound(uint32_t voters);
+// Returns how many of the nodes exceed that bound on their hosts.
+uint32_t operations__stacked(const struct operations_survey *survey, uint64_t nodes,
+                             uint32_t voters);
+// Returns how many voters exceed it in the best placement on these nodes.
+uint32_t operations__least_stacked(const struct operations_survey *survey, uint64_t nodes,
+                                   uint32_t voters);
+// Returns whether the nodes are on at least three hosts.
+bool operations__has_enough_hosts(const struct operations_survey *survey, uint64_t nodes);
+// Returns a node of the host that holds a quorum of several voters, or NULL.
+const struct catalog_node *operations__critical_host(const struct operations_survey *survey,
+                                                     uint64_t voters);
+// Writes "a quorum on host NAME". Returns false if there is no such host.
+bool operations__describe_critical_host(const struct operations_survey *survey, uint64_t voters,
+                                        char *out, size_t size);
 
 // --- operations_plan.c ---
 struct operations_plan {

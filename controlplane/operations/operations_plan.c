@@ -43,8 +43,8 @@ static void consider(const struct planner *self, uint64_t others, uint32_t node,
         next.fill += place->use[r] / self->survey->mean[r];
     }
     int order = best->voters == 0 ? -1 : operations__compare(next.score, best->score);
-    // An impaired voter adds no safety, so only the survival goal outranks a healthy disk.
-    if (best->voters != 0 && next.score.exposed == best->score.exposed &&
+    // An impaired voter adds no safety, so only the failure domains outrank a healthy disk.
+    if (best->voters != 0 && operations__compare_safety(next.score, best->score) == 0 &&
         place->impaired != self->survey->places[best->node].impaired) {
         order = place->impaired ? 1 : -1;
     }
@@ -108,15 +108,17 @@ static uint64_t improved(const struct planner *self, uint64_t voters) {
     for (;;) {
         const struct operations_score now = operations__score(self->survey, &self->desired, voters);
         struct choice best = {0};
-        for (uint64_t rest = voters; rest != 0 && now.exposed + now.away > 0; rest &= rest - 1) {
+        for (uint64_t rest = voters; rest != 0 && now.exposed + now.stacked + now.away > 0;
+             rest &= rest - 1) {
             const uint64_t others = voters & ~operations__bit(operations__first(rest));
             for (uint64_t from = self->desired.takers & ~voters; from != 0; from &= from - 1) {
                 consider(self, others, operations__first(from), &best);
             }
         }
         const bool healthy = !self->survey->places[best.node].impaired;
-        const bool better = best.score.exposed != now.exposed
-                                ? best.score.exposed < now.exposed
+        const int safety = operations__compare_safety(best.score, now);
+        const bool better = safety != 0
+                                ? safety < 0
                                 : healthy && !self->desired.rests && best.score.away < now.away;
         if (best.voters == 0 || !better) { return voters; }
         voters = best.voters;
@@ -218,11 +220,30 @@ static void explain_lack(const struct planner *self, const char *lack,
     (void)snprintf(out->why, sizeof(out->why), "%s; add a node", lack);
 }
 
+// Only a node on a host with room for another voter would help.
+static void explain_hosts(const struct planner *self, const char *lack,
+                          struct operations_plan *out) {
+    const uint32_t count = self->desired.voters;
+    const uint32_t stacked = operations__stacked(self->survey, self->voters, count);
+    const uint64_t staying = self->voters & self->desired.eligible;
+    uint64_t helpful = 0;
+    for (uint64_t rest = self->desired.eligible & ~self->voters; rest != 0; rest &= rest - 1) {
+        const uint64_t node = operations__bit(operations__first(rest));
+        if (operations__stacked(self->survey, staying | node, count) <= stacked) {
+            helpful |= node;
+        }
+    }
+    out->blocked = true;
+    if (explain_refusal(self, lack, helpful, out)) { return; }
+    (void)snprintf(out->why, sizeof(out->why), "%s; add a node on another host", lack);
+}
+
 // Says what is wrong with a shard for which there are no better members.
 static void explain_blocked(const struct planner *self, struct operations_plan *out) {
     const struct operations_score score =
         operations__score(self->survey, &self->desired, self->voters);
     char lack[OPERATIONS_TEXT_SIZE / 2];
+    char quorum[OPERATIONS_TEXT_SIZE / 3];
     if (self->cause != OPERATIONS_CAUSE_NONE) {
         (void)snprintf(lack, sizeof(lack), "no node can take the place of node %" PRIu32,
                        self->survey->places[self->culprit].node->id.v);
@@ -232,6 +253,12 @@ static void explain_blocked(const struct planner *self, struct operations_plan *
     } else if (!self->desired.pinned && score.exposed > 0) {
         (void)snprintf(lack, sizeof(lack), "it would not survive the loss of a %s",
                        catalog_survive_name(self->desired.survive));
+    } else if (operations__has_enough_hosts(self->survey, self->desired.eligible) &&
+               operations__describe_critical_host(self->survey, self->voters, quorum,
+                                                  sizeof(quorum))) {
+        (void)snprintf(lack, sizeof(lack), "it has %s", quorum);
+        explain_hosts(self, lack, out);
+        return;
     } else if (self->desired.nowhere) {
         (void)snprintf(lack, sizeof(lack), "no node is in an allowed region");
     } else if (!self->desired.pinned && operations__violates_goal(self->survey, self->shard)) {
@@ -248,6 +275,22 @@ static void explain_blocked(const struct planner *self, struct operations_plan *
     }
     out->blocked = true;
     explain_lack(self, lack, out);
+}
+
+// A decommission is not urgent, so it waits for a node that keeps the quorum off one host.
+static bool waits_for_host(const struct planner *self, struct operations_plan *out) {
+    const uint32_t count = operations__count(out->voters);
+    char quorum[OPERATIONS_TEXT_SIZE / 3];
+    if (self->cause != OPERATIONS_CAUSE_LEAVING || self->now.alive < self->now.voters ||
+        operations__critical_host(self->survey, self->voters) != NULL ||
+        operations__least_stacked(self->survey, self->desired.eligible, count) > 0 ||
+        !operations__describe_critical_host(self->survey, out->voters, quorum, sizeof(quorum))) {
+        return false;
+    }
+    char lack[OPERATIONS_TEXT_SIZE / 2];
+    (void)snprintf(lack, sizeof(lack), "the move would put %s", quorum);
+    explain_hosts(self, lack, out);
+    return true;
 }
 
 // Returns whether the change may be ordered now, and says why not.
@@ -276,6 +319,7 @@ static bool may_begin(const struct planner *self, struct operations_plan *out) {
                                                    : "the change would reduce fault tolerance");
         return false;
     }
+    if (waits_for_host(self, out)) { return false; }
     out->blocked = false;
     uint64_t coming = (out->voters | out->learners) & ~(self->voters | self->learners);
     for (; coming != 0; coming &= coming - 1) {

@@ -59,6 +59,22 @@ static bool would_violate_goal(struct operations_survey *survey,
     return operations__score(survey, &desired, voters).exposed > 0;
 }
 
+// Warns if the plan puts the shard's quorum on one host, and returns whether it does.
+static bool warn_of_host(const struct operations_survey *survey,
+                         const struct shard_descriptor *shard, const struct operations_plan *plan,
+                         const struct operations_listener *to) {
+    const uint64_t voters = operations__members(survey, shard, SHARD_VOTER);
+    char quorum[OPERATIONS_TEXT_SIZE];
+    if (plan->blocked || operations__critical_host(survey, voters) != NULL ||
+        !operations__describe_critical_host(survey, plan->voters, quorum, sizeof(quorum))) {
+        return false;
+    }
+    operations__say(to->fact, to->ctx,
+                    "warning: too few hosts remain, so shard %" PRIu64 " would have %s",
+                    shard->id.v, quorum);
+    return true;
+}
+
 static void preview_decommission(struct operations_survey *survey, uint64_t nodes,
                                  const struct operations_listener *to) {
     const struct operations *self = survey->operations;
@@ -76,6 +92,7 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
     }
     uint32_t blocked = 0;
     uint32_t exposed = 0;
+    uint32_t stacked = 0;
     uint32_t removed_home = 0;
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);
@@ -96,6 +113,7 @@ static void preview_decommission(struct operations_survey *survey, uint64_t node
                             shard->id.v, keyspace->name,
                             catalog_survive_name(keyspace->policy.survive));
         }
+        if (stacked < NAMED_MAX) { stacked += warn_of_host(survey, shard, &plan, to); }
         if (!plan.blocked && operations__count(plan.voters) < operations__count(voters)) {
             operations__say(to->fact, to->ctx,
                             "shard %" PRIu64 " will be left with %" PRIu32 " voter%s", shard->id.v,

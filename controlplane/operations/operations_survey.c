@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The survey: for each node whether it may get replicas, and what it carries. Moves count at both
 // ends from their order on, so that no two rounds fill the same gap.
+#include "controlplane/catalog/catalog_host.h"
 #include "controlplane/operations/operations_internal.h"
 #include "dataplane/base/mem.h"
 
@@ -161,8 +162,11 @@ static void add_shard(struct operations_survey *survey, const struct shard_descr
 struct operations_survey *operations__survey_nodes(const struct operations *self) {
     struct operations_survey *survey = mem_alloc(sizeof(*survey));
     survey->operations = self;
+    uint8_t hosts[CATALOG_NODES_MAX];
+    catalog_hosts(self->catalog, hosts);
     for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
         add_place(survey, catalog_node_at(self->catalog, i));
+        survey->places[i].host = hosts[i];
     }
     return survey;
 }

@@ -13,6 +13,7 @@
 struct placement_cost {
     uint32_t same_region;  // replicas of this shard already in the node's region
     uint32_t same_zone;    // and in its zone
+    uint32_t same_host;    // and on its host
     uint32_t replica_count;
     uint32_t id;
 };
@@ -20,6 +21,7 @@ struct placement_cost {
 static bool placement_cost_less(const struct placement_cost *a, const struct placement_cost *b) {
     if (a->same_region != b->same_region) { return a->same_region < b->same_region; }
     if (a->same_zone != b->same_zone) { return a->same_zone < b->same_zone; }
+    if (a->same_host != b->same_host) { return a->same_host < b->same_host; }
     if (a->replica_count != b->replica_count) { return a->replica_count < b->replica_count; }
     return a->id < b->id;
 }
@@ -27,9 +29,10 @@ static bool placement_cost_less(const struct placement_cost *a, const struct pla
 static struct placement_cost placement_cost_of(const struct placement_node *nodes,
                                                const struct placement_node *candidate,
                                                const uint32_t *chosen, uint32_t chosen_count) {
-    struct placement_cost cost = {0, 0, candidate->replica_count, candidate->id.v};
+    struct placement_cost cost = {.replica_count = candidate->replica_count, .id = candidate->id.v};
     for (uint32_t i = 0; i < chosen_count; i++) {
         const struct placement_node *other = &nodes[chosen[i]];
+        if (slice_equal(other->host, candidate->host)) { cost.same_host++; }
         if (!slice_equal(other->region, candidate->region)) { continue; }
         cost.same_region++;
         // Zone names repeat between regions ("a", "b"), so a zone is one only inside its region.
@@ -48,7 +51,7 @@ static bool placement_is_chosen(const uint32_t *chosen, uint32_t chosen_count, u
 static uint32_t placement_next(const struct placement_node *nodes, uint32_t node_count,
                                const uint32_t *chosen, uint32_t chosen_count) {
     uint32_t best = node_count;
-    struct placement_cost best_cost = {0, 0, 0, 0};
+    struct placement_cost best_cost = {0};
     for (uint32_t i = 0; i < node_count; i++) {
         if (placement_is_chosen(chosen, chosen_count, i)) { continue; }
         struct placement_cost cost = placement_cost_of(nodes, &nodes[i], chosen, chosen_count);

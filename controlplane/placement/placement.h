@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // placement.h - decides which nodes hold the replicas of new shards and which leads first.
 // Invariants: deterministic; the replicas of one shard lie on distinct nodes, spread over regions,
-//             then zones, then by load; first leaders are spread evenly over the nodes.
+//             then zones, then hosts, then by load; first leaders are spread evenly.
 // Ownership:  inputs are borrowed, outputs lie in the caller's memory.
 // Thread:     pure.
 // See:        controlplane/placement/README.md; tests/unit/controlplane/placement
@@ -13,6 +13,7 @@ struct placement_node {
     struct node_id id;
     struct slice region;     // empty = unknown, which counts as one region of its own
     struct slice zone;       // within the region
+    struct slice host;       // cluster-wide
     uint32_t replica_count;  // placed so far
     uint32_t leader_count;
     uint32_t leader_rank;  // a replica with the lowest leads first

@@ -11,6 +11,8 @@
 // nodes they are the majority. This node is inside when its own interval holds the point. Outside,
 // its distance is taken from the *span* of the majority's intervals, not from their intersection.
 //
+// Nodes on one host read the same clock, so wherever clocks are counted, a host counts once.
+//
 // Why the outliers are a minority. Let C be outside of a majority M, and A be in M. Were A outside
 // of a majority M' by its own measurements, M and M' share a node X. By C's measurements A and X
 // are apart by at most 2 tolerances and 2 errors, 300 ms; by A's, X is further away than
@@ -98,11 +100,16 @@ bool hlc_skew_set_peer(struct hlc_skew *self, uint32_t node, bool counts, uint64
     if (peer == NULL && self->peer_count == HLC_SKEW_PEERS_MAX) { return false; }
     if (peer == NULL) {
         peer = &self->peers[self->peer_count++];
-        *peer = (struct hlc_skew_peer){.node = node};
+        *peer = (struct hlc_skew_peer){.node = node, .host = node};
     }
     peer->counts = counts;
     peer->floor_us = floor_us;
     return true;
+}
+
+void hlc_skew_set_host(struct hlc_skew *self, uint32_t node, uint32_t host) {
+    struct hlc_skew_peer *peer = find(self, node);
+    if (peer != NULL) { peer->host = host; }
 }
 
 void hlc_skew_remove_peer(struct hlc_skew *self, uint32_t node) {
@@ -237,12 +244,34 @@ struct claim {
     uint64_t far_us;             // how far it may be from this node's clock
     uint64_t far_us_max;         // and should be
     struct hlc_skew_peer *peer;  // NULL = this node
+    uint32_t ballot;             // of its host
 };
+
+// A set of hosts. This node's host has ballot 0, and any other that of its first peer, plus 1.
+struct votes {
+    uint32_t count;
+    bool cast[HLC_SKEW_PEERS_MAX + 1];
+};
+
+static uint32_t ballot_of(const struct hlc_skew *self, const struct hlc_skew_peer *peer) {
+    if (peer->host == 0) { return 0; }
+    uint32_t first = 0;
+    while (self->peers[first].host != peer->host) {
+        first++;
+    }
+    return first + 1;
+}
+
+static void vote(struct votes *votes, uint32_t ballot) {
+    votes->count += !votes->cast[ballot];
+    votes->cast[ballot] = true;
+}
 
 static uint32_t gather(struct hlc_skew *self, uint64_t now_ns, struct claim *out) {
     const int64_t tolerance_us = (int64_t)self->config.tolerance_us;
     uint32_t count = 1;
-    uint32_t nodes = 1;
+    struct votes all = {1, {true}};
+    struct votes measured = all;
     uint64_t worst_us = 0;
     out[0] = (struct claim){.low_us = -tolerance_us, .high_us = tolerance_us};
     for (uint32_t i = 0; i < self->peer_count; i++) {
@@ -250,10 +279,12 @@ static uint32_t gather(struct hlc_skew *self, uint64_t now_ns, struct claim *out
         struct hlc_skew_sample best;
         peer->agrees = false;
         if (!peer->counts) { continue; }
-        nodes++;
+        const uint32_t ballot = ballot_of(self, peer);
+        vote(&all, ballot);
         if (!hlc_skew_best(self, peer, now_ns, &best)) { continue; }
         const uint64_t distant_us = distant_error_us(self, peer);
         if (best.error_us > max_u64(self->config.error_us_max, distant_us)) { continue; }
+        vote(&measured, ballot);
         worst_us = max_u64(worst_us, best.error_us);
         const int64_t wide_us = (int64_t)best.error_us + tolerance_us;
         out[count++] = (struct claim){.low_us = best.offset_us - wide_us,
@@ -261,11 +292,12 @@ static uint32_t gather(struct hlc_skew *self, uint64_t now_ns, struct claim *out
                                       .far_us = distance(best.offset_us, 0) + best.error_us,
                                       .far_us_max = max_u64(self->config.error_us_max,
                                                             self->config.tolerance_us + distant_us),
-                                      .peer = peer};
+                                      .peer = peer,
+                                      .ballot = ballot};
     }
     self->verdict = (struct hlc_skew_verdict){
-        .node_count = nodes,
-        .measured_count = count,
+        .node_count = all.count,
+        .measured_count = measured.count,
         .outside_us_max =
             max_u64(self->config.outside_us_max, self->config.tolerance_us + 3 * worst_us),
     };
@@ -283,13 +315,13 @@ static int64_t best_point(const struct claim *claims, uint32_t count, uint32_t *
     uint32_t best = 0;
     for (uint32_t i = 0; i < count; i++) {
         const int64_t point_us = claims[i].low_us;
-        uint32_t holding = 0;
+        struct votes holding = {0};
         for (uint32_t k = 0; k < count; k++) {
-            holding += holds(&claims[k], point_us);
+            if (holds(&claims[k], point_us)) { vote(&holding, claims[k].ballot); }
         }
         const bool own = holds(&claims[0], point_us) && !holds(&claims[0], best_us);
-        if (holding > best || (holding == best && own)) {
-            best = holding;
+        if (holding.count > best || (holding.count == best && own)) {
+            best = holding.count;
             best_us = point_us;
         }
     }
@@ -370,20 +402,27 @@ struct hlc_skew_bounds hlc_skew_bounds(const struct hlc_skew *self, uint64_t now
             continue;
         }
         claims[count++] = (struct claim){.low_us = best.offset_us - (int64_t)best.error_us,
-                                         .high_us = best.offset_us + (int64_t)best.error_us};
+                                         .high_us = best.offset_us + (int64_t)best.error_us,
+                                         .ballot = ballot_of(self, &self->peers[i])};
         if (best.offset_us > bounds.latest_us) { bounds.latest_us = best.offset_us; }
     }
     const uint32_t half = (MUTANT(MAJORITY_OF_HEARD) ? count : self->verdict.node_count) / 2;
     for (uint32_t i = 0; i < count && !self->incomplete; i++) {
         const struct claim *claim = &claims[i];
-        uint32_t reached = 0;
-        uint32_t not_past = 0;
-        for (uint32_t k = 0; k < count; k++) {
-            reached += claims[k].low_us >= claim->low_us && !MUTANT(TIME_NOT_RAISED);
-            not_past += claims[k].high_us <= claim->high_us;
+        struct votes reached = {0};
+        struct votes not_past = {0};
+        for (const struct claim *other = claims; other < claims + count; other++) {
+            if (other->low_us >= claim->low_us && !MUTANT(TIME_NOT_RAISED)) {
+                vote(&reached, other->ballot);
+            }
+            if (other->high_us <= claim->high_us) { vote(&not_past, other->ballot); }
         }
-        if (reached > half && claim->low_us > bounds.low_us) { bounds.low_us = claim->low_us; }
-        if (not_past > half && claim->high_us < bounds.high_us) { bounds.high_us = claim->high_us; }
+        if (reached.count > half && claim->low_us > bounds.low_us) {
+            bounds.low_us = claim->low_us;
+        }
+        if (not_past.count > half && claim->high_us < bounds.high_us) {
+            bounds.high_us = claim->high_us;
+        }
     }
     return bounds;
 }
@@ -414,7 +453,7 @@ char *hlc_skew_reason(const struct hlc_skew *self, char out[HLC_SKEW_TEXT_SIZE])
     } else if (verdict->majority && verdict->outside_us > 0) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
                        "the clock is %" PRIu64 ".%03" PRIu64 " ms %s what %" PRIu32 " of %" PRIu32
-                       " nodes agree on",
+                       " clocks agree on",
                        verdict->outside_us / 1000, verdict->outside_us % 1000, side,
                        verdict->agreeing_count, verdict->node_count);
     } else if (!verdict->majority && self->outcast) {
@@ -425,21 +464,21 @@ char *hlc_skew_reason(const struct hlc_skew *self, char out[HLC_SKEW_TEXT_SIZE])
     } else if (!verdict->majority) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
                        "no majority agrees on the time: %" PRIu32 " of %" PRIu32
-                       " nodes agree, %" PRIu32 " measured",
+                       " clocks agree, %" PRIu32 " measured",
                        verdict->agreeing_count, verdict->node_count, verdict->measured_count);
     } else if (verdict->inside && !verdict->close) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
                        "other clocks may differ from this one by up to %" PRIu64 " ms: %" PRIu32
-                       " of %" PRIu32 " nodes agree within that bound",
+                       " of %" PRIu32 " clocks agree within that bound",
                        verdict->error_us / 1000, verdict->agreeing_count, verdict->node_count);
     } else if (verdict->inside && self->state != HLC_SKEW_SYNCED) {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
                        "%" PRIu32 " of %" PRIu32
-                       " nodes agree again; waiting for the clock to remain stable",
+                       " clocks agree again; waiting for the clock to remain stable",
                        verdict->agreeing_count, verdict->node_count);
     } else {
         (void)snprintf(out, HLC_SKEW_TEXT_SIZE,
-                       "%" PRIu32 " of %" PRIu32 " nodes agree,%s including this one",
+                       "%" PRIu32 " of %" PRIu32 " clocks agree,%s including this one",
                        verdict->agreeing_count, verdict->node_count, verdict->inside ? "" : " not");
     }
     return out;

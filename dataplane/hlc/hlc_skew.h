@@ -63,6 +63,7 @@ struct hlc_skew_sample {
 
 struct hlc_skew_peer {
     uint32_t node;
+    uint32_t host;         // peers with the same number have one vote; 0 = they share this node's
     bool counts;           // is a node of the cluster
     bool agrees;           // out: one of the majority, by the latest verdict
     uint64_t floor_us;     // light needs this long; 0 = nothing known
@@ -75,6 +76,7 @@ struct hlc_skew_peer {
     struct hlc_skew_sample samples[HLC_SKEW_SAMPLES_MAX];
 };
 
+// The counts are of hosts. A host is measured, or agrees, if one of its nodes does.
 struct hlc_skew_verdict {
     uint32_t node_count;      // this one included
     uint32_t measured_count;  // likewise, those that count and whose offset is known well enough
@@ -114,6 +116,8 @@ struct hlc_skew {
 void hlc_skew_init(struct hlc_skew *self, const struct hlc_skew_config *config);
 // Makes a peer known or changes it; false when the table is full. `counts` = a node of the cluster.
 bool hlc_skew_set_peer(struct hlc_skew *self, uint32_t node, bool counts, uint64_t floor_us);
+// Sets the host of a known peer. It begins as the peer's own ID.
+void hlc_skew_set_host(struct hlc_skew *self, uint32_t node, uint32_t host);
 // Forgets a peer. The last one takes its place.
 void hlc_skew_remove_peer(struct hlc_skew *self, uint32_t node);
 const struct hlc_skew_peer *hlc_skew_find(const struct hlc_skew *self, uint32_t node);

@@ -87,6 +87,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - name: HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           args:
             - --set=data_dir=/var/lib/lightcone
             - --set=tls.dir=/etc/lightcone/tls
@@ -96,6 +98,8 @@ spec:
             - --set=listen.http=[::]:7399
             - --set=advertise.peer=$(POD).lightcone-peers.$(NAMESPACE).svc:7400
             - --set=advertise.rpc=$(POD).lightcone-peers.$(NAMESPACE).svc:7401
+            # Pods on one machine fail together and share a clock, although their names differ.
+            - --set=host=$(HOST)
             - --set=join=lightcone-peers.$(NAMESPACE).svc:7400
           ports:
             - {name: peer, containerPort: 7400}

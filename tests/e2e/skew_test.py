@@ -159,7 +159,7 @@ class SkewTest(unittest.TestCase):
         self.assertEqual(odd["dev_offset_ms"], -2000)
         self.assertFalse(odd["may_coordinate"])
         one = cli("node", "skew", str(odd["node"]), address=address).stdout
-        self.assertIn("behind what 2 of 3 nodes agree on", one)
+        self.assertIn("behind what 2 of 3 clocks agree on", one)
         self.assertIn("majority", one)
         shown = json.loads(cli("node", "show", str(odd["node"]), "--format", "json", address=address).stdout)
         self.assertEqual((shown["skew_state"], shown["disk_state"]), ("quarantined", "ok"))

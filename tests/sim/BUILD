@@ -453,6 +453,16 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "hosts_test",
+    srcs = ["hosts_test.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//dataplane/obs",
+    ],
+)
+
+lightcone_cc_test(
     name = "invariants_test",
     srcs = ["invariants_test.c"],
     deps = [

@@ -247,9 +247,8 @@ static void test_a_wiped_machine_has_one_clock(void **state) {
     assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
 }
 
-static bool has_vote(uint32_t node) {
-    const struct hlc_skew_peer *peer = hlc_skew_find(node_core_skew(core(1)), node);
-    return peer != NULL && peer->counts;
+static const struct hlc_skew_verdict *verdict_of(uint32_t node) {
+    return &node_core_skew(core(node))->verdict;
 }
 
 static void test_a_machine_that_rejoins_at_once_never_votes_twice(void **state) {
@@ -261,11 +260,90 @@ static void test_a_machine_that_rejoins_at_once_never_votes_twice(void **state) 
     fleet_stop(fleet, 3);
     fleet->machines[4] = 3;
     assert_int_equal(fleet_join(fleet, 1), 4);
-    for (uint32_t ms = 0; ms < 3000; ms += FLEET_STEP_MS) {
-        assert_false(has_vote(3) && has_vote(4));
+    for (uint32_t ms = 0; ms < 8000; ms += FLEET_STEP_MS) {
+        assert_int_equal(verdict_of(1)->node_count, 3);
         fleet_run(fleet, FLEET_STEP_MS);
     }
-    assert_true(has_vote(4));
+    assert_int_equal(verdict_of(1)->agreeing_count, 3);
+}
+
+static void run_with_true_time(uint32_t ms) {
+    for (; ms > 0; ms -= FLEET_STEP_MS) {
+        fleet_run(fleet, FLEET_STEP_MS);
+        assert_true_time(1);
+        assert_true_time(2);
+    }
+}
+
+static void join_two_days_ahead(uint32_t node) {
+    assert_int_equal(fleet_join(fleet, 1), node);
+    fleet_stop(fleet, node);
+    boot(node, 2 * DAY_US);
+}
+
+// Its three nodes were once measured together, and outvoted the other two.
+static void test_a_machine_that_rejoins_at_new_addresses_never_votes_twice(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    boot(3, 2 * DAY_US);
+    for (uint32_t node = 3; node < 5; node++) {
+        run_with_true_time(1200);
+        fleet_stop(fleet, node);
+        join_two_days_ahead(node + 1);
+    }
+    run_with_true_time(SETTLE_MS);
+    assert_int_equal(verdict_of(1)->measured_count, 3);
+}
+
+static void test_three_nodes_on_one_host_do_not_outvote_two_hosts(void **state) {
+    (void)state;
+    fleet_stop(fleet, 3);
+    boot(3, 2 * DAY_US);
+    for (uint32_t node = 4; node <= 5; node++) {
+        fleet->hosts[node] = 3;
+        join_two_days_ahead(node);
+    }
+    run_with_true_time(SETTLE_MS);
+    power_cut(1);
+    for (uint32_t node = 1; node <= 5; node++) {
+        boot(node, node < 3 ? 0 : 2 * DAY_US);
+    }
+    fleet_run(fleet, SETTLE_MS);
+    for (uint32_t node = 1; node <= 5; node++) {
+        assert_true_time(node);
+        assert_int_equal(node_core_may_coordinate(core(node), NULL), node < 3);
+    }
+}
+
+static void test_a_cluster_on_one_machine_outvotes_a_wrong_clock(void **state) {
+    (void)state;
+    power_cut(0);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->hosts[node] = 9;
+        boot(node, node < 3 ? 0 : 2 * DAY_US);
+    }
+    fleet_run(fleet, SETTLE_MS);
+    assert_string_equal(catalog_node(fleet_catalog(fleet, 3), (struct node_id){1})->host, "n9");
+    assert_true_time(3);
+    assert_true(node_core_may_coordinate(core(1), NULL));
+    assert_false(node_core_may_coordinate(core(3), NULL));
+}
+
+// Nodes 4 and 10 share no shard, so only the choice of witnesses connects them.
+static void test_a_node_that_moves_to_a_new_host_becomes_a_witness(void **state) {
+    (void)state;
+    for (uint32_t node = 4; node <= 10; node++) {
+        fleet->hosts[node] = 1;
+        assert_int_equal(fleet_join(fleet, 1), node);
+    }
+    fleet_run(fleet, 5000);
+    assert_int_equal(verdict_of(4)->node_count, 3);
+    fleet_stop(fleet, 10);
+    fleet->hosts[10] = 0;
+    boot(10, 0);
+    fleet_run(fleet, 5000);
+    assert_int_equal(verdict_of(4)->node_count, 4);
+    assert_int_equal(verdict_of(4)->agreeing_count, 4);
 }
 
 static void test_a_node_at_the_address_of_a_failed_node_has_a_clock(void **state) {
@@ -324,6 +402,10 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_sole_founder_waits_for_the_nodes_that_joined, teardown),
         CLOCK_TEST(test_a_wiped_machine_has_one_clock),
         CLOCK_TEST(test_a_machine_that_rejoins_at_once_never_votes_twice),
+        CLOCK_TEST(test_a_machine_that_rejoins_at_new_addresses_never_votes_twice),
+        CLOCK_TEST(test_three_nodes_on_one_host_do_not_outvote_two_hosts),
+        CLOCK_TEST(test_a_cluster_on_one_machine_outvotes_a_wrong_clock),
+        CLOCK_TEST(test_a_node_that_moves_to_a_new_host_becomes_a_witness),
         CLOCK_TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock),
         CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),

@@ -90,6 +90,9 @@ static struct catalog_node describe(const struct fleet *self, uint32_t id) {
     const uint32_t machine = self->machines[id] != 0 ? self->machines[id] : id;
     (void)snprintf(node.peer_address, sizeof(node.peer_address), "n%u:1", machine);
     (void)snprintf(node.rpc_address, sizeof(node.rpc_address), "n%u:2", id);
+    if (self->hosts[id] != 0) {
+        (void)snprintf(node.host, sizeof(node.host), "n%u", self->hosts[id]);
+    }
     if (self->far_from != 0 && id >= self->far_from) { memcpy(node.region, "far", sizeof("far")); }
     if (self->region_size != 0 && id > self->founders) {
         (void)snprintf(node.region, sizeof(node.region), "r%u",

@@ -59,6 +59,7 @@ struct fleet {
     uint32_t region_size;   // joined nodes fill the regions r0, r1, ... in order; 0 = they do not
     struct homes_limits home_limits;       // for nodes that start later
     uint32_t machines[FLEET_IDS_MAX + 1];  // by id: whose peer address it uses; 0 = its own
+    uint32_t hosts[FLEET_IDS_MAX + 1];     // by id: its `host` setting; 0 = none
     uint32_t late_node;                    // starts at cluster version 10, and stores no later one
     bool (*drops)(enum peer_message_type type, struct slice body);  // may be NULL
     struct buf payload;                                             // of the next call

@@ -36,7 +36,7 @@ json_t *admin_json_node(const Lightcone__V1__Node *node) {
                       (ordered && node->silent_ms == 0));
     (void)json_fields(object, node,
                       "silent_ms disk_state(disk_state disk_free_percent) clock_state? rpc_address "
-                      "peer_address region zone");
+                      "peer_address region zone host?");
     (void)json_object_set_new(object, "latitude", json_real(node->latitude_microdegrees / 1e6));
     (void)json_object_set_new(object, "longitude", json_real(node->longitude_microdegrees / 1e6));
     return json_fields(object, node, "version");

@@ -66,6 +66,7 @@ class Pod:
 
     def environment(self) -> dict[str, str]:
         fields = {f"metadata.{name}": self.metadata[name] for name in ("name", "namespace")}
+        fields["spec.nodeName"] = f"worker-of-{self.name}"
         return {each["name"]: each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
                 for each in self.container["env"]}
 

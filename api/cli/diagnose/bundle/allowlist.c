@@ -65,7 +65,7 @@ static const struct rule LOG_TEXTS[] = {
 static const struct rule MESSAGE_TEXTS[] = {
     {"ClusterStatusResponse", "version health"},
     {"HealthFinding", "check severity text command"},
-    {"Node", "peer_address rpc_address region zone disk_state clock_state"},
+    {"Node", "peer_address rpc_address region zone host disk_state clock_state"},
     {"NodeShowResponse", "version disk_state write_state"},
     {"NodeSkewResponse", "reason"},
     {"Operation", "subject name cause"},
@@ -80,8 +80,8 @@ static const char SETTING_NUMBERS[] =
     "latitude longitude dev_max_cluster_version etcd.max_txn_ops limits.* read.*";
 static const char SETTING_WORDS[] = "true false on off auto log";
 static const char SETTING_TEXTS[] =
-    "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone log.level "
-    "listen.etcd* advertise.etcd* etcd.keyspace etcd.version";
+    "listen.peer listen.rpc listen.http advertise.peer advertise.rpc join region zone host "
+    "log.level listen.etcd* advertise.etcd* etcd.keyspace etcd.version";
 
 static const char METRIC_LABELS[] =
     "le certificate check code commit direction home keyspace "

@@ -667,6 +667,7 @@ message Node {
   string disk_state = 11;
   uint32 disk_free_percent = 12;
   string clock_state = 13;
+  string host = 14;
 }
 message Keyspace {
   uint32 id = 1;

@@ -93,3 +93,12 @@ lightcone_cc_test(
         "//tests/sim/disk",
     ],
 )
+
+lightcone_cc_test(
+    name = "catalog_host_test",
+    srcs = ["catalog_host_test.c"],
+    deps = [
+        ":catalog_kit",
+        "//controlplane/catalog",
+    ],
+)

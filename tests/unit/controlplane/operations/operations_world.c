@@ -68,20 +68,42 @@ enum status world_alter(struct world *self, const struct catalog_policy *policy)
     return end(self, &command);
 }
 
+static struct catalog_register_node next_node(const struct world *self) {
+    const uint32_t id = catalog_node_count(self->catalog) + 1;
+    struct catalog_register_node command = kit_node(id == 1 ? 1 : 0, id);
+    command.node.region[0] = command.node.zone[0] = '\0';
+    command.node.latitude_microdegrees = 0;
+    command.node.longitude_microdegrees = 0;
+    return command;
+}
+
+static void add_node(struct world *self, const struct catalog_register_node *command) {
+    const uint32_t id = (uint32_t)command->node.incarnation;
+    const struct kit_answer answer = kit_register(self->catalog, command);
+    ASSERT(answer.id == id && id <= WORLD_NODES_MAX);
+    self->nodes[id] = (struct world_node){
+        .world = self,
+        .operations = operations_create((struct node_id){id}, self->catalog, self->now_ns),
+        .health = {.boot = 1, .free_percent = FREE_PERCENT}};
+}
+
 void world_join(struct world *self, const char *regions) {
     for (; *regions != '\0'; regions++) {
-        const uint32_t id = catalog_node_count(self->catalog) + 1;
-        struct catalog_register_node command = kit_node(id == 1 ? 1 : 0, id);
-        (void)snprintf(command.node.region, sizeof(command.node.region), "%c", *regions);
-        (void)snprintf(command.node.zone, sizeof(command.node.zone), "z%u", id);
-        command.node.latitude_microdegrees = 0;
-        command.node.longitude_microdegrees = 0;
-        const struct kit_answer answer = kit_register(self->catalog, &command);
-        ASSERT(answer.id == id && id <= WORLD_NODES_MAX);
-        self->nodes[id] = (struct world_node){
-            .world = self,
-            .operations = operations_create((struct node_id){id}, self->catalog, self->now_ns),
-            .health = {.boot = 1, .free_percent = FREE_PERCENT}};
+        struct catalog_register_node command = next_node(self);
+        struct catalog_node *node = &command.node;
+        (void)snprintf(node->region, sizeof(node->region), "%c", *regions);
+        (void)snprintf(node->zone, sizeof(node->zone), "z%u", (uint32_t)node->incarnation);
+        add_node(self, &command);
+    }
+}
+
+void world_join_hosts(struct world *self, const char *hosts) {
+    for (; *hosts != '\0'; hosts++) {
+        struct catalog_register_node command = next_node(self);
+        struct catalog_node *node = &command.node;
+        (void)snprintf(node->peer_address, sizeof(node->peer_address), "%c:%u", *hosts,
+                       (uint32_t)node->incarnation);
+        add_node(self, &command);
     }
 }
 

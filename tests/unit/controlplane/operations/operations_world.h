@@ -51,6 +51,8 @@ struct world *world_create(const char *regions);
 struct world *world_create_at(const char *regions, uint32_t version);
 void world_destroy(struct world *self);
 void world_join(struct world *self, const char *regions);
+// Each letter of `hosts` is a node on the host of that name. They have no region or zone.
+void world_join_hosts(struct world *self, const char *hosts);
 void world_keyspace(struct world *self, uint32_t shards, uint32_t replicas);
 void world_run(struct world *self, uint32_t seconds);
 void world_set(struct world *self, enum catalog_key key, uint64_t value);

@@ -135,7 +135,7 @@ static void test_skew_beyond_the_bound_is_degraded(void **state) {
     w.clock_us[2] = 0;
     pass(&w, S_NS);
     assert_int_equal(w.skew.state, HLC_SKEW_DEGRADED);
-    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "3 of 3 nodes agree again"));
+    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "3 of 3 clocks agree again"));
     w.clock_us[1] = 101 * (int64_t)MS;
     w.clock_us[2] = 101 * (int64_t)MS;
     // Outside, and by less than 250 ms: still no reason to isolate it.
@@ -155,7 +155,7 @@ static void test_skew_outlier_is_quarantined_at_once_and_released_late(void **st
     assert_int_equal(exchange_all(&w), HLC_SKEW_QUARANTINED);
     assert_int_equal(w.skew.verdict.agreeing_count, 2);
     assert_true(w.skew.peers[0].agrees && w.skew.peers[1].agrees);
-    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "ahead of what 2 of 3 nodes agree on"));
+    assert_non_null(strstr(hlc_skew_reason(&w.skew, text), "ahead of what 2 of 3 clocks agree on"));
     w.own_us = 0;
     assert_int_equal(exchange_all(&w), HLC_SKEW_QUARANTINED);
     pass(&w, 19 * S_NS / 10 - S_NS / 5);
