@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The gate identifies the caller, unpacks a request that may change something, and checks the
-// method's access level. Handlers check the keys (access_view.c).
+// method's access level. Handlers check the keys (access_view.c). The level of a declarative
+// request is checked on the loop, where the catalog shows whether it would change anything.
 #include "api/access/access_internal.h"
 #include "api/rpc/admission.h"
 #include "controlplane/catalog/catalog_removal.h"
@@ -72,6 +73,7 @@ static enum proto_access weigh(struct access_pass *pass, struct slice request) {
     if (message != NULL && proto_request_only_reads(message)) { return PROTO_ACCESS_OPERATOR; }
     pass->target = mem_alloc(AUDIT_TARGET_SIZE);
     if (message != NULL) { audit_target(message, pass->target); }
+    pass->is_declarative = message != NULL && proto_request_is_declarative(message);
     return method->access;
 }
 
@@ -83,7 +85,10 @@ static const struct access_fault *authorize(struct access_pass *pass, struct sli
     if (fault == &ACCESS__WRONG_TOKEN && is_flood(pass->access)) { fault = &FLOOD; }
     if (fault == NULL || !access__refuses(&view, fault, NULL)) {
         fault = access__level_fault(&view, weigh(pass, request));
-        if (fault != NULL && !access__refuses(&view, fault, NULL)) { fault = NULL; }
+        pass->owes_role = fault != NULL && view.fault == NULL && pass->is_declarative;
+        if (pass->owes_role || (fault != NULL && !access__refuses(&view, fault, NULL))) {
+            fault = NULL;
+        }
     }
     access_view_close(&view);
     return fault;
@@ -100,9 +105,25 @@ static void refuse(struct access_pass *pass, const struct access_fault *fault) {
     struct err err;
     (void)access__explain(pass, fault, &err);
     error.message = slice_from_string(err.message);
+    access_note_unchanged(pass->call);
+    rpc_fail(pass->call, &error);
+}
+
+void access_note_unchanged(struct rpc_call *call) {
+    struct access_pass *pass = rpc_call_pass(call);
     mem_free(pass->target);
     pass->target = NULL;
-    rpc_fail(pass->call, &error);
+}
+
+bool access_owes_role(struct rpc_call *call) {
+    const struct access_pass *pass = rpc_call_pass(call);
+    return pass != NULL && pass->owes_role;
+}
+
+enum status access_need_role(struct rpc_call *call, struct err *err) {
+    const enum status st = access_need_again(call, err);
+    if (st != STATUS_OK) { access_note_unchanged(call); }
+    return st;
 }
 
 // Administration has its own reserve, so that it works even if root's applications fill a pool.

@@ -73,6 +73,14 @@ const char *access_by(struct rpc_call *call, const char *claimed);
 // Returns whether the call is audited because it may change the cluster.
 bool access_is_change(struct rpc_call *call);
 
+// Returns whether the gate has admitted a declarative request from a user who lacks its role. It
+// may be answered only if it changes nothing. Otherwise call access_need_role.
+bool access_owes_role(struct rpc_call *call);
+// Refuses and audits such a call as the gate would have. Returns OK only under auth=log.
+NODISCARD enum status access_need_role(struct rpc_call *call, struct err *err);
+// Keeps a call out of the audit log's changes.
+void access_note_unchanged(struct rpc_call *call);
+
 #define ACCESS_REVOKED_TEXT "the certificate was revoked; issue a new one with `lightcone cert`"
 // Returns whether the call's connection uses a revoked certificate. Once true, it stays true.
 bool access_is_revoked(struct rpc_call *call);

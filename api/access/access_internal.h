@@ -56,6 +56,8 @@ struct access_pass {
     struct access_held *held;             // of a stream
     atomic_bool follows_name;             // see access_follow_name
     char *target;                         // of a call that changes something
+    bool is_declarative;                  // see proto_request_is_declarative
+    bool owes_role;                       // see access_owes_role
     _Atomic uint64_t checked_generation;  // of the revocations
     atomic_bool is_revoked;
     // Refusals of the whole call: one has ended it; when one was last let pass, by auth=log.

@@ -6,6 +6,7 @@
 
 #include "api/access/access.h"
 #include "api/admin/admin_internal.h"
+#include "api/admin/admin_unchanged.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/health/node_health.h"
 #include "dataplane/base/assert.h"
@@ -227,7 +228,7 @@ static void run_method(struct admin_call *call) {
         return;
     }
     if (requires_fresh(call->request) && admin__refuse_stale(call)) { return; }
-    call->method->run(call);
+    if (!admin__answer_without_role(call)) { call->method->run(call); }
 }
 
 static void on_loop(struct loop_task *task) {

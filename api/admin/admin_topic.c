@@ -3,14 +3,15 @@
 // can be heard knows.
 #include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
+#include "api/admin/admin_unchanged.h"
 #include "api/rpc/admission.h"
 #include "controlplane/node/cleanup/node_cleanup.h"
 #include "dataplane/loop/clock.h"
 
 #define REOPEN_NS UINT64_C(3000000000)
 
-static Lightcone__V1__Topic *topic_of(struct admin_call *call,
-                                      const struct catalog_keyspace *keyspace, const char *name) {
+Lightcone__V1__Topic *admin__topic(struct admin_call *call, const struct catalog_keyspace *keyspace,
+                                   const char *name) {
     const uint32_t id = catalog_topic(keyspace, slice_from_string(name));
     const struct command_topic *settings = &keyspace->settings[command_topic_slot(id)];
     Lightcone__V1__Topic *topic = ADMIN_NEW(call, topic);
@@ -70,7 +71,7 @@ static void reply_created(struct admin_call *call) {
     const struct catalog_keyspace *keyspace =
         admin__keyspace_of(call, "", (uint32_t)call->result_id);
     if (keyspace == NULL) { return; }
-    response.topic = topic_of(call, keyspace, request->name);
+    response.topic = admin__topic(call, keyspace, request->name);
     response.topic->keyspace = request->keyspace;
     admin__reply(call, &response.base);
 }
@@ -128,7 +129,8 @@ void admin__topic_list(struct admin_call *call) {
         }
         for (uint32_t k = 0; k < keyspace->topic_count; k++) {
             if (catalog_topic_at(keyspace, k) == 0) { continue; }
-            response.topics[response.n_topics++] = topic_of(call, keyspace, keyspace->topics[k]);
+            response.topics[response.n_topics++] =
+                admin__topic(call, keyspace, keyspace->topics[k]);
         }
     }
     admin__reply(call, &response.base);
@@ -146,7 +148,7 @@ static void reply_altered(struct admin_call *call) {
     Lightcone__V1__TopicAlterResponse response = LIGHTCONE__V1__TOPIC_ALTER_RESPONSE__INIT;
     const struct catalog_keyspace *keyspace = keyspace_to_change(call, request->keyspace);
     if (keyspace == NULL || admin__topic_of(call, keyspace, request->name) == 0) { return; }
-    response.topic = topic_of(call, keyspace, request->name);
+    response.topic = admin__topic(call, keyspace, request->name);
     response.topic->keyspace = request->keyspace;
     admin__reply(call, &response.base);
 }

@@ -55,6 +55,10 @@ bool proto_request_only_reads(const ProtobufCMessage *request) {
            AS(ShardRetain)->backup == NULL;
 }
 
+bool proto_request_is_declarative(const ProtobufCMessage *request) {
+    return IS(keyspace_create) || IS(topic_create) || IS(topic_alter) || IS(topic_delete);
+}
+
 bool proto_method_may_resend(const struct proto_method *self, const ProtobufCMessage *request) {
     return self->effect == PROTO_READS || self->effect == PROTO_IDEMPOTENT ||
            (request != NULL && proto_request_only_reads(request));

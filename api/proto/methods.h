@@ -45,6 +45,9 @@ static inline bool proto_method_is_audited(const struct proto_method *self) {
 // Returns whether this request of an audited method only lists or plans. Then it is not audited, it
 // may be resent, and an operator may send it.
 bool proto_request_only_reads(const ProtobufCMessage *request);
+// Returns whether a request states how things should be, and so may find nothing to change.
+// Applications send these whenever they start.
+bool proto_request_is_declarative(const ProtobufCMessage *request);
 // Returns whether a request may be sent to another node although it may have taken effect.
 // `request` may be NULL if it is unknown.
 bool proto_method_may_resend(const struct proto_method *self, const ProtobufCMessage *request);
