@@ -1,53 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-// bypass.h - notices writes that the body of lc_txn_run makes outside its transaction.
-// Thread:     a scope belongs to the thread that runs the body. Other threads' writes go unnoticed.
+// bypass.h - refuses the calls that the body of lc_txn_run makes beside its transaction.
+// Thread:     the state belongs to the thread that runs the body. Other threads are not affected.
 // See:        docs/how-to/write-a-client.md, "Run a transaction"
 #pragma once
 
 #include "api/client/lightcone_txn.h"
-#include "dataplane/base/bytes.h"
 
-// One run of a body. The lists stay empty in a scope that was never entered.
-struct lc_scope {
-    struct lc_client *client;
-    uint32_t keyspace;
-    struct lc_scope *outer;
-    bool is_open;
-    struct buf reads;    // spans of keys, like the next two
-    struct buf writes;   // that bypassed the transaction
-    struct buf own;      // the transaction's writes, if it is nested
-    bool has_mutations;  // of its own, including messages
-    // The latest scan.
-    size_t scan_at;  // in `reads`
-    bool is_reverse;
-    struct buf page;  // its keys, each after its size
-};
+#define LC_BYPASS_TEXT                                                                           \
+    "this call is inside the body of a transaction, but would not be part of that transaction: " \
+    "use the body's txn, or step outside with lc_outside_transaction"
 
-void lc__scope_init(struct lc_scope *self, struct lc_client *client, uint32_t keyspace);
-void lc__scope_deinit(struct lc_scope *self);
-void lc__scope_enter(struct lc_scope *self);
-void lc__scope_leave(struct lc_scope *self);
+// Calls the body of lc_txn_run.
+NODISCARD enum status lc__bypass_run_body(lc_txn_fn body, struct lc_txn *txn, void *ctx);
 
-void lc__scope_read(struct lc_scope *self, struct slice key);
-void lc__scope_scan(struct lc_scope *self, const struct lc_txn_scan *scan,
-                    const struct lc_result *page);
-// Shortens the latest scan to its first rows.
-void lc__scope_scan_used(struct lc_scope *self, uint32_t rows);
-void lc__scope_write(struct lc_scope *self, const struct lc_mutation *mutations, uint32_t count);
+// Returns whether this thread is running a body, and so must not start any other read or write.
+bool lc__bypasses(void);
+// The same for a read. One that asks for a past or stale snapshot cannot be mistaken for part of
+// the transaction.
+bool lc__read_bypasses(enum lc_consistency consistency);
 
-// Warns if this thread is running a body.
-void lc__bypass_warn(void);
-// Reports a scope's own writes to the bodies that this thread is running. Warns if there are any.
-void lc__scope_report(const struct lc_scope *self, bool is_committed);
-// The same for a commit.
-void lc__bypass_report(struct lc_client *client, const struct lc_commit *commit, bool is_committed);
-// After a conflict: if the body itself has changed what it read, replaces the reply with an error
-// that says so, and returns true.
-bool lc__scope_blame(const struct lc_scope *self, struct lc_reply *reply);
+// These report the refusal, and return its status.
+NODISCARD enum status lc__bypass_reply(struct lc_reply *out);
+NODISCARD enum status lc__bypass_err(struct err *err);
 
-// Like lc_commit_noted, but reports nothing.
+// Like lc_commit_noted, but never refused as a bypass.
 NODISCARD enum status lc__commit_start(struct lc_client *self, const struct lc_commit *commit,
                                        const char *note, const struct lc_call *call);
-// Like lc_commit_wait, for the library's own writes, which are never reported.
+// Like lc_commit_wait, for the library's own writes, such as the release of a lock.
 NODISCARD enum status lc__commit_own_wait(struct lc_client *self, const struct lc_commit *commit,
                                           uint32_t timeout_ms, struct lc_reply *out);

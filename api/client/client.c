@@ -424,6 +424,7 @@ static enum status lc_launch(struct lc_request *request, enum status encoded) {
 
 enum status lc_read(struct lc_client *self, const struct lc_read *read,
                     const struct lc_call *call) {
+    if (lc__read_bypasses(read->consistency)) { return STATUS_FAILED_PRECONDITION; }
     if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
         return STATUS_INVALID_ARGUMENT;
     }
@@ -439,7 +440,7 @@ enum status lc_commit(struct lc_client *self, const struct lc_commit *commit,
 
 enum status lc_commit_noted(struct lc_client *self, const struct lc_commit *commit,
                             const char *note, const struct lc_call *call) {
-    if (commit->mutation_count > 0) { lc__bypass_warn(); }  // the outcome comes on another thread
+    if (lc__bypasses()) { return STATUS_FAILED_PRECONDITION; }
     return lc__commit_start(self, commit, note, call);
 }
 

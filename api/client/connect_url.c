@@ -7,29 +7,29 @@
 #include <string.h>
 
 static enum status create(struct lc_client *client, char *name,
-                          const struct lc_url_options *options, struct err *err) {
+                          const struct lc_url_options *options, uint32_t flags, struct err *err) {
     Lightcone__V1__KeyspaceCreateRequest request = LIGHTCONE__V1__KEYSPACE_CREATE_REQUEST__INIT;
     Lightcone__V1__KeyspaceCreateResponse *response = NULL;
     request.name = name;
     request.shard_count = options->shard_count;
     request.text_keys = true;
+    request.no_strict = (flags & LC_URL_NO_STRICT) != 0;
+    request.strict = !request.no_strict;  // not the default on a node of release 0.5
     const enum status st = lc_admin_keyspace_create(client, 0, &request, &response, err);
     lightcone__v1__keyspace_create_response__free_unpacked(response, NULL);
     if (options->out_created != NULL) { *options->out_created = st == STATUS_OK; }
     return st == STATUS_ALREADY_EXISTS ? STATUS_OK : st;
 }
 
-static enum status find(struct lc_client *client, char *name, const struct lc_url_options *options,
-                        uint32_t *out_keyspace, struct err *err) {
-    if (options->out_created != NULL) { *options->out_created = false; }
-    enum status st = lc_keyspace(client, name, out_keyspace, err);
-    if (st != STATUS_NOT_FOUND || !options->create) { return st; }
-    st = create(client, name, options, err);
-    return st == STATUS_OK ? lc_keyspace(client, name, out_keyspace, err) : st;
-}
-
 enum status lc_connect_url(const struct lc_url_options *options, struct lc_client **out_client,
                            uint32_t *out_keyspace, struct err *err) {
+    return lc_connect_url_with(options, 0, out_client, out_keyspace, err);
+}
+
+enum status lc_connect_url_with(const struct lc_url_options *options, uint32_t flags,
+                                struct lc_client **out_client, uint32_t *out_keyspace,
+                                struct err *err) {
+    if (options->out_created != NULL) { *options->out_created = false; }
     const char *text = options->url != NULL ? options->url : getenv("LIGHTCONE_URL");
     if (text == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
@@ -56,7 +56,11 @@ enum status lc_connect_url(const struct lc_url_options *options, struct lc_clien
         st = STATUS_INVALID_ARGUMENT;
         if (err != NULL) { err->status = st; }
     }
-    if (st == STATUS_OK) { st = find(client, url.keyspace, options, out_keyspace, err); }
+    if (st == STATUS_OK) { st = lc_keyspace(client, url.keyspace, out_keyspace, err); }
+    if (st == STATUS_NOT_FOUND && options->create) {
+        st = create(client, url.keyspace, options, flags, err);
+        if (st == STATUS_OK) { st = lc_keyspace(client, url.keyspace, out_keyspace, err); }
+    }
     if (st != STATUS_OK) {
         lc_close(client);
         return st;

@@ -79,6 +79,7 @@ enum status lc__credentials_init(struct lc_credentials *self, const char *certs,
     *self = (struct lc_credentials){.mu = PTHREAD_MUTEX_INITIALIZER, .certificate = 1};
     self->cluster = lc__cluster_acquire();
     const char *dir = lc_given_or(certs, "LIGHTCONE_CERTS");
+    if (strcmp(dir, "off") == 0) { dir = ""; }
     if (dir[0] == '\0' && token != NULL && token[0] != '\0') {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "a token requires TLS: specify a directory that contains ca.crt");

@@ -97,8 +97,12 @@ typedef enum status (*lc_txn_fn)(struct lc_txn *txn, void *ctx);
 // A failed call fails the try even if the body ignores it. `txn` is invalid once the body returns.
 // result.attempts counts the tries; result.outcome is what is known. A status of the body's own is
 // returned as it is, with LC_ABORTED.
-// A commit that the body's thread makes outside `txn` causes a warning. If it makes the transaction
-// conflict, it remains, and the result is FAILED_PRECONDITION with the reason
-// WRITE_OUTSIDE_TRANSACTION. An asynchronous commit, or one with an unknown outcome, only warns.
+// While the body runs, any other read, write, transaction or lock on its thread fails with
+// FAILED_PRECONDITION before it is sent. Reads with LC_AT, LC_BOUNDED or LC_ANY are allowed.
 NODISCARD enum status lc_txn_run(struct lc_client *self, const struct lc_txn_options *options,
                                  lc_txn_fn body, void *ctx, struct lc_reply *out);
+
+// Calls a function from a body, allows it to use any client, and returns its status. Its reads are
+// not validated, and its writes are not rolled back. Each retry of the body repeats them.
+typedef enum status (*lc_outside_fn)(void *ctx);
+NODISCARD enum status lc_outside_transaction(lc_outside_fn function, void *ctx);

@@ -21,3 +21,11 @@ struct lc_url_options {
 NODISCARD enum status lc_connect_url(const struct lc_url_options *options,
                                      struct lc_client **out_client, uint32_t *out_keyspace,
                                      struct err *err);
+
+enum {
+    LC_URL_NO_STRICT = 1,  // a new keyspace is serializable, but not strictly
+};
+// Like lc_connect_url, with any of these flags.
+NODISCARD enum status lc_connect_url_with(const struct lc_url_options *options, uint32_t flags,
+                                          struct lc_client **out_client, uint32_t *out_keyspace,
+                                          struct err *err);

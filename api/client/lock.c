@@ -288,7 +288,7 @@ static struct lc_lock *make(struct lc_client *client, const struct lc_lock_optio
 enum status lc_campaign(struct lc_client *client, const struct lc_lock_options *options,
                         const char *text, struct lc_lock **out_lock, struct err *err) {
     *out_lock = NULL;
-    enum status st = check(options, text, err);
+    enum status st = lc__bypasses() ? lc__bypass_err(err) : check(options, text, err);
     if (st != STATUS_OK) { return st; }
     struct taking taking = {.lock = make(client, options, text),
                             .options = options,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A partial read is a blocking call to any reachable node. Routing by key would favor the leader of
 // a shard that may be down.
+#include "api/client/bypass.h"
 #include "api/client/call.h"
 #include "api/client/homes.h"
 #include "api/proto/lightcone.fields.h"
@@ -113,6 +114,7 @@ static struct reply *take_response(struct lc_client *client,
 
 enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read *read,
                             struct lc_partial_reply **out_reply, struct err *err) {
+    if (lc__read_bypasses(read->read.consistency)) { return lc__bypass_err(err); }
     if (lc__home_rejects_token(self, read->read.keyspace, read->read.consistency,
                                read->read.at_least)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Outbox.Tally, Show and Amend. Tally and Amend take a keyspace's name, so the id is looked up
 // afresh: a cached name may belong to another keyspace by now.
+#include "api/client/bypass.h"
 #include "api/client/client_internal.h"
 #include "api/client/lightcone_queue.h"
 #include "api/client/stale.h"
@@ -166,6 +167,7 @@ enum status lc_topic_cancel(struct lc_client *self, struct lc_topic topic, struc
                             uint64_t *out_canceled, struct err *err) {
     uint8_t end[SHARD_USER_KEY_SIZE_MAX];
     *out_canceled = 0;
+    if (lc__bypasses()) { return lc__bypass_err(err); }
     if (key.size == 0 || key.size > sizeof(end)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "the key must be 1 to %zu bytes", sizeof(end));
     }

@@ -3,6 +3,7 @@
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
 // and in order, though from snapshots of different pages. A short scan may get its first page from
 // a shared stream, and then continues in the same way.
+#include "api/client/bypass.h"
 #include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
@@ -410,6 +411,7 @@ static enum status lc_scan_read(struct lc_scan *self, struct err *err) {
 
 static enum status lc_check_options(struct lc_client *client, const struct lc_scan_options *options,
                                     struct err *err) {
+    if (lc__read_bypasses(options->consistency)) { return lc__bypass_err(err); }
     if (lc__home_rejects_token(client, options->keyspace, options->consistency,
                                options->at_least)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);

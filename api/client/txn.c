@@ -30,7 +30,6 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     } else {
         memcpy(self->id, options->txn, LC_TXN_ID_SIZE);
     }
-    lc__scope_init(&self->scope, client, options->keyspace);
     buf_init(&self->writes, LC_TXN_WRITES_MAX);
     buf_init(&self->used, LC_TXN_WRITES_SOFT_MAX);
     self->taken = UINT32_MAX;
@@ -42,7 +41,9 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
 
 struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_options *options) {
     struct lc_txn *self = lc__txn_create(client, options);
-    if (options->txn != NULL && lc__home_is_implicit(client, options->keyspace)) {
+    if (lc__bypasses()) {
+        lc__txn_fail_status(self, STATUS_FAILED_PRECONDITION, LC_BYPASS_TEXT);
+    } else if (options->txn != NULL && lc__home_is_implicit(client, options->keyspace)) {
         lc__txn_fail_status(self, STATUS_INVALID_ARGUMENT, LC_TXN_NEEDS_HOME);
     }
     return self;
@@ -51,7 +52,6 @@ struct lc_txn *lc_txn_begin(struct lc_client *client, const struct lc_txn_option
 void lc_txn_close(struct lc_txn *self) {
     if (self == NULL) { return; }
     lc__txn_hang_up(self);
-    lc__scope_deinit(&self->scope);
     buf_deinit(&self->queued);
     buf_deinit(&self->writes);
     buf_deinit(&self->used);
@@ -161,7 +161,6 @@ enum status lc_txn_read(struct lc_txn *self, const struct lc_txn_read *read, str
     size_t mark = lc__txn_message(self, LC_TXN_GET, &w);
     for (uint32_t i = 0; i < read->key_count; i++) {
         proto_put_bytes_always(&w, 1, read->keys[i]);
-        lc__scope_read(&self->scope, read->keys[i]);
     }
     proto_put_uint(&w, 2, read->for_update);
     return lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
@@ -177,7 +176,6 @@ enum status lc_txn_get(struct lc_txn *self, struct slice key, struct lc_reply *o
 void lc_txn_scan_used(struct lc_txn *self, uint32_t rows) {
     if (self->scans == 0 || rows > self->scanned) { return; }
     self->taken = rows;
-    lc__scope_scan_used(&self->scope, rows);
 }
 
 // A declaration that does not fit is dropped, which can only add conflicts.
@@ -209,7 +207,6 @@ enum status lc_txn_scan(struct lc_txn *self, const struct lc_txn_scan *scan, str
     const enum status st =
         lc__txn_send(self, &w, mark) ? lc_txn_rows(self, out) : lc_txn_over(self, out);
     self->scanned = out->result.row_count;
-    if (st == STATUS_OK) { lc__scope_scan(&self->scope, scan, &out->result); }
     return st;
 }
 
@@ -264,7 +261,6 @@ enum status lc_txn_write(struct lc_txn *self, const struct lc_mutation *mutation
     struct proto_writer w;
     enum status st = STATUS_OK;
     if (self->over) { return lc_txn_over(self, NULL); }
-    lc__scope_write(&self->scope, mutations, count);
     for (uint32_t i = 0; i < count && st == STATUS_OK; i++) {
         proto_writer_init(&w, &self->writes);
         lc__put_mutation(&w, 1, &mutations[i]);
@@ -335,7 +331,7 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
                           uint32_t count, struct lc_reply *out) {
     struct lc_result result;
     struct lc_reply memory = {.memory = NULL};
-    if (self->scope.is_open) {
+    if (self->is_in_body) {
         lc__txn_fail_status(self, STATUS_FAILED_PRECONDITION,
                             "the body of lc_txn_run must not commit: return STATUS_OK instead");
     }
@@ -355,7 +351,6 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
         result.message = slice_from_string(status_text(result.status));
     }
     result.home = buf_slice(&self->home);
-    lc__scope_report(&self->scope, result.outcome == LC_COMMITTED);
     lc__reply_fill(out, &result);
     lc_reply_free(&memory);
     if (!self->over) {

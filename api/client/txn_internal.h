@@ -52,12 +52,12 @@ struct lc_txn {
     uint8_t written[LC_WRITTEN_BITS / 8];  // a Bloom filter of keys
     uint32_t certificate;                  // of the connection that carries it
     uint64_t deadline_ns;
-    struct buf writes;      // mutations that were not sent yet, as they lie in a TransactWrite
-    struct buf used;        // ScanUse messages, as they lie in a TransactCommit
-    uint32_t scans;         // sent so far
-    uint32_t scanned;       // rows of the latest scan
-    uint32_t taken;         // how many of those were used; UINT32_MAX = not declared
-    struct lc_scope scope;  // open while lc_txn_run calls the body, which must not commit
+    struct buf writes;  // mutations that were not sent yet, as they lie in a TransactWrite
+    struct buf used;    // ScanUse messages, as they lie in a TransactCommit
+    uint32_t scans;     // sent so far
+    uint32_t scanned;   // rows of the latest scan
+    uint32_t taken;     // how many of those were used; UINT32_MAX = not declared
+    bool is_in_body;    // lc_txn_run is calling the body, which must not commit
     // The first key written, or tested: its shard keeps the outcome.
     struct buf home;
     bool has_home;

@@ -108,9 +108,9 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     txn->turn_at = self->turn_at != NULL ? self->turn_at : self->next_at;
     self->turn_at = self->next_at = NULL;
     txn->retry = self->retry;
-    lc__scope_enter(&txn->scope);
-    enum status st = body(txn, ctx);
-    lc__scope_leave(&txn->scope);
+    txn->is_in_body = true;
+    enum status st = lc__bypass_run_body(body, txn, ctx);
+    txn->is_in_body = false;
     if (st == STATUS_OK) {
         st = lc_txn_commit(txn, NULL, 0, out);
         ASSERT(st == out->result.status);
@@ -129,8 +129,7 @@ static void lc_loop_try(struct lc_loop *self, lc_txn_fn body, void *ctx, struct 
     self->retry_after_ms = txn->retry_after_ms;
     self->retry = bytes_ref(txn->retry);
     if (self->again && out->result.status == STATUS_ABORTED_RETRY) {
-        self->again = !lc__scope_blame(&txn->scope, out);
-        if (self->again) { lc_note_conflict(self, txn, out->result.conflict_key); }
+        lc_note_conflict(self, txn, out->result.conflict_key);
     }
     if (txn->action == PROTO_ACTION_NEXT_NODE) {
         (void)pthread_mutex_lock(&self->client->mu);
@@ -154,6 +153,7 @@ static void lc_keep_reason(const struct lc_loop *self, struct lc_reply *before,
 
 enum status lc_txn_run(struct lc_client *client, const struct lc_txn_options *options,
                        lc_txn_fn body, void *ctx, struct lc_reply *out) {
+    if (lc__bypasses()) { return lc__bypass_reply(out); }
     if (options->txn != NULL && lc__home_is_implicit(client, options->keyspace)) {
         return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
     }

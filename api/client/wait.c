@@ -113,6 +113,7 @@ static enum status lc_waiter_end(struct lc_waiter *waiter, enum status started) 
 
 enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uint32_t timeout_ms,
                          struct lc_reply *out) {
+    if (lc__read_bypasses(read->consistency)) { return lc__bypass_reply(out); }
     if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
         return lc__reply_invalid(out, LC_TOKEN_NEEDS_HOME);
     }
@@ -128,17 +129,13 @@ enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commi
 
 enum status lc_commit_noted_wait(struct lc_client *self, const struct lc_commit *commit,
                                  const char *note, uint32_t timeout_ms, struct lc_reply *out) {
+    if (lc__bypasses()) { return lc__bypass_reply(out); }
     if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
         return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
     }
     struct lc_waiter waiter;
     struct lc_call call = lc_waiter_init(&waiter, self, timeout_ms, out);
-    const enum status launched = lc__commit_start(self, commit, note, &call);
-    const enum status st = lc_waiter_end(&waiter, launched);
-    if (launched == STATUS_OK) {
-        lc__bypass_report(self, commit, out->result.outcome == LC_COMMITTED);
-    }
-    return st;
+    return lc_waiter_end(&waiter, lc__commit_start(self, commit, note, &call));
 }
 
 enum status lc__commit_own_wait(struct lc_client *self, const struct lc_commit *commit,

@@ -16,12 +16,14 @@ import (
 type KeyspaceOptions struct {
 	Replicas uint32
 	Shards   uint32 // spread evenly over keys that are text
+	NoStrict bool   // serializable, but not strictly
 }
 
 // CreateKeyspace creates the URL's keyspace, and reports whether it did. An existing one is left as
 // it is.
 func (db *DB) CreateKeyspace(ctx context.Context, options KeyspaceOptions) (created bool, err error) {
-	request := &pb.KeyspaceCreateRequest{Name: db.keyspace, Replicas: options.Replicas, ShardCount: options.Shards, TextKeys: options.Shards > 1}
+	request := &pb.KeyspaceCreateRequest{Name: db.keyspace, Replicas: options.Replicas, ShardCount: options.Shards, TextKeys: options.Shards > 1,
+		NoStrict: options.NoStrict, Strict: !options.NoStrict} // not the default on a node of release 0.5
 	response := new(pb.KeyspaceCreateResponse)
 	created, err = db.create(ctx, "Admin/KeyspaceCreate", request, response)
 	for _, warning := range response.Warnings {

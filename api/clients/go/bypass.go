@@ -1,94 +1,78 @@
 // SPDX-License-Identifier: Apache-2.0
 
+// Refuses the calls that a transaction function makes on a DB instead of on its Txn. Such a write is
+// repeated by each retry and survives a rollback. Such a read is not validated, so an update can be lost.
+
 package lightcone
 
 import (
 	"context"
-
-	"lightcone/internal/pb"
+	"runtime"
+	"sync/atomic"
 )
 
-// This file notices writes that a transaction function makes on the DB instead of on its Txn.
+// A scope is one run of a transaction function. Its context may outlive it.
+type scope struct{ running atomic.Bool }
 
-const (
-	bypassesMax  = 1000
-	bypassAdvice = "write through the transaction, or after it"
+type scopeKey struct{}
+
+var (
+	outside          = new(scope)
+	functionsRunning atomic.Int64
+	functionFrame    uintptr // the return address of every transaction function
 )
 
-type txnKey struct{}
-
-// span is a range of keys. An empty end is unbounded, and a closed span includes its end.
-type span struct {
-	start, end string
-	closed     bool
-}
-
-func (s span) reaches(key string) bool { return s.end == "" || key < s.end || s.closed && key == s.end }
-
-// enclosing returns the transactions whose functions made the context and are still running.
-func enclosing(ctx context.Context) (running []*Txn) {
-	t, _ := ctx.Value(txnKey{}).(*Txn)
-	if t == nil {
+func init() {
+	_ = runFunction(context.Background(), nil, func(context.Context, *Txn) error {
+		var frames [1]uintptr
+		runtime.Callers(2, frames[:])
+		functionFrame = frames[0]
 		return nil
-	}
-	for _, it := range append([]*Txn{t}, t.outer...) {
-		it.mu.Lock()
-		if !it.ended {
-			running = append(running, it)
-		}
-		it.mu.Unlock()
-	}
-	return running
+	})
 }
 
-// noticeBypass warns if a transaction function is about to commit mutations. Call the result once they are committed.
-func (db *DB) noticeBypass(bypassed []*Txn, ops []Op) (record func()) {
-	var writes []span
-	for i := 0; i < len(ops) && len(bypassed) > 0; i++ {
-		switch kind := ops[i].mutation.GetKind().(type) {
-		case nil:
-			continue
-		case *pb.Mutation_Emit, *pb.Mutation_Consume:
-		case *pb.Mutation_DeleteRange:
-			writes = append(writes, span{ops[i].key, string(kind.DeleteRange.End), false})
-		default:
-			writes = append(writes, span{ops[i].key, ops[i].key, true})
-		}
-		db.warn("a write bypasses the enclosing transaction, so it is not rolled back, and a retry repeats it: " + bypassAdvice)
-	}
-	return func() {
-		for _, t := range bypassed {
-			t.recordBypass(db, writes)
-		}
-	}
+// OutsideTransaction returns a context with which a transaction function may use a DB directly. Reads
+// with it are not validated, and writes are not rolled back. Each retry of the function repeats them.
+func OutsideTransaction(ctx context.Context) context.Context {
+	return context.WithValue(ctx, scopeKey{}, outside)
 }
 
-// recordBypass ignores writes before the first read, which are part of the snapshot.
-func (t *Txn) recordBypass(db *DB, writes []span) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	ours, theirs := t.call.db.pool.cluster.Load(), db.pool.cluster.Load()
-	if len(t.reads) == 0 || ours == nil || theirs == nil || *ours != *theirs || db.Keyspace() != t.call.db.Keyspace() {
-		return
-	}
-	for i := 0; i < len(writes) && len(t.bypasses) < bypassesMax; i++ {
-		t.bypasses = append(t.bypasses, writes[i])
-	}
+//go:noinline
+func runFunction(ctx context.Context, t *Txn, fn func(context.Context, *Txn) error) error {
+	s := new(scope)
+	s.running.Store(true)
+	functionsRunning.Add(1)
+	defer functionsRunning.Add(-1)
+	defer s.running.Store(false)
+	return fn(context.WithValue(ctx, scopeKey{}, s), t)
 }
 
-// checkBypasses returns an error if the function itself has changed what it read.
-func (t *Txn) checkBypasses() *Error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, write := range t.bypasses {
-		for _, read := range t.reads {
-			if read.reaches(write.start) && write.reaches(read.start) {
-				e := errorf(ErrFailedPrecondition, "%s: the transaction conflicts with a write that its own function made outside it; "+
-					"that write was committed, and the transaction was rolled back: %s", shown(write.start), bypassAdvice)
-				e.Key, e.Reason = write.start, "WRITE_OUTSIDE_TRANSACTION"
-				return e
+// calledByFunction reports whether a transaction function is on this goroutine's stack.
+func calledByFunction() bool {
+	var frames [64]uintptr
+	for skip, count := 2, len(frames); count == len(frames); skip += count {
+		count = runtime.Callers(skip, frames[:])
+		for _, frame := range frames[:count] {
+			if frame == functionFrame {
+				return true
 			}
 		}
 	}
-	return nil
+	return false
+}
+
+// checkBypass recognizes the goroutines that a function starts by their context. It recognizes the
+// function's own goroutine by its stack, because a helper may well use another context.
+func checkBypass(ctx context.Context) *Error {
+	if functionsRunning.Load() == 0 {
+		return nil
+	}
+	s, _ := ctx.Value(scopeKey{}).(*scope)
+	if s == outside || (s == nil || !s.running.Load()) && !calledByFunction() {
+		return nil
+	}
+	e := errorf(ErrFailedPrecondition, "this call is inside a transaction function, but would not be part of that transaction: "+
+		"use the function's Txn or Collection.Within, or step outside with lightcone.OutsideTransaction(ctx)")
+	e.Reason = "OUTSIDE_TRANSACTION"
+	return e
 }

@@ -3,6 +3,7 @@
 package lightcone
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"strings"
@@ -38,7 +39,7 @@ type Document[T any] struct {
 // NewCollection returns a handle on a collection, which needs no creation. It panics if the name is
 // not UTF-8.
 func NewCollection[T any](db *DB, name string) *Collection[T] {
-	d := &documents{db: db, name: name, prefix: MustPack(name, "doc"), schemaKey: MustPack(name, "schema")}
+	d := &documents{db: db, name: name, prefix: MustPack(name, "doc"), schemaKey: MustPack(name, "schema"), checkLossless: checkLossless[T]}
 	empty, _ := parseSchema(name, nil)
 	d.schema.Store(empty)
 	return &Collection[T]{documents: d}
@@ -59,7 +60,7 @@ func (c *Collection[T]) KeyOf(row string) any {
 
 func (c *Collection[T]) transact(ctx context.Context, fn func(*Txn) error) error {
 	if c.txn == nil {
-		_, err := c.documents.db.Transact(ctx, fn)
+		_, err := c.documents.db.transact(ctx, fn)
 		return err
 	}
 	return c.txn.exclusively(fn)
@@ -82,7 +83,8 @@ func (c *Collection[T]) Get(ctx context.Context, key any) (*T, error) {
 }
 
 // Put creates or replaces a document. It fails with ErrDuplicate or ErrInvalidArgument, and writes
-// nothing, if an index rejects it.
+// nothing, if an index rejects it. It fails with ErrFailedPrecondition if the stored document has a
+// field that T lacks, or a number that T rounds, because Get followed by Put would lose that.
 func (c *Collection[T]) Put(ctx context.Context, key any, document T, options ...PutOption) error {
 	primary, err := toPrimary(key)
 	if err != nil {
@@ -93,6 +95,8 @@ func (c *Collection[T]) Put(ctx context.Context, key any, document T, options ..
 		return err
 	} else if value[0] != '{' || !utf8.Valid(value) {
 		return invalid("a document must be a JSON object in UTF-8, not %.60s", value)
+	} else if bytes.Count(value, []byte("{"))+bytes.Count(value, []byte("[")) > depthMax && deeperThan(parseJSON(value), depthMax) {
+		return invalid("a document must not be nested more than %d levels deep", depthMax)
 	}
 	if c.txn == nil && c.documents.inserting.Load() {
 		if done, err := c.documents.insert(ctx, primary, value, options); done {

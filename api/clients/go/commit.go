@@ -112,6 +112,11 @@ func (db *DB) Settle(ctx context.Context, id TxnID, key string) (Timestamp, erro
 // commit applies ops once. Without an ID from the caller, it replaces an ID that the cluster has
 // aborted, as after the loss of a coordinator.
 func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, *Error) {
+	if c.mayBypass {
+		if err := checkBypass(c.ctx); err != nil {
+			return nil, err
+		}
+	}
 	request, written := &pb.CommitRequest{InOrder: true, Note: c.note}, ""
 	for _, op := range ops {
 		if err := op.check(); err != nil {
@@ -124,10 +129,6 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 	}
 	if len(ops) == 0 {
 		return nil, nil
-	}
-	record := func() {}
-	if c.mayBypass {
-		record = c.db.noticeBypass(enclosing(c.ctx), ops)
 	}
 	for response := new(pb.CommitResponse); ; {
 		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {
@@ -149,7 +150,6 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 		if err != nil {
 			return nil, err
 		}
-		record()
 		return response, nil
 	}
 }

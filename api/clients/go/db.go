@@ -60,7 +60,7 @@ type settings struct {
 func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
 
 // WithCerts sets the certificate directory, overriding the URL and $LIGHTCONE_CERTS. Rotated files
-// are picked up automatically. The prefix "prefer:" allows nodes without TLS.
+// are picked up automatically. The prefix "prefer:" allows nodes without TLS, and "off" uses none.
 func WithCerts(dir string) Option { return func(s *settings) { s.certs = dir } }
 
 // WithToken sets the access token, overriding $LIGHTCONE_TOKEN. It is sent only over TLS, and only
@@ -109,7 +109,7 @@ func Open(url string, options ...Option) (*DB, error) {
 		return nil, invalid("LIGHTCONE_BATCH must be auto, always or never, not %q", batching)
 	}
 	p := &pool{names: t.addresses, lookup: net.DefaultResolver.LookupHost, cluster: new(atomic.Pointer[string]), epoch: new(atomic.Uint64)}
-	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" {
+	if certs := firstOf(s.certs, t.certs, os.Getenv("LIGHTCONE_CERTS")); certs != "" && certs != "off" {
 		if p.credentials, err = newCredentials(certs, firstOf(s.token, os.Getenv("LIGHTCONE_TOKEN"))); err != nil {
 			return nil, err
 		}

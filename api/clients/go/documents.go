@@ -7,17 +7,23 @@ package lightcone
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"sync/atomic"
+	"unicode/utf8"
 )
 
-const readDocuments = 15 // of up to 1 MiB each, which fit in one response
+const (
+	readDocuments = 15  // of up to 1 MiB each, which fit in one response
+	depthMax      = 256 // The parser of every client can read this many levels.
+)
 
 type documents struct {
 	db                      *DB
 	name, prefix, schemaKey string
-	schema                  atomic.Pointer[schema] // the latest one seen, which each call validates
-	inserting               atomic.Bool            // the last put found no document
+	schema                  atomic.Pointer[schema]    // the latest one seen, which each call validates
+	checkLossless           func(stored []byte) error // for the collection's type
+	inserting               atomic.Bool               // the last put found no document
 }
 
 // A hit is the row of a document, and the key of its entry.
@@ -62,26 +68,37 @@ func (d *documents) read(ctx context.Context, txn *Txn, keys ...string) (*schema
 	return s, rows[1:], err
 }
 
-// matches is false if a raw write has changed or deleted the entry's document.
-func (x *index) matches(entry Row, document *Row) bool {
-	expected, _ := x.entry(parseDocument(stored(document)), string(entry.Value))
-	return expected.key == entry.Key
+// matches is false if a raw write has changed or deleted the entry's document. It fails if it cannot tell.
+func (x *index) matches(entry Row, row *Row) (bool, error) {
+	document := parseDocument(stored(row))
+	if document == nil && row != nil && !(utf8.Valid(row.Value) && json.Valid(row.Value)) {
+		return false, x.errorf(ErrInvalidArgument, "UNREADABLE_DOCUMENT", "document %v is not JSON", fromPrimary(string(entry.Value)))
+	}
+	expected, err := x.entry(document, string(entry.Value))
+	if reasonOf(err) == "INEXACT_NUMBER" { // Release 0.5 indexed the rounded number.
+		return false, err
+	}
+	return expected.key == entry.Key, nil
 }
 
-func (d *documents) resolve(ctx context.Context, txn *Txn, x *index, entries []Row) (hits []hit, stale []Row, err error) {
+// readIndexed returns the rows of the entries' documents.
+func (d *documents) readIndexed(ctx context.Context, txn *Txn, entries []Row) ([]*Row, error) {
 	keys := make([]string, len(entries))
 	for i, e := range entries {
 		keys[i] = d.prefix + string(e.Value)
 	}
-	rows, err := readRows(ctx, txn, keys)
-	for i, row := range rows {
-		if x.matches(entries[i], row) {
-			hits = append(hits, hit{row, entries[i].Key})
-		} else {
-			stale = append(stale, entries[i])
+	return readRows(ctx, txn, keys)
+}
+
+func (d *documents) resolve(ctx context.Context, txn *Txn, x *index, entries []Row) (hits []hit, _ error) {
+	rows, err := d.readIndexed(ctx, txn, entries)
+	for i := 0; i < len(rows) && err == nil; i++ {
+		var matches bool
+		if matches, err = x.matches(entries[i], rows[i]); matches {
+			hits = append(hits, hit{rows[i], entries[i].Key})
 		}
 	}
-	return hits, stale, err
+	return hits, err
 }
 
 // holders returns the values of those entries that are unique and exist.
@@ -105,7 +122,7 @@ func holders(ctx context.Context, txn *Txn, entries []entry) (map[string]string,
 func (d *documents) checkUnique(ctx context.Context, txn *Txn, entries []entry, held map[string]string) error {
 	for _, e := range entries {
 		if holder, ok := held[e.key]; ok && e.unique && holder != e.primary {
-			hits, _, err := d.resolve(ctx, txn, e.index, []Row{{Key: e.key, Value: []byte(holder)}})
+			hits, err := d.resolve(ctx, txn, e.index, []Row{{Key: e.key, Value: []byte(holder)}})
 			if err != nil {
 				return err
 			} else if len(hits) > 0 {
@@ -147,6 +164,14 @@ func (d *documents) replace(ctx context.Context, txn *Txn, primary string, value
 	entries, err := s.entries(parseDocument(value), primary)
 	if err != nil {
 		return false, err
+	}
+	if value != nil && rows[0] != nil {
+		if loss := d.checkLossless(rows[0].Value); loss != nil {
+			e := errorf(ErrFailedPrecondition, "collection %q: the Go type cannot hold all of the stored document %v (%v), so Put would lose that part; "+
+				"extend the type, or Delete the document first", d.name, fromPrimary(primary), loss)
+			e.Key, e.Reason = rows[0].Key, "LOSSY_TYPE"
+			return true, e
+		}
 	}
 	old, _ := s.entries(parseDocument(stored(rows[0])), primary)
 	held, err := holders(ctx, txn, append(old, entries...))
@@ -191,7 +216,10 @@ func (d *documents) lookUp(ctx context.Context, name string, values []any) (_ []
 		return nil, current, nil
 	}
 	row, err := d.db.GetRow(ctx, d.prefix+string(rows[1].Value))
-	return []hit{{row, key}}, err != nil || x.matches(*rows[1], row), err
+	if err == nil {
+		done, err = x.matches(*rows[1], row)
+	}
+	return []hit{{row, key}}, done || err != nil, err
 }
 
 func (d *documents) search(ctx context.Context, txn *Txn, name string, q Query) (all []hit, _ error) {
@@ -212,7 +240,7 @@ func (d *documents) search(ctx context.Context, txn *Txn, name string, q Query) 
 		var entries []Row
 		var hits []hit
 		if entries, err = txn.Scan(ctx, Between(low, high), Limit(size), order).All(); err == nil {
-			hits, _, err = d.resolve(ctx, txn, x, entries)
+			hits, err = d.resolve(ctx, txn, x, entries)
 		}
 		if all = append(all, hits...); len(entries) < size {
 			break

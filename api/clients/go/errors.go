@@ -122,6 +122,13 @@ func public(e *Error) error {
 	return e
 }
 
+func reasonOf(err error) string {
+	if e := new(Error); errors.As(err, &e) {
+		return e.Reason
+	}
+	return ""
+}
+
 func wrap(s Status, cause error) *Error {
 	e := errorf(s, "%v", cause)
 	e.cause = cause

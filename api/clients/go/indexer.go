@@ -6,7 +6,6 @@ package lightcone
 
 import (
 	"context"
-	"errors"
 	"reflect"
 	"strings"
 
@@ -18,6 +17,9 @@ const (
 	problemsMax = 1000
 	afterTuples = "\xff"
 )
+
+// misfits are the reasons for which a document keeps an index from being built.
+var misfits = map[string]bool{"DUPLICATE": true, "WRONG_TYPE": true, "TOO_LONG": true, "INEXACT_NUMBER": true, "UNREADABLE_DOCUMENT": true}
 
 // Index declares an index of a Collection.
 type Index struct {
@@ -115,7 +117,7 @@ func (c *Collection[T]) Verify(ctx context.Context) (problems []Problem, _ error
 // alter lets change edit a copy of the schema, and stores that and the ops if it returns true.
 func (d *documents) alter(ctx context.Context, change func(*schema) (bool, error), ops ...Op) (*schema, error) {
 	var value []byte
-	_, err := d.db.Transact(ctx, func(txn *Txn) (err error) {
+	_, err := d.db.transact(ctx, func(txn *Txn) (err error) {
 		if value, err = txn.Get(ctx, d.schemaKey); err != nil {
 			return err
 		}
@@ -174,7 +176,7 @@ func (d *documents) walk(ctx context.Context, prefix string, step func(*Txn, []s
 		if rows.Err() != nil || len(keys) == 0 {
 			return rows.Err()
 		}
-		_, err = d.db.Transact(ctx, func(txn *Txn) (err error) {
+		_, err = d.db.transact(ctx, func(txn *Txn) (err error) {
 			after, err = step(txn, keys)
 			return err
 		})
@@ -192,7 +194,7 @@ func (x *index) current(s *schema) (*index, error) {
 
 func (d *documents) build(ctx context.Context, x *index) error {
 	err := d.walk(ctx, d.prefix, func(txn *Txn, keys []string) (string, error) { return d.backfill(ctx, txn, x, keys) })
-	if e := new(Error); errors.As(err, &e) && (e.Reason == "DUPLICATE" || e.Reason == "WRONG_TYPE" || e.Reason == "TOO_LONG") {
+	if misfits[reasonOf(err)] {
 		// The index would go on rejecting the writes of deployments that do not know it.
 		if _, failure := d.drop(ctx, func(it *index) bool { return it.ID == x.ID && !it.Ready }); failure != nil {
 			return failure
@@ -295,9 +297,12 @@ func (d *documents) checkEntries(ctx context.Context, txn *Txn, keys []string) (
 				entries = append(entries, *row)
 			}
 		}
-		_, entries, err = d.resolve(ctx, txn, x, entries)
-		for _, e := range entries {
-			problems = append(problems, Problem{"stale", x.Name, fromPrimary(string(e.Value))})
+		var documents []*Row
+		documents, err = d.readIndexed(ctx, txn, entries)
+		for j, document := range documents {
+			if matches, _ := x.matches(entries[j], document); !matches {
+				problems = append(problems, Problem{"stale", x.Name, fromPrimary(string(entries[j].Value))})
+			}
 		}
 	}
 	return problems, err

@@ -6,7 +6,6 @@
 package lightcone
 
 import (
-	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -14,13 +13,12 @@ import (
 	"regexp"
 	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // FieldType is the JSON type of an indexed field.
 type FieldType string
 
-// An IntegerField lies within ±(2^53 - 1), because JavaScript rounds larger integers. Use a
+// An IntegerField lies within ±(2^53 - 1), because larger integers round to the same float. Use a
 // TimeField for a time.Time, whose JSON does not sort as a string.
 const (
 	StringField  FieldType = "string"
@@ -36,27 +34,6 @@ var expectedTypes = map[FieldType]string{StringField: "a Unicode string", Intege
 	NumberField: "a number", BooleanField: "a boolean", TimeField: "an RFC 3339 time with a zone"}
 
 var timeFormat = regexp.MustCompile(`^\d{4}-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`)
-
-// encodeJSON leaves <, > and & as they are, like the other clients.
-func encodeJSON(v any) ([]byte, error) {
-	var text bytes.Buffer
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(v); err != nil {
-		return nil, wrap(ErrInvalidArgument, err)
-	}
-	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), nil
-}
-
-// parseJSON returns nil for anything that is not JSON. Numbers stay text, so that none is out of range.
-func parseJSON(text []byte) (v any) {
-	if utf8.Valid(text) && json.Valid(text) {
-		decoder := json.NewDecoder(bytes.NewReader(text))
-		decoder.UseNumber()
-		_ = decoder.Decode(&v)
-	}
-	return v
-}
 
 // parseDocument returns nil if there is no value, or a raw write has stored something else.
 func parseDocument(value []byte) map[string]any {
@@ -106,7 +83,7 @@ func toElement(kind FieldType, value any) (element any, ok bool) {
 	case json.Number:
 		number, err := value.Float64()
 		if kind == IntegerField {
-			return int64(number), number == math.Trunc(number) && math.Abs(number) <= integerMax
+			return int64(number), number == math.Trunc(number) && math.Abs(number) <= integerMax && survives(value, number)
 		} else if number == 0 {
 			number = 0 // not -0
 		}
@@ -149,11 +126,16 @@ func (x *index) key(values []any, primary string) (key string, unique bool, err 
 	for i, value := range values {
 		path, kind, whose := x.Fields[i][0], FieldType(x.Fields[i][1]), ""
 		element, ok := toElement(kind, value)
-		if !ok {
+		number, isNumber := element.(float64)
+		if inexact := ok && isNumber && math.Abs(number) > integerMax && !survives(value.(json.Number), number); inexact || !ok {
 			if primary != "" {
 				whose = fmt.Sprintf(" of document %v", fromPrimary(primary))
 			}
 			text, _ := encodeJSON(value)
+			if inexact {
+				return "", false, x.errorf(ErrInvalidArgument, "INEXACT_NUMBER",
+					"%q%s is %.60s, which a number index would round; store it as a string", path, whose, text)
+			}
 			return "", false, x.errorf(ErrInvalidArgument, "WRONG_TYPE", "%q%s must be %s, not %.60s", path, whose, expectedTypes[kind], text)
 		}
 		key, unique = key+MustPack(element), unique && value != nil

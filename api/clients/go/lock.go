@@ -76,7 +76,7 @@ func (db *DB) newLockCall(ctx context.Context) (*call, *Error) {
 func (db *DB) lock(ctx context.Context, key string, options LockOptions) (*Lock, error) {
 	options.TTL = firstOf(options.TTL, 15*time.Second)
 	ttl, err := millis("the TTL", options.TTL, 24*time.Hour)
-	if err != nil {
+	if err = firstOf(err, checkBypass(ctx)); err != nil {
 		return nil, err
 	}
 	for end := time.Now().Add(options.Wait); ; {

@@ -96,6 +96,8 @@ func PutJSON(key string, v any, options ...PutOption) Op {
 	value, err := json.Marshal(v)
 	if err != nil {
 		return Op{err: wrap(ErrInvalidArgument, err)}
+	} else if err := checkStrings(v, value); err != nil {
+		return Op{err: err}
 	}
 	return Put(key, value, options...)
 }

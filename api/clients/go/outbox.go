@@ -42,8 +42,15 @@ func (m *Message) ref() *pb.EffectRef {
 	return &pb.EffectRef{Topic: m.Topic, Key: []byte(m.Key), Position: m.Position}
 }
 
-// Ack removes the message, which unblocks its key.
-func (m *Message) Ack() error { return m.answer(acknowledgment()) }
+// Ack removes the message, which unblocks its key. It fails in a transaction function, because the
+// message would be lost if the transaction failed.
+func (m *Message) Ack() error {
+	if err := checkBypass(context.Background()); err != nil {
+		err.Message = "Ack would not be part of the enclosing transaction: write lightcone.Consume(message) to the Txn, or call Ack after the commit"
+		return err
+	}
+	return m.answer(acknowledgment())
+}
 
 // Retry redelivers the message after a delay, or with exponential backoff if that is 0.
 func (m *Message) Retry(delay time.Duration) error {
@@ -142,6 +149,9 @@ func (db *DB) RequeueDeadLetters(ctx context.Context, topic string, r Range) (in
 }
 
 func (db *DB) amend(ctx context.Context, list *Iterator[*Message], amendment pb.Amendment) (count int, _ error) {
+	if err := checkBypass(ctx); err != nil {
+		return 0, err
+	}
 	for {
 		request, response := &pb.OutboxAmendRequest{Amendment: amendment}, new(pb.OutboxAmendResponse)
 		for len(request.Effects) < amendBatch && list.Next() {

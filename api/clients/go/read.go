@@ -4,7 +4,6 @@ package lightcone
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
@@ -86,11 +85,11 @@ func valueOf(row *Row, err error) ([]byte, error) {
 	return row.Value, nil
 }
 
-// JSON decodes the row's value into v.
+// JSON decodes the row's value into v. It fails if a float64 in v would round a number.
 func (r Row) JSON(v any) error { return public(r.decode(v)) }
 
 func (r Row) decode(v any) *Error {
-	if err := json.Unmarshal(r.Value, v); err != nil {
+	if err := decodeJSON(r.Value, v); err != nil {
 		e := errorf(ErrInvalidArgument, "cannot decode the value of %s as JSON: %v", shown(r.Key), err)
 		e.Key, e.cause = r.Key, err
 		return e
@@ -117,11 +116,16 @@ func At(t Timestamp) ReadOption {
 	return ReadOption{level: pb.Consistency_CONSISTENCY_AT, at: uint64(t), err: t.check("At")}
 }
 
-func chooseSnapshot(options []ReadOption) (ReadOption, *Error) {
+// chooseSnapshot allows a past or stale snapshot inside a transaction function, because that cannot
+// be mistaken for part of the transaction.
+func chooseSnapshot(ctx context.Context, options []ReadOption) (ReadOption, *Error) {
 	switch len(options) {
 	case 0:
-		return ReadOption{}, nil
+		return ReadOption{}, checkBypass(ctx)
 	case 1:
+		if options[0] == (ReadOption{}) {
+			return chooseSnapshot(ctx, nil)
+		}
 		return options[0], options[0].err
 	}
 	return ReadOption{}, invalid("a read takes only one of At and MaxStaleness")
@@ -156,7 +160,7 @@ var readings = sync.Pool{New: func() any { return new(reading) }}
 
 // GetRows reads up to 1000 keys at one snapshot. The row of a key without a value is nil.
 func (db *DB) GetRows(ctx context.Context, keys []string, options ...ReadOption) ([]*Row, error) {
-	s, err := chooseSnapshot(options)
+	s, err := chooseSnapshot(ctx, options)
 	if err != nil || len(keys) == 0 {
 		return nil, public(err)
 	}
@@ -171,7 +175,7 @@ func (db *DB) GetRows(ctx context.Context, keys []string, options ...ReadOption)
 
 // Count returns the number of keys in a range, without transferring them.
 func (db *DB) Count(ctx context.Context, r Range, options ...ReadOption) (int64, error) {
-	s, err := chooseSnapshot(options)
+	s, err := chooseSnapshot(ctx, options)
 	if err = firstOf(r.err, err); err != nil || r.empty {
 		return 0, public(err)
 	}

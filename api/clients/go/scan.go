@@ -50,7 +50,7 @@ func parseScan(r Range, options []ScanOption) scanOptions {
 // first Next, and is kept across failovers and pauses.
 func (db *DB) Scan(ctx context.Context, r Range, options ...ScanOption) *Iterator[Row] {
 	o := parseScan(r, options)
-	s, err := chooseSnapshot(o.read)
+	s, err := chooseSnapshot(ctx, o.read)
 	if err = firstOf(o.err, err); err != nil || r.empty {
 		return noItems[Row](err)
 	}

@@ -25,9 +25,8 @@ const (
 //
 // Once any of its methods has failed, the attempt cannot commit, even if the error is ignored.
 type Txn struct {
-	id    TxnID
-	idle  *time.Timer // runs while the function is not waiting for a node
-	outer []*Txn      // whose functions run this transaction
+	id   TxnID
+	idle *time.Timer // runs while the function is not waiting for a node
 
 	turn sync.Mutex // of the callers of exclusively, and taken before the other two
 
@@ -45,29 +44,27 @@ type Txn struct {
 	written    string // any key written
 	hasOps     bool
 	pages      []*pb.ScanUse // one per scan request; nil once the page was read to its end
-	reads      []span        // as far as the function has seen them
-	bypasses   []span        // written by the function, but not through this Txn
-	nestedOps  []Op          // all, if there is an outer transaction
 	active     int           // reads in progress
 	ended      bool
 	failure    *Error
 }
 
-// Transact runs fn in a serializable transaction, and returns the commit timestamp, or 0 if fn only
-// read. After a conflict or a failover it runs fn again, so fn must have no other side effects. If
-// fn returns an error, nothing is written and Transact returns that error.
+// TransactContext runs fn in a serializable transaction, and returns the commit timestamp, or 0 if fn
+// only read. After a conflict or a failover it runs fn again, so fn must have no other side effects.
+// If fn returns an error, nothing is written and TransactContext returns that error.
 //
-// Transact cannot detect that fn writes through the DB instead of the Txn. Prefer TransactContext,
-// which can if fn uses the context that it is given, and not the outer one.
-func (db *DB) Transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
-	return db.TransactContext(ctx, func(_ context.Context, t *Txn) error { return fn(t) })
+// fn must use its Txn. A read or write on a DB fails with ErrFailedPrecondition if it is made on fn's
+// goroutine or with fn's context, unless its context comes from OutsideTransaction.
+func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn) error) (Timestamp, error) {
+	return db.transact(ctx, func(t *Txn) error { return runFunction(ctx, t, fn) })
 }
 
-// TransactContext is Transact with a context for fn. While fn runs, a write on a DB with that context
-// bypasses the transaction, and is logged. If it makes the transaction conflict, the write remains,
-// and the result is ErrFailedPrecondition with the reason WRITE_OUTSIDE_TRANSACTION.
-func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn) error) (Timestamp, error) {
-	c, id, outer := db.newCall(ctx), NewTxnID(), enclosing(ctx)
+// transact trusts fn to use only its Txn.
+func (db *DB) transact(ctx context.Context, fn func(*Txn) error) (Timestamp, error) {
+	if err := checkBypass(ctx); err != nil {
+		return 0, err
+	}
+	c, id := db.newCall(ctx), NewTxnID()
 	slots, refusal := db.txns.enter(c, 1, nil)
 	if refusal != nil {
 		return 0, refusal
@@ -81,7 +78,7 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 			return 0, c.withLastFailure(err)
 		}
 		// A function that hangs, or waits for another transaction, must not keep the queue from moving.
-		t := &Txn{id: id, call: c, retry: retry, outer: outer, idle: time.AfterFunc(txnIdleMax, exit)}
+		t := &Txn{id: id, call: c, retry: retry, idle: time.AfterFunc(txnIdleMax, exit)}
 		response, failure, err := t.run(fn)
 		if failure != nil && t.commitSent && failure.inDoubt() {
 			if response, failure = t.resolve(failure); failure != nil && failure.retryable() {
@@ -92,7 +89,6 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 			db.txns.progress()
 			if err == nil && response != nil {
 				if err = public(db.outcome(response, len(t.conditions), t.guarded)); err == nil {
-					db.noticeBypass(outer, t.nestedOps)()
 					return Timestamp(response.Timestamp), nil
 				}
 			}
@@ -100,11 +96,6 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 		}
 		if !failure.retryable() {
 			return 0, failure
-		}
-		if failure.Status == ErrAbortedRetry {
-			if own := t.checkBypasses(); own != nil {
-				return 0, own
-			}
 		}
 		if retry = t.retry; failure.action == pb.Action_ACTION_NEW_ID {
 			id = NewTxnID()
@@ -116,7 +107,7 @@ func (db *DB) TransactContext(ctx context.Context, fn func(context.Context, *Txn
 }
 
 // run returns the commit's response, the attempt's own failure, and the function's error.
-func (t *Txn) run(fn func(context.Context, *Txn) error) (response *pb.CommitResponse, failure *Error, err error) {
+func (t *Txn) run(fn func(*Txn) error) (response *pb.CommitResponse, failure *Error, err error) {
 	c, outer := t.call, t.call.ctx
 	var cancel context.CancelFunc
 	c.ctx, cancel = context.WithCancel(outer)
@@ -127,7 +118,7 @@ func (t *Txn) run(fn func(context.Context, *Txn) error) (response *pb.CommitResp
 		defer t.exchanging.Unlock()
 		c.ctx = outer
 	}()
-	err = fn(context.WithValue(outer, txnKey{}, t), t)
+	err = fn(t)
 	if failure = t.end(); failure == nil && err == nil && t.hasOps {
 		t.exchanging.Lock()
 		defer t.exchanging.Unlock()
@@ -305,10 +296,6 @@ func (t *Txn) read(ctx context.Context, request *pb.TransactRequest) (*pb.Transa
 		return nil, nil, err
 	}
 	t.idle.Reset(txnIdleMax)
-	for _, key := range request.GetGet().GetKeys() {
-		text := string(key)
-		t.reads = append(t.reads, span{text, text, true})
-	}
 	use := &pb.ScanUse{Scan: uint32(len(t.pages))}
 	if request.GetScan() != nil {
 		t.pages = append(t.pages, use)

@@ -32,9 +32,7 @@ func (t *Txn) Write(ops ...Op) error {
 		} else if op.condition != nil {
 			t.conditions = append(t.conditions, op.condition)
 		}
-		if t.hasOps = true; len(t.outer) > 0 {
-			t.nestedOps = append(t.nestedOps, op)
-		}
+		t.hasOps = true
 	}
 	t.mu.Unlock()
 	if late {
@@ -121,8 +119,6 @@ type txnScan struct {
 	left          uint64 // rows not yet requested
 	page          []*pb.ScanRow
 	use           *pb.ScanUse
-	covered       span // by the page
-	read          int  // the page's index in txn.reads
 }
 
 func (s *txnScan) fetch(row *Row) (bool, *Error) {
@@ -139,11 +135,6 @@ func (s *txnScan) fetch(row *Row) (bool, *Error) {
 			return false, err
 		}
 		s.page, s.use, s.left = rows.GetScanned(), use, s.left-uint64(len(rows.GetScanned()))
-		if s.covered = (span{start: s.rest.start, end: s.rest.end}); rows.GetMore() && s.reverse {
-			s.covered.start = string(rows.GetResume())
-		} else if rows.GetMore() {
-			s.covered.end = string(rows.GetResume())
-		}
 		if s.reverse {
 			s.rest.end = string(rows.GetResume())
 		} else {
@@ -160,19 +151,11 @@ func (s *txnScan) advance(row *Row) (bool, *Error) {
 	if err := s.txn.check(); err != nil || s.use == nil {
 		return false, err
 	}
-	if s.use.Rows == 0 {
-		s.read, s.txn.reads = len(s.txn.reads), append(s.txn.reads, s.covered)
-	}
-	seen := &s.txn.reads[s.read]
 	if int(s.use.Rows) == len(s.page) {
-		s.txn.pages[s.use.Scan], *seen = nil, s.covered
+		s.txn.pages[s.use.Scan] = nil
 		return false, nil
 	}
 	*row = toRow(string(s.page[s.use.Rows].Key), s.page[s.use.Rows])
-	if s.use.Rows++; s.reverse {
-		seen.start = row.Key
-	} else {
-		seen.end, seen.closed = row.Key, true
-	}
+	s.use.Rows++
 	return true, nil
 }

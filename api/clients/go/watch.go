@@ -13,7 +13,8 @@ import (
 // WatchOptions configures DB.Watch. The zero value delivers every commit from now on.
 type WatchOptions struct {
 	// After resumes after a Batch.Timestamp. If that history is gone, the error is ErrSnapshotTooOld.
-	After Timestamp
+	// A pointer to 0, as for a first checkpoint, means Oldest, unless Initial is set.
+	After *Timestamp
 	// Initial delivers the range's current rows first, as a batch with Reset. It does so again
 	// whenever the watch cannot resume. It cannot be combined with After.
 	Initial bool
@@ -58,19 +59,24 @@ func (db *DB) Watch(ctx context.Context, r Range, options WatchOptions) (*Iterat
 	if r.empty {
 		err = invalid("the range to watch is empty")
 	}
-	if c.hold = heartbeat; options.After > 1 { // 1 asks for all changes.
-		c.noHome, err = needsFullName("a watch position (After)"), firstOf(err, options.After.check("After"))
+	after := Timestamp(0)
+	if options.After != nil {
+		after = *options.After
+		options.Oldest = options.Oldest || after == 0 && !options.Initial
+	}
+	if c.hold = heartbeat; after > 1 { // 1 asks for all changes.
+		c.noHome, err = needsFullName("a watch position (After)"), firstOf(err, after.check("After"))
 	}
 	if options.Oldest {
-		if options.After != 0 || options.Initial {
+		if after != 0 || options.Initial {
 			err = invalid("Oldest cannot be combined with After or Initial")
 		}
-		options.After = 1
+		after = 1
 	}
 	if err != nil {
 		return nil, err
 	}
-	request := &pb.WatchRequest{Start: []byte(r.start), End: []byte(r.end), After: uint64(options.After), Initial: options.Initial, Cursors: true,
+	request := &pb.WatchRequest{Start: []byte(r.start), End: []byte(r.end), After: uint64(after), Initial: options.Initial, Cursors: true,
 		OldValues: options.OldValues, Expirations: true, AtomicRestores: options.AtomicRestores, Writers: options.Writers, Oldest: options.Oldest}
 	f, bytesMax := newFeed(c, "Data/Watch", request), firstOf(options.MaxBatchBytes, 256<<20)
 	batch, err := receiveBatch(f, request, bytesMax)

@@ -26,6 +26,18 @@ export function pack(tuple: Tuple): Buffer;
 /** Decodes a key. Integers are numbers if safe, and otherwise BigInts. */
 export function unpack(key: Uint8Array): TupleElement[];
 
+/**
+ * Lets code in a transaction's function, and the work that this code starts, use a database directly. Returns the result of `fn`.
+ * Its reads are not validated, and its writes are not rolled back. Each retry of the transaction repeats them.
+ */
+export function outsideTransaction<Result>(fn: () => Result): Result;
+
+/** A JSON number with a fraction or an exponent that a `number` would round. It is stored again with all its digits. Arithmetic on it throws. */
+export class JsonNumber {
+  constructor(text: string);
+  readonly text: string;
+}
+
 declare const valueType: unique symbol;
 /** A packed key whose JSON value is a T. */
 export type TypedKey<T> = Buffer & { readonly [valueType]: T };
@@ -96,7 +108,7 @@ export interface WatchOptions extends CallOptions, RangeOptions {
   atomicRestores?: boolean;
   /** Sets `Change.writers`. */
   writers?: boolean;
-  /** Starts at the oldest retained change, instead of `after`. */
+  /** Starts at the oldest retained change, as an `after` of 0n does. */
   oldest?: boolean;
 }
 
@@ -126,6 +138,8 @@ export interface KeyspaceOptions extends CallOptions {
   splits?: readonly Key[];
   /** The default TTL of puts. */
   ttlMs?: number;
+  /** With `false`, a new keyspace is serializable, but not strictly. If it is given, an existing keyspace must match. */
+  strict?: boolean;
 }
 
 export interface TopicOptions extends CallOptions {
@@ -265,7 +279,7 @@ export function connect(url?: string, options?: ConnectOptions): Promise<Databas
 /** The primary key of a document. A tuple stands for its elements. */
 export type DocumentKey = Exclude<TupleElement, null>;
 /** Null also matches a missing field. A Date matches its JSON string. */
-export type FieldValue = string | number | boolean | Date | null;
+export type FieldValue = string | number | bigint | JsonNumber | boolean | Date | null;
 
 export interface FindOptions {
   /** The lower bound, inclusive, of the field after those whose values are given. */
@@ -364,7 +378,7 @@ export interface Database extends Resource {
    * Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
    * The function is retried after a conflict or node failure, so it should have no side effects.
    * If it returns while a read is pending, the transaction rolls back with FailedPrecondition.
-   * That also happens if it conflicts with a write that the function made on the database, and that write remains.
+   * It must use its transaction: a read or write on a database throws FailedPrecondition, except within `outsideTransaction`.
    */
   transact<Result>(fn: (txn: Transaction) => Result | Promise<Result>, options?: CallOptions & { when?: Iterable<Condition>; note?: string }): Promise<Result>;
   /** Resolves an UnknownOutcome. Returns the commit timestamp, or undefined if the transaction is permanently aborted. */

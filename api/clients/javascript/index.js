@@ -12,8 +12,10 @@ try {
   if (cause.code !== 'MODULE_NOT_FOUND') throw cause;
   throw new Error('lightcone-db is missing its dependencies. To install from a directory, use `npm install --install-links DIR`', { cause });
 }
+const { outsideTransaction } = require('./lib/bypass.js');
 const { connect } = require('./lib/database.js');
 const { timeOf } = require('./lib/expiry.js');
+const { JsonNumber } = require('./lib/json_number.js');
 const {
   put, putJson, remove, deleteRange, deletePrefix, add, setCounter, addElement, removeElement, emit, consume, exists, absent, equals, versionEquals,
 } = require('./lib/mutations.js');
@@ -29,7 +31,7 @@ const {
 // Node finds the names for `import` in this literal.
 module.exports = {
   connect, put, delete: remove, deleteRange, deletePrefix, add, setCounter, emit, consume, exists, absent, equals, versionEquals, timeOf, pack, unpack,
-  addElement, removeElement, elements, Missing, putJson, Subspace,
+  addElement, removeElement, elements, Missing, putJson, Subspace, JsonNumber, outsideTransaction,
   LightconeError, LockBusy, Duplicate, AbortedRetry, Cancelled, ClockAhead, ConditionFailed, DeadlineExceeded, FailedPrecondition, InvalidArgument,
   NoSpace, NotFound, NotSupported, Overloaded, PermissionDenied, ResourceExhausted, SnapshotTooOld, Unauthenticated, Unavailable, UnknownOutcome,
 };

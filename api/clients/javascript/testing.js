@@ -41,7 +41,7 @@ async function temporaryDatabase(test) {
     await exited;
   }
   try {
-    const url = `lightcone://${await addressOf(program, shell.stdout)}/test`;
+    const url = `lightcone://${await addressOf(program, shell.stdout)}/test?tls=off`; // whatever $LIGHTCONE_CERTS says
     db = await connect(url);
     await db.createKeyspace();
     shell.unref();

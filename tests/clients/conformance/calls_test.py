@@ -186,53 +186,64 @@ class Calls(Released):
             self.assertEqual(db.transact(body)[1], attempts, key)
         self.assertEqual(sum(step.HasField("begin") for it in relay.messages if it.is_request for step in it.steps()), 5)
 
-    def test_a_write_that_bypasses_its_transaction_is_not_repeated(self):
-        def nested(depth):
-            db.transact(lambda ask: nested(depth - 1) if depth else ask("write", mutations=[put(b"i1")]))
-
+    def test_a_call_beside_its_transaction_is_refused_before_it_is_sent(self):
         def body(ask):
-            runs.append(ask(read[0], **read[1]))
-            write()
+            for op, fields in orders:
+                error = self.fails("FAILED_PRECONDITION", db.scan if op == "scan" else lambda **more: db(op, **more), via="db", **fields)
+                self.assertIn("would not be part of that transaction", error.message, op)
             ask("write", mutations=[put(b"x")])
-        db, get = self.connect(), ("get", {"key": b"i1"})
-        for number, (read, write) in enumerate((
-                (get, lambda: db.commit(put(b"i1"))), (get, lambda: nested(0)), (get, lambda: nested(1)),
-                (get, lambda: db.commit(item("delete_prefix", b"i"))), (get, lambda: db("clear", prefix=b"i")),
-                (("get", {"key": b"n"}), lambda: db.increment(b"n")),
-                (("scan", {"prefix": b"i", "take": 1}), lambda: db.commit(put(b"i1"))),
-                (("scan", {"prefix": b"", "take": 9}), lambda: db.commit(put(b"q"))))):
-            with self.subTest(number):
-                self.stored.write({b"i1": b"old"})
-                runs = []
-                error = self.fails("FAILED_PRECONDITION", db.transact, body)
-                self.assertIn("that write was committed", error.message)
-                self.assertEqual((len(runs), self.stored.get(b"x")), (1, None))
-        self.assertIn("bypasses the enclosing transaction", db.errors())
+        orders = [("get", {"key": b"a"}), ("count", {"prefix": b""}), ("scan", {}), ("commit", {"mutations": [put(b"a")]}),
+                  ("commit", {"mutations": [emit(b"a")]}), ("increment", {"key": b"n", "amount": 1}), ("clear", {"prefix": b"a"}), ("transact", {}),
+                  ("lock", {"name": "lock", "key": b"lock", "text": "", "ttl_ms": LONG, "wait_ms": 0}),
+                  ("cancel_messages", {"topic": "mails", "key": b"a"})]
+        self.stored.write({b"a": b"old"})
+        db = self.connect(relay := self.relay())
+        self.assertEqual(db.transact(body)[1], 1)
+        self.assertEqual((self.stored.rows(), self.stored.messages()), ({b"a": b"old", b"x": b""}, []))
+        self.assertEqual({it.method for it in relay.messages} & {"Read", "Count", "Scan", "Commit", "Acquire", "Show"}, set())
+        self.assertEqual(db.get(b"x"), b"")
 
-    def test_a_harmless_bypass_is_not_blamed_for_a_conflict(self):
+    def test_a_function_can_step_outside_its_transaction(self):
         def body(ask):
-            db.commit(put(b"a", b"before the snapshot"))
-            ask("get", key=b"a")
-            ask("scan", prefix=b"i", take=1)
-            db.commit(put(b"b"), put(b"i2"), emit(b"a"))
-            self.fails("CONDITION_FAILED", db.commit, put(b"a"), when=[item("absent", b"a")])
-            if changes:
-                self.stored.write({changes.pop(): b"theirs"})
-            ask("write", mutations=[put(b"x")])
-        db, changes = self.connect(), [b"a"]
-        self.stored.write({b"i1": b"", b"i2": b""})
-        self.assertEqual(db.transact(body)[1], 2)
-
-    def test_locks_and_reads_in_a_transaction_are_no_bypass(self):
-        def body(ask):
-            db("lock", name="lock", key=b"lock", text="", ttl_ms=LONG, wait_ms=LONG)
+            db.commit(put(b"log", b"tried"), via="outside")
+            self.assertEqual(db.get(b"log", via="outside"), b"tried")
+            db.transact(lambda inner: inner("write", mutations=[put(b"nested")]), via="outside")
+            db("lock", name="lock", key=b"lock", text="", ttl_ms=LONG, wait_ms=LONG, via="outside")
             db("close", on="lock")
-            db.transact(lambda inner: inner("get", key=b"a"))
+            self.fails("FAILED_PRECONDITION", db.commit, put(b"back inside"))
             ask("write", mutations=[put(b"x")])
         db = self.connect()
-        db.transact(body)
-        db.commit(put(b"a"))
-        self.assertNotIn("bypass", db.errors())
+        db("transact")
+        body(db)
+        self.assertEqual(db("raise"), {"raised": True})
+        self.assertEqual(self.stored.rows(), {b"log": b"tried", b"nested": b""})
+
+    def test_a_function_can_read_a_past_snapshot(self):
+        db, then = self.connect(), self.stored.write({b"a": b"old"})
+        self.stored.write({b"a": b"new"})
+        self.assertEqual(db.transact(lambda ask: db.get(b"a", at=then, via="db"))[0], b"old")
+
+    def test_a_watch_after_0_starts_at_the_oldest_change(self):
+        self.stored.write({b"a": b"first"})
+        db = self.connect()
+        db("watch", name="watch", prefix=b"a", after=0, oldest=self.client.removeprefix("Batched") == "C")  # C cannot tell 0 from no position.
+        self.stored.write({b"a": b"second"})
+        self.assertEqual(db.next("watch")["value"], b"first")
+
+    def test_a_new_keyspace_is_strict_unless_it_opts_out(self):
+        for name, mode in (f"{self.stored.name}-strict", {}), (f"{self.stored.name}-plain", {"strict": False}):
+            self.stored.name = name
+            db = self.connect(relay := self.relay())
+            self.assertEqual([db("create_keyspace", shards=1, **it)["created"] for it in (mode, {})], [True, False])
+            request = next(it.body for it in relay.messages if it.method == "KeyspaceCreate" and it.is_request)
+            self.assertEqual((request.strict, request.no_strict), (not mode, bool(mode)))
+            keyspaces = self.stored.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=120).keyspaces
+            self.assertEqual([it.strict for it in keyspaces if it.name == name], [not mode])
+
+    def test_a_url_can_turn_tls_off_whatever_the_environment_says(self):
+        db = self.start(wrapper=["env", "LIGHTCONE_CERTS=/no/such/directory"])
+        db("connect", url=f"{self.url()}?tls=off", timeout_ms=120000)
+        self.assertEqual(db.increment(b"n"), 1)
 
     def test_a_queue_shows_its_length_and_dead_letters(self):
         db = self.connect()

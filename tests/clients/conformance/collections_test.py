@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Collections and their indexes."""
 import concurrent.futures
+import decimal
 import json
 import threading
 
@@ -78,6 +79,54 @@ class Cases:
         for value in (1.5, 2**53, True, "1", [1], {}):
             self.rejects("WRONG_TYPE", "whole", users.put, 2, {"n": value})
         self.rejects("WRONG_TYPE", "real", users.find, "real", "0")
+
+    def test_get_and_put_keep_every_number(self):
+        text = '{"a":[1300000000000000123,-9007199254740993,0.12345678901234567890123,1e999,1e-999,0.1,1e+18],"b":"1234567890123456789"}'
+        self.stored.write({row_key(1): text.encode()})
+        self.open().copy(1, 2)
+        self.assertEqual(*(json.loads(self.stored.get(row_key(it)), parse_float=decimal.Decimal) for it in (1, 2)))
+
+    def test_a_number_index_does_not_confuse_large_integers(self):
+        users, exact = self.open(), 1300000000000000000
+        users.create_index("owner", [["owner", "number"]])
+        users.put(1, {"owner": exact})
+        self.assertEqual(users.keys("owner", exact), [1])
+        self.rejects("INEXACT_NUMBER", "owner", users.put, 2, {"owner": exact + 1})
+        self.rejects("INEXACT_NUMBER", "owner", users.find, "owner", exact + 1)
+        self.stored.write({row_key(1): b'{"owner":%d}' % (exact + 1)})  # with the entry that release 0.5 gave it
+        self.rejects("INEXACT_NUMBER", "owner", users.find, "owner", exact)
+        self.assertIn(["invalid", "owner", 1], users.verify())
+        users.put(1, {})
+        self.assertEqual(users.keys("owner", exact), [])
+
+    def test_an_unreadable_document_keeps_its_unique_value(self):
+        users = self.indexed()
+        users.put(1, user(1))
+        self.stored.write({row_key(1): json.dumps(user(1)).encode()[:-1]})
+        self.rejects("UNREADABLE_DOCUMENT", "email", users.find, "email", "1@example.com")
+        self.rejects("UNREADABLE_DOCUMENT", "city", users.find, "city")
+        self.rejects("UNREADABLE_DOCUMENT", "email", users.put, 2, user(1))
+        self.assertTrue(users.delete(1))
+        users.put(2, user(1))
+
+    def test_a_document_is_no_deeper_than_every_client_can_read(self):
+        users, document = self.open(), json.loads('{"a":[' * 128 + "]}" * 128)
+        users.put(1, document)
+        self.assertEqual(users.get(1), document)
+        self.fails("INVALID_ARGUMENT", users.put, 2, {"a": document})
+
+    def test_a_collection_that_is_not_within_the_transaction_is_refused(self):
+        def body(ask):
+            beside = Collection(lambda op, **fields: ask(op, via="db", **fields))
+            for method, *arguments in (("get", 1), ("put", 3, user(3)), ("delete", 1), ("find", "email", "1@example.com"), ("find", "city"),
+                                       ("drop_index", "city")):
+                self.assertIn("would not be part", self.fails("FAILED_PRECONDITION", getattr(beside, method), *arguments).message)
+        users = self.indexed()
+        for number in (1, 2):  # The next put takes the path for inserts.
+            users.put(number, user(number))
+        before = self.stored.rows()
+        users.ask.transact(body)
+        self.assertEqual(self.stored.rows(), before)
 
     def test_times_sort_by_their_instant(self):
         users = self.open()
@@ -268,7 +317,7 @@ class Cases:
         self.seed(150)
         users = self.open()
         users.create_index("email", EMAIL, unique=True)
-        self.stored.write({row_key(1): None, row_key(2): b"[not JSON", row_key(3): b'{"email": 3}', row_key(4): json.dumps(user(5)).encode(),
+        self.stored.write({row_key(1): None, row_key(2): b"[]", row_key(3): b'{"email": 3}', row_key(4): json.dumps(user(5)).encode(),
                            row_key(151): json.dumps(user(151)).encode()})
         self.stored.node.data_service.Commit(pb.CommitRequest(keyspace=self.stored.name, mutations=[
             {"put_expiring": {"key": row_key(6), "value": get(self.stored.node, self.stored.name, row_key(6)), "ttl_ms": 3600000}}]), timeout=120)

@@ -465,6 +465,12 @@ static enum status txn_write(struct lc_txn *txn) {
 
 static json_t *dispatch(void);
 
+static enum status dispatch_outside(void *ctx) {
+    (void)ctx;
+    answer(dispatch());
+    return STATUS_OK;
+}
+
 static enum status attempt(struct lc_txn *txn, void *ctx) {
     lc_txn_set_note(txn, text(ctx, "note"));
     answer(json_pack("{sb}", "attempt", 1));
@@ -472,7 +478,11 @@ static enum status attempt(struct lc_txn *txn, void *ctx) {
     while (st == STATUS_OK) {
         if (!read_order() || is(order, "op", "raise")) { return RAISED; }
         if (is(order, "op", "return")) { break; }
-        if (is(order, "op", "get")) {
+        if (is(order, "via", "outside")) {
+            st = lc_outside_transaction(dispatch_outside, NULL);
+        } else if (is(order, "via", "db")) {
+            answer(dispatch());
+        } else if (is(order, "op", "get")) {
             st = txn_get(txn);
         } else if (is(order, "op", "scan")) {
             st = txn_scan(txn);
@@ -682,7 +692,9 @@ static enum status connect_now(bool *out_created) {
                                      .create = out_created != NULL,
                                      .shard_count = (uint32_t)number(order, "shards")};
     options.out_created = out_created;
-    return lc_connect_url(&options, &client, &keyspace, &err);
+    const bool no_strict = json_is_false(json_object_get(order, "strict"));
+    return lc_connect_url_with(&options, no_strict ? LC_URL_NO_STRICT : 0, &client, &keyspace,
+                               &err);
 }
 
 static json_t *do_create_keyspace(void) {

@@ -31,26 +31,28 @@ func (b *binary) UnmarshalText(text []byte) error {
 
 // order is also a mutation, a condition or a tuple element.
 type order struct {
-	Op, Kind, Name, On, URL, Token, Topic, Text, How, Reason, Note string
-	Prefix, Start, End, Value, Payload                             binary
-	Key, Bytes                                                     *binary
-	String, Integer                                                *string
-	Mutations, When, Items                                         []order
-	Count, Take                                                    int
-	Shards, Room                                                   uint32
-	Calls                                                          string
-	Limit                                                          *int
-	Reverse, Oldest, Writers                                       bool
+	Op, Kind, Name, On, URL, Token, Topic, Text, How, Reason, Note, Via string
+	Prefix, Start, End, Value, Payload                                  binary
+	Key, Bytes                                                          *binary
+	String, Integer                                                     *string
+	Mutations, When, Items                                              []order
+	Count, Take                                                         int
+	Shards, Room                                                        uint32
+	Calls                                                               string
+	Limit                                                               *int
+	Reverse, Oldest, Writers                                            bool
 
-	At, After, Before, Version lightcone.Timestamp `json:",string"`
-	Amount                     int64               `json:",string"`
-	Min, Max                   *int64              `json:",string"`
-	TxnID                      binary              `json:"txn_id"`
-	ForUpdate                  bool                `json:"for_update"`
-	TimeoutMs                  time.Duration       `json:"timeout_ms"`
-	WaitMs                     time.Duration       `json:"wait_ms"`
-	TTLMs                      *time.Duration      `json:"ttl_ms"`
-	NotBeforeMs                *int64              `json:"not_before_ms"`
+	Strict              *bool
+	After               *lightcone.Timestamp `json:",string"`
+	At, Before, Version lightcone.Timestamp  `json:",string"`
+	Amount              int64                `json:",string"`
+	Min, Max            *int64               `json:",string"`
+	TxnID               binary               `json:"txn_id"`
+	ForUpdate           bool                 `json:"for_update"`
+	TimeoutMs           time.Duration        `json:"timeout_ms"`
+	WaitMs              time.Duration        `json:"wait_ms"`
+	TTLMs               *time.Duration       `json:"ttl_ms"`
+	NotBeforeMs         *int64               `json:"not_before_ms"`
 }
 
 type answer map[string]any
@@ -192,7 +194,7 @@ func serve(o order) (_ answer, err error) {
 		objects = map[string]object{}
 		return nil, db.Close()
 	case "create_keyspace":
-		created, err := db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{Shards: o.Shards})
+		created, err := db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{Shards: o.Shards, NoStrict: o.Strict != nil && !*o.Strict})
 		return answer{"created": created}, err
 	case "get":
 		if o.At != 0 {
@@ -330,7 +332,8 @@ func attempt(inner context.Context, txn *lightcone.Txn) (err error) {
 	for a := (answer{"attempt": true}); err == nil; {
 		write(a, failure)
 		failure = nil
-		switch o, _ := read(); o.Op {
+		o, _ := read()
+		switch o.Via + o.Op {
 		case "get":
 			var options []lightcone.GetOption
 			if o.ForUpdate {
@@ -352,7 +355,11 @@ func attempt(inner context.Context, txn *lightcone.Txn) (err error) {
 		case "raise", "":
 			return errRaised
 		default:
+			if o.Via == "outside" {
+				ctx = lightcone.OutsideTransaction(inner)
+			}
 			a, failure = serve(o)
+			ctx = inner
 		}
 	}
 	return err
@@ -439,6 +446,12 @@ func (c collectionCall) run(target *lightcone.Collection[json.RawMessage]) (any,
 			return nil, target.Put(ctx, first, c.Arguments[1], lightcone.TTL(c.TTLMs*time.Millisecond))
 		}
 		return nil, target.Put(ctx, first, c.Arguments[1])
+	case "copy":
+		document, err := target.Get(ctx, first)
+		if err != nil {
+			return nil, err
+		}
+		return nil, target.Put(ctx, primaryKey(decode[any](c.Arguments[1])), *document)
 	case "delete":
 		return target.Delete(ctx, first)
 	case "drop_index":

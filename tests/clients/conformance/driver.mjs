@@ -13,7 +13,8 @@ const binary = (text) => (text === undefined ? undefined : Buffer.from(text, 'he
 const hex = (bytes) => bytes?.toString('hex') ?? null;
 const big = (text) => (text === undefined ? undefined : BigInt(text));
 const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-const say = (answer) => process.stdout.write(`${JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value))}\n`);
+const toJson = (answer) => JSON.stringify(answer, (_, value) => (typeof value === 'bigint' ? `${value}` : value));
+const say = (answer) => process.stdout.write(`${toJson(answer)}\n`);
 const showGet = (row) => ({ row: row ? { value: hex(row.value), version: row.version, expires_at: row.expiresAt } : null });
 const showRow = ([key, value]) => ({ key: hex(key), value: hex(value) });
 const showWriter = ({ txnId, user, note }) => ({ txn_id: hex(txnId), user, note });
@@ -57,6 +58,7 @@ async function collection({ name, calls }, txn) {
     if (method === 'create_index') list[1] = Object.fromEntries(list[1]);
     if (method === 'find') list.push(list.splice(1));
     try {
+      if (method === 'copy') return { result: await target.put(list[1], await target.get(list[0])) ?? null };
       const result = await target[camel(method)](...list, ttlMs ? { ttlMs } : options) ?? null;
       return { result: method === 'find' || method === 'verify' ? result.map(Object.values) : result };
     } catch (error) {
@@ -64,13 +66,16 @@ async function collection({ name, calls }, txn) {
       return { rejected: error.reason, index: error.field, message: error.message };
     }
   }
-  return { results: JSON.stringify(await Promise.all(JSON.parse(calls).map(call))) };
+  const results = await Promise.all(new lightcone.Subspace().decode(calls).map(call)); // Unlike JSON.parse, it keeps numbers exact.
+  return { results: toJson(results) };
 }
 
 async function attempt(txn) {
   say({ attempt: true });
   for (let step = await readOrder(); step.op !== 'return'; step = await readOrder()) {
-    if (step.op === 'get') {
+    if (step.via) {
+      await (step.via === 'outside' ? lightcone.outsideTransaction(() => obey(step)) : obey(step));
+    } else if (step.op === 'get') {
       say(showGet(await txn.getRow(binary(step.key), { forUpdate: step.for_update })));
     } else if (step.op === 'scan') {
       say({ rows: (await take(txn.scan(binary(step.prefix)), step.take)).map(showRow) });
@@ -96,7 +101,7 @@ const calls = {
     db = undefined;
     await closing;
   },
-  createKeyspace: async ({ shards }) => ({ created: await db.createKeyspace({ shards }) }),
+  createKeyspace: async ({ shards, strict }) => ({ created: await db.createKeyspace({ shards, strict }) }),
   get: async ({ key, at }) => showGet(await db.getRow(binary(key), { at: big(at) })),
   collection,
   count: async ({ prefix }) => ({ count: await db.count(binary(prefix)) }),

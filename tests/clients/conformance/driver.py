@@ -7,6 +7,8 @@ Both forms share these coroutines. In the blocking form they never suspend.
 """
 import asyncio
 import concurrent.futures
+import contextlib
+import contextvars
 import datetime
 import inspect
 import itertools
@@ -111,7 +113,7 @@ class Driver:
             await result(db.close())
 
     async def create_keyspace(self, order):
-        return {"created": await result(self.db.create_keyspace(shards=order["shards"]))}
+        return {"created": await result(self.db.create_keyspace(shards=order["shards"], strict=order.get("strict")))}
 
     async def get(self, order):
         return show_get(await result(self.db.get_row(binary(order["key"]), **optional(order, at=int))))
@@ -165,6 +167,8 @@ class Driver:
             if method == "create_index":
                 arguments[1] = dict(arguments[1])
             try:
+                if method == "copy":
+                    method, arguments = "put", [arguments[1], await result(target.get(arguments[0]))]
                 value = await result(getattr(target, method)(*arguments, **options, **({"ttl": ttl_ms / 1000} if ttl_ms else {})))
             except lightcone.LightconeError as error:
                 if error.from_node or not error.reason or not error.field:
@@ -177,13 +181,17 @@ class Driver:
         if IS_ASYNC:
             return {"results": json.dumps(await asyncio.gather(*calls))}
         with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
-            return {"results": json.dumps(list(pool.map(finish, calls)))}
+            futures = [pool.submit(contextvars.copy_context().run, finish, it) for it in calls]
+            return {"results": json.dumps([it.result() for it in futures])}
 
     async def transact(self, order):
         async def attempt(txn):
             say({"attempt": True})
             while (step := await read_order())["op"] != "return":
-                if step["op"] == "get":
+                if "via" in step:
+                    with lightcone.outside_transaction() if step["via"] == "outside" else contextlib.nullcontext():
+                        await self.obey(step)
+                elif step["op"] == "get":
                     say(show_get(await result(txn.get_row(binary(step["key"]), **optional(step, for_update=bool)))))
                 elif step["op"] == "scan":
                     say({"rows": [show_row(row) for row in await take(txn.scan(binary(step["prefix"])), step["take"])]})

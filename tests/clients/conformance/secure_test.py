@@ -31,6 +31,10 @@ class Secure:
         self.fails("PERMISSION_DENIED", self.connect_with(self.cluster.pki.client("other")).get, b"a")
         self.fails("UNAUTHENTICATED", self.connect_with(anonymous).get, b"a")
 
+    def test_creating_a_keyspace_that_exists_needs_no_admin_role(self):
+        self.as_root("grant", "add", "app", "writer", self.stored.name)
+        self.assertEqual(self.connect_with(self.cluster.pki.client("app"))("create_keyspace", shards=1), {"created": False})
+
     def test_a_node_of_another_ca_is_rejected(self):
         folder = Pki(self.cluster.path / "other").client("root")
         self.assertIn("certificate", self.fails("UNAUTHENTICATED", self.connect_with(folder, SHORT).commit, put(b"a")).message)

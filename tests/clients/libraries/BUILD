@@ -81,7 +81,6 @@ cluster_suite(
             "JavaScriptTest.test_an_acknowledgment_is_sent_before_the_next_handler_blocks",
             "JavaScriptTest.test_idioms",
         ],
-        "mistakes_test": ["BypassTest.test_a_write_to_a_key_that_the_transaction_has_locked_is_not_repeated"],
         "python_batching_test": ["ProcessTest"],
         "python_test": [
             "DefaultTtlTest",

@@ -6,7 +6,7 @@ import { getEventListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import * as lightcone from 'lightcone-db';
-import { ConditionFailed, FailedPrecondition, InvalidArgument, absent, add, emit, pack, put, unpack, versionEquals } from 'lightcone-db';
+import { ConditionFailed, FailedPrecondition, InvalidArgument, JsonNumber, absent, add, emit, pack, put, unpack, versionEquals } from 'lightcone-db';
 import { open, outside, startProxy, take, until } from './helpers.mjs';
 
 const db = await open();
@@ -25,7 +25,7 @@ const CALLS = {
   settle: [randomBytes(16), 'k'], consume: ['mails'], work: ['mails', assert.fail], watch: ['k'], mirror: ['k'], lock: ['k'], campaign: ['k', 'me'],
   leader: ['k'], observe: ['k'], createKeyspace: ['k'], createTopic: ['k'], deleteTopic: ['k'], emit: ['mails', 'k', 'v'], exists: ['k'], absent: ['k'],
   equals: ['k', 'v'], versionEquals: ['k', 0n], timeOf: [0n], pack: [[]], unpack: [pack([])], connect: [undefined],
-  history: ['k'],
+  history: ['k'], outsideTransaction: [assert.fail],
 };
 const methodsOf = (object) => Object.getOwnPropertyNames(Object.getPrototypeOf(object)).filter((name) => !['constructor', 'close'].includes(name));
 
@@ -33,7 +33,7 @@ test('scans and counts take bounds, across shards', async () => {
   await fill(['a', 'b', 'i', 'i1', 'i2', 'x']);
   const check = async (reader) => {
     for (const [prefix, options, expected] of [
-      ['', { start: 'b', end: 'i2' }, 'b i i1'], ['i', { start: 'a', end: 'z' }, 'i i1 i2'], ['i', { start: 'j' }, ''], ['', { limit: 3 }, 'a b i'],
+      ['', { start: 'b', end: 'i2' }, 'b i i1'], ['i', { start: 'i', end: 'j' }, 'i i1 i2'], ['i', { start: 'j' }, ''], ['', { limit: 3 }, 'a b i'],
       ['', { reverse: true, limit: 5 }, 'x i2 i1 i b'], ['i', { after: 'i' }, 'i1 i2'], ['', { after: 'i1', reverse: true, start: 'b' }, 'i b'],
       ['i', { after: 'i', reverse: true }, ''], ['', { after: 'i'.repeat(4096) }, 'x'], ['', { after: Buffer.alloc(4096, 0xff) }, ''],
     ]) {
@@ -96,20 +96,25 @@ test('a scan that is left early conflicts only with the range that it read', asy
   }
 });
 
-test('a bypassing write is blamed only within the rows that a reverse scan has yielded', async () => {
-  await fill(['by/1', 'by/2', 'by/3']);
-  const attempt = (written) => {
-    let runs = 0;
-    return db.transact(async (txn) => {
-      await take(txn.scan('by/', { reverse: true }), 2);
-      await db.put(written, '');
-      if ((runs += 1) === 1) await outside(() => fill(['by/3']));
-      await txn.put('by-done', '');
-    });
-  };
-  await attempt('by/1');
-  await assert.rejects(attempt('by/2'), { name: 'FailedPrecondition', reason: 'WRITE_OUTSIDE_TRANSACTION', key: Buffer.from('by/2') });
-  await db.deletePrefix('by');
+test('a message cannot be acknowledged beside a transaction', async () => {
+  await db.transact((txn) => txn.emit('mails', 'beside', ''));
+  for await (const message of db.consume('mails')) {
+    await assert.rejects(db.transact(() => message.done()), { name: 'FailedPrecondition', reason: 'OUTSIDE_TRANSACTION' });
+    message.done();
+    break;
+  }
+});
+
+test('JSON keeps numbers exact, and refuses what it would lose', async () => {
+  const value = { id: 1300000000000000123n, ratio: new JsonNumber('0.12345678901234567890123'), float: 2 ** 60, text: '"12345678901234567890' };
+  await db.putJson('exact', value);
+  const read = await db.getJson('exact');
+  assert.deepEqual(read, value);
+  assert.throws(() => read.ratio + 1, TypeError);
+  for (const lost of [new Date('31/12/2030'), '\ud83c', { '\ud83c': 1 }, [undefined], () => {}, Symbol('a'), /a/, new Error('a'), new Uint8Array(1)]) {
+    await assert.rejects(db.putJson('exact', { lost }), TypeError);
+  }
+  await db.delete('exact');
 });
 
 test('work that outlives its transaction, or runs beside another, is no bypass', async () => {

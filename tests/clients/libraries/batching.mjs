@@ -7,7 +7,7 @@ import test from 'node:test';
 import { put } from 'lightcone-db';
 import { Cluster } from './node_modules/lightcone-db/lib/cluster.js';
 import { codecOf } from './node_modules/lightcone-db/lib/codec.js';
-import { open, take } from './helpers.mjs';
+import { open, outside, take } from './helpers.mjs';
 
 process.env.LIGHTCONE_BATCH = 'always';
 const db = await open(); // It is never closed: the process must exit anyway.
@@ -85,14 +85,14 @@ test('an abort releases the locks of an idle transaction, and spares the rest of
   await db.transact(async (other) => {
     attempts += 1;
     await other.get('other');
-    await assert.rejects(db.transact(async (txn) => {
+    await assert.rejects(outside(() => db.transact(async (txn) => {
       await txn.get('locked', { forUpdate: true });
-      const write = db.put('unsent', '', { signal: stop.signal });
+      const write = outside(() => db.put('unsent', '', { signal: stop.signal }));
       stop.abort();
       await assert.rejects(write);
       await other.get('locked', { forUpdate: true });
       other.put('locked', 'free');
-    }, { signal: stop.signal }), { name: 'AbortError' });
+    }, { signal: stop.signal })), { name: 'AbortError' });
   });
   assert.deepEqual([attempts, ...await db.getMany(['locked', 'unsent'])], [1, Buffer.from('free'), undefined]);
 });

@@ -125,7 +125,7 @@ class CallsTest(LibraryCase):
             self.assertEqual(sorted(pool.map(self.db.transact, [increment] * 80)), list(range(1, 81)))
 
     def test_effects_come_in_order_until_they_are_done(self):
-        tomorrow = datetime.datetime.now() + datetime.timedelta(days=1)
+        tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
         self.db.commit(emit("mails", "a", "not due", not_before=tomorrow), emit("mails", "k", "1", headers={"to": "ann"}), emit("mails", "k", "2"))
         seen = []
         for effect in self.db.consume("mails"):

@@ -58,9 +58,9 @@ class EndsTest(LibraryCase):
         self.assertEqual([db.get("a", at=end - 1), db.get("a", at=end)], [b"v", None])
         db.put("x", "w", expires_at=db.get_row("x").expires_at)
         self.assertEqual(time_of(db.get_row("x").expires_at), LATER)
-        for mistaken in (datetime.datetime.fromtimestamp(0), 1900000000):
+        for mistaken in (datetime.datetime.fromtimestamp(0).astimezone(), 1900000000):
             self.assertRaisesRegex(lightcone.InvalidArgument, "before 2001", db.put, "x", "w", expires_at=mistaken)
-        db.put("x", "w", expires_at=datetime.datetime(2020, 1, 1))
+        db.put("x", "w", expires_at=datetime.datetime(2020, 1, 1).astimezone())
         self.assertEqual(list(db.scan()), [])
 
     def test_a_transaction_takes_conditions(self):
@@ -74,7 +74,7 @@ class EndsTest(LibraryCase):
         db, wrong = self.db, lightcone.InvalidArgument
         for ttl in (0, -1, math.nan, 1e10):
             self.assertRaisesRegex(wrong, "ttl must be greater than 0", put, "k", "v", ttl=ttl)
-        for end in (-1, 2**64, datetime.datetime(3000, 1, 1)):
+        for end in (-1, 2**64, datetime.datetime(3000, 1, 1).astimezone()):
             self.assertRaisesRegex(wrong, "range of timestamps", put, "k", "v", expires_at=end)
         self.assertRaisesRegex(wrong, "not both", put, "k", "v", ttl=1, expires_at=0)
         self.assertRaisesRegex(TypeError, "ttl must be seconds", put, "k", "v", ttl="1m")

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the suites of javascript_test.py share.
-import { AsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import net from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,8 +7,7 @@ import { connect } from 'lightcone-db';
 
 export const open = (url) => connect(url, { timeoutMs: 120000 });
 
-// Calls a function as another part of the program would, even from a transaction's function.
-export const outside = AsyncResource.bind((fn) => fn());
+export { outsideTransaction as outside } from 'lightcone-db';
 
 export async function take(iterable, count = Infinity) {
   const items = [];

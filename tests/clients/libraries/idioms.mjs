@@ -6,7 +6,7 @@ import http2 from 'node:http2';
 import test from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { Subspace, emit, pack, put, putJson } from 'lightcone-db';
-import { open, startProxy, take, until } from './helpers.mjs';
+import { open, outside, startProxy, take, until } from './helpers.mjs';
 
 const db = await open();
 test.after(() => db.close());
@@ -99,7 +99,7 @@ test('JSON values and subspaces', async () => {
   assert.deepEqual([`${await db.get(users.key(1))}`, await db.getJson('none')], ['{"name":"Änn","tags":[1,null]}', undefined]);
   assert.deepEqual((await take(db.scan(users.prefix))).map(([key, value]) => [...users.unpack(key), users.decode(value)]), [[1, ann], [2, 2], [3, 3]]);
   await assert.rejects(db.getJson('text'), { name: 'InvalidArgument', message: /"text" is not JSON/ });
-  for (const value of [undefined, [NaN], { a: new Set() }, 1n, db.get('text')]) await assert.rejects(db.putJson('k', value), TypeError);
+  for (const value of [undefined, [NaN], { a: new Set() }, db.get('text')]) await assert.rejects(db.putJson('k', value), TypeError);
   assert.deepEqual(users.subspace('ann').key(1), pack(['user', 'ann', 1]));
   assert.deepEqual([['user', 1], ['user'], ['users'], ['user\0'], 'user'].map((key) => users.contains(key)), [true, true, false, false, false]);
   assert.throws(() => db.scan(users.prefix, { start: [3] }), { name: 'InvalidArgument', message: /outside the prefix/ });
@@ -115,9 +115,8 @@ test('rows survive spreading and JSON.stringify', async () => {
   assert.deepEqual([copy.version, changed.timestamp, Buffer.from(copy.key)], [`${version}`, `${version}`, row.key]);
 });
 
-test('a bound that has no effect warns', async () => {
-  db.scan(['p', 'ann'], { end: [3] });
-  assert.equal((await once(process, 'warning'))[0].code, 'LIGHTCONE_ARGUMENT');
+test('a bound that would have no effect is refused', () => {
+  assert.throws(() => db.scan(['p', 'ann'], { end: [3] }), /outside the prefix/);
 });
 
 test('await using closes and releases', async () => {
@@ -169,8 +168,8 @@ test('stalled calls do not hold up the rest', async () => {
     await db.transact(async (txn) => {
       await txn.get('hot', { forUpdate: true });
       let ended = 0;
-      writes = Promise.all(Array.from({ length: count }, () => db.put('hot', Buffer.alloc(size)).finally(() => { ended += 1; })));
-      assert.deepEqual([await db.get('cold'), ended], [undefined, 0]);
+      writes = Promise.all(Array.from({ length: count }, () => outside(() => db.put('hot', Buffer.alloc(size))).finally(() => { ended += 1; })));
+      assert.deepEqual([await outside(() => db.get('cold')), ended], [undefined, 0]);
     });
     await writes;
   }
@@ -191,7 +190,7 @@ test('calls do not queue behind transactions', async (t) => {
 
 // Regression: open transactions used up the connection's 4,096 streams, so their functions' calls never got through.
 test('a burst of transactions leaves room for the calls of their functions', async () => {
-  await Promise.all(Array.from({ length: 4400 }, () => db.transact(async (txn) => [await txn.get('n'), await db.get('n')])));
+  await Promise.all(Array.from({ length: 4400 }, () => db.transact(async (txn) => [await txn.get('n'), await outside(() => db.get('n'))])));
 });
 
 // Regression: it was resent until the timeout, and then reported as an unreachable node.

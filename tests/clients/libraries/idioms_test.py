@@ -10,7 +10,6 @@ import os
 import sys
 import threading
 import unittest
-import warnings
 from unittest import mock
 
 import grpc
@@ -18,27 +17,20 @@ import grpc
 import lightcone
 from cluster import wait
 from job_case import JobCase
-from library_case import run
+from library_case import outside, run
 from lightcone import FailedPrecondition, InvalidArgument, Subspace, emit, put, put_json
 from lightcone.failback import Failback
 from stubs import pb
 
 
 class LocalTest(unittest.TestCase):
-    def warned(self, call):
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            call()
-        return [(it.filename, str(it.message).split()[0]) for it in caught]
-
     # Regression: east of UTC, utcnow() plus 30 minutes silently deleted the key.
-    def test_an_ambiguous_time_warns_at_the_callers_line(self):
+    def test_an_ambiguous_time_is_refused(self):
         naive, db = datetime.datetime(2040, 1, 1), lightcone.connect("lightcone://127.0.0.1:1/none")
         for name, call in (("expires_at", lambda time: put("k", "", expires_at=time)), ("not_before", lambda time: emit("t", "k", not_before=time)),
                            ("at", lambda time: db.scan(at=time)), ("after", lambda time: db.watch(after=time))):
-            self.assertEqual(self.warned(lambda: call(naive)), [(__file__, name)])
-            self.assertEqual(self.warned(lambda: call(naive.astimezone())), [])
-        self.assertEqual(self.warned(lambda: db.scan(("p", "ann"), end=(3,))), [(__file__, "end")])
+            self.assertRaisesRegex(lightcone.InvalidArgument, f"{name} is a datetime without a time zone", call, naive)
+            call(naive.astimezone())
 
     # Regression: the worker waited forever for tasks that were canceled before their first step.
     def test_a_program_exits_right_after_starting_a_worker(self):
@@ -337,7 +329,7 @@ class TransportTest(JobCase):
             txn.get("hot", for_update=True)
             writes = [pool.submit(self.db.put, "hot", bytes(size)) for size in (1, 1, 1, 9000, 9000)]
             wait(lambda: throttles.calls >= 3, 60, "a full window")
-            self.assertEqual((self.db.get("cold"), [it for it in writes if it.done()]), (None, []))
+            self.assertEqual((outside(self.db.get, "cold"), [it for it in writes if it.done()]), (None, []))
         throttles = self.db._core.nodes.throttles
         with mock.patch.multiple("lightcone.throttle", CALLS_MAX=2, BYTES_MAX=9000), concurrent.futures.ThreadPoolExecutor(5) as pool:
             self.db.transact(body)
@@ -383,9 +375,9 @@ class TransportTest(JobCase):
     def test_open_transactions_are_bounded(self):
         def body(txn):
             txn.get("a")
-            self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue", db.transact, lambda other: other.get("a"), timeout=0.2)
+            self.assertRaisesRegex(lightcone.DeadlineExceeded, "queue", outside, lambda: db.transact(lambda other: other.get("a"), timeout=0.2))
         with mock.patch("lightcone.throttle.WITH_STALLED_MAX", 1), lightcone.connect(self.url(), timeout=120) as db:
-            db.transact(lambda txn: (txn.get("a"), db.get("a"), list(db.scan())))
+            db.transact(lambda txn: (txn.get("a"), outside(db.get, "a"), list(outside(db.scan))))
             db.transact(body)
             self.assertEqual(db._core.nodes.throttles.transactions.calls, 0)
 

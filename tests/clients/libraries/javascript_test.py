@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import shutil
 import unittest
 
 import grpc
@@ -31,21 +32,9 @@ class JavaScriptTest(JobCase):
     def test_api(self):
         self.assertRegex(self.node(self.url(), "api.mjs"), r"(?m)^\S+ pass [1-9]")
 
-    def test_unawaited_writes_in_a_transaction_warn(self):
-        # A process warns only once. The first put leaves the collection on its path for new documents, and the second on the other.
-        for puts, write in ((0, "db.transact(async (inner) => inner.put('b', await inner.get('a') ?? ''))"),
-                            (1, "users.put(1, {})"), (2, "users.put(1, {})")):
-            with self.subTest(write=write, puts=puts):
-                self.assertEqual(self.node(self.url(), "--input-type=module", "-e", f"""
-                    import {{ connect }} from 'lightcone-db';
-                    process.on('warning', ({{ code }}) => console.log(code));
-                    const db = await connect(undefined, {{ timeoutMs: 120000 }});
-                    const users = db.collection('users{puts}');
-                    for (let i = 0; i < {puts}; i += 1) await users.put(0, {{}});
-                    let pending;
-                    await db.transact(() => {{ pending = {write}; }});
-                    await pending;
-                    await db.close();""").count("LIGHTCONE_BYPASS"), 1)
+    def test_two_copies_of_the_package_agree(self):
+        shutil.copytree(node_project() / "node_modules/lightcone-db", node_project() / "copy", dirs_exist_ok=True)
+        self.assertRegex(self.node(self.url(), "copies.mjs"), r"(?m)^\S+ pass [1-9]")
 
     def test_batching(self) -> None:
         self.assertRegex(self.node(self.url(), "batching.mjs"), r"(?m)^\S+ pass [1-9]")

@@ -2,7 +2,6 @@
 """What the tests share: one cluster, one installation for Node, and for each test a keyspace of three shards with the topic `mails`."""
 import atexit
 import contextlib
-import contextvars
 import functools
 import itertools
 import os
@@ -39,7 +38,8 @@ def run(*words: Any, **more: Any) -> str:
 
 def outside(function: Any, *arguments: Any) -> Any:
     """Calls a function as another part of the program would, even from a transaction's function."""
-    return contextvars.Context().run(function, *arguments)
+    with lightcone.outside_transaction():
+        return function(*arguments)
 
 
 @functools.cache

@@ -1,126 +1,79 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python client's answers to common mistakes. The conformance suite has the bypassing writes that all languages share."""
+"""The Python client's answers to common mistakes. The conformance suite has the calls beside a transaction that all languages share."""
 import asyncio
-import contextvars
-import itertools
+import concurrent.futures
+import datetime
+import decimal
 import unittest
-import warnings
 
 import lightcone
-from library_case import LibraryCase, outside
+from library_case import LibraryCase
 from lightcone import absent, exists, put
 
 
 class BypassTest(LibraryCase):
-    def test_the_warning_names_the_caller_and_comes_before_the_write(self):
-        with warnings.catch_warnings():
-            warnings.filterwarnings("error", "a write bypasses", RuntimeWarning, __name__)
-            for write in lambda: self.db.put("a", ""), lambda: self.db.transact(lambda txn: txn.put("a", "")):
-                self.assertRaises(RuntimeWarning, self.db.transact, lambda txn: write())
-        self.assertIsNone(self.db.get("a"))
-
-    def test_a_write_to_a_key_that_the_transaction_has_locked_is_not_repeated(self):
+    def test_every_handle_and_every_current_read_is_refused(self):
         def body(txn):
-            txn.get("n", for_update=True)
-            self.db.transact(lambda inner: inner.put("n", (inner.get("n") or b"") + b"x"))
-            txn.put("a", "")
-        with self.assertWarns(RuntimeWarning):
-            self.assertRaises(lightcone.FailedPrecondition, self.db.transact, body)
-        self.assertEqual(list(self.db.scan()), [(b"n", b"x")])
-
-    def attempt(self, db, written):
-        def body(txn):
-            list(itertools.islice(txn.scan("q", reverse=True), 2))
-            db.put(written, "")
-            if next(runs) == 0:
-                outside(self.db.put, "q3", "")
-            txn.put("a", "")
-        runs = itertools.count()
-        self.db.commit(put("q1", ""), put("q2", ""), put("q3", ""))
-        with self.assertWarnsRegex(RuntimeWarning, "bypasses"):
-            self.db.transact(body)
-
-    def test_only_a_write_to_rows_that_were_read_is_blamed(self):
+            for call in (lambda: other.put("a", ""), lambda: self.db.get("a", consistency="session"), lambda: self.db.get_partial(["a"]),
+                         lambda: self.db.leader("a"), lambda: self.db.drop_dead_letters("mails"), message.done):
+                with self.assertRaises(lightcone.FailedPrecondition) as caught:
+                    call()
+                self.assertEqual(caught.exception.reason, "OUTSIDE_TRANSACTION")
+            return self.db.get("a", max_staleness=60), self.db.get("a", consistency="any")
         other = self.enterContext(lightcone.connect(self.url()))
-        self.attempt(other, "q1")
-        with self.assertRaises(lightcone.FailedPrecondition) as caught:
-            self.attempt(other, "q2")
-        self.assertEqual((caught.exception.reason, caught.exception.key), ("WRITE_OUTSIDE_TRANSACTION", b"q2"))
-        other.keyspace += "-other"
-        other.create_keyspace()
-        self.attempt(other, "q2")
+        self.db.commit(lightcone.emit("mails", "k", "kept"))
+        message = next(self.enterContext(self.db.consume("mails")))
+        self.assertEqual((self.db.transact(body), self.waiting()), ((None, None), [b"kept"]))
 
-    def test_a_nested_transaction_that_outlives_the_function_warns_even_if_it_retries(self):
+    def test_other_threads_and_earlier_scans_are_not_affected(self):
+        self.db.commit(put("a", ""), put("q", ""))
+        rows = self.db.scan()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            self.db.transact(lambda txn: pool.submit(self.db.put, "b", "").result())
+        self.assertEqual(self.db.transact(lambda txn: [key for key, _ in rows]), [b"a", b"b", b"q"])
+
+    def test_a_task_belongs_to_the_function_that_started_it_until_that_returns(self):
         async def main():
-            async def inner(txn):
-                runs.append(await txn.get("a"))
+            async def later(key):
                 await resume.wait()
-                txn.put("b", "")
-
-            async def outer(txn):
-                tasks.append(asyncio.create_task(db.transact(inner)))
-                while not runs:
-                    await asyncio.sleep(0.01)
-            resume, tasks = asyncio.Event(), []
-            async with lightcone.aio.connect(self.url(), timeout=120) as db:
-                await db.transact(outer)
-                await db.put("a", "")
-                resume.set()
-                await tasks[0]
-        runs = []
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.filterwarnings("always", "a write bypasses")
-            asyncio.run(main())
-        self.assertEqual(runs, [None, b""])
-        self.assertEqual(sum("bypasses" in str(it.message) for it in caught), 2)
-
-    def test_a_task_with_its_own_context_is_no_bypass(self):
-        async def main():
-            async def body(txn):
-                runs.append(await txn.get("a"))
-                if len(runs) == 1:
-                    await asyncio.create_task(db.put("a", ""), context=contextvars.Context())
-                txn.put("b", "")
-            async with lightcone.aio.connect(self.url(), timeout=120) as db:
-                await db.transact(body)
-        runs = []
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", RuntimeWarning)
-            asyncio.run(main())
-        self.assertEqual(runs, [None, b""])
-
-    def test_a_task_that_outlives_its_transaction_is_not_blamed(self):
-        async def main():
-            async def later():
-                await resume.wait()
-                await db.put("a", "")
+                await db.put(key, "")
 
             async def body(txn):
-                runs.append(await txn.get("a"))
+                tasks.append(asyncio.create_task(later("inside")))
+                with lightcone.outside_transaction():
+                    tasks.append(asyncio.create_task(later("outside")))
                 resume.set()
-                await tasks[0]
-                txn.put("b", "")
-            resume, tasks = asyncio.Event(), []
+                await asyncio.wait(tasks)
             async with lightcone.aio.connect(self.url(), timeout=120) as db:
-                await db.transact(lambda txn: tasks.append(asyncio.create_task(later())))
+                resume = asyncio.Event()
+                tasks = [asyncio.create_task(later("unrelated"))]
+                await db.transact(lambda txn: tasks.append(asyncio.create_task(later("outliving"))))
                 await db.transact(body)
-        runs = []
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", RuntimeWarning)
-            asyncio.run(main())
-        self.assertEqual(runs, [None, b""])
+            return [type(task.exception()) for task in tasks].count(lightcone.FailedPrecondition)
+        self.assertEqual(asyncio.run(main()), 1)
+        self.assertEqual([key for key, _ in self.db.scan()], [b"outliving", b"outside", b"unrelated"])
 
 
 class ArgumentTest(LibraryCase):
     def test_one_tuple_key_is_not_silently_read_as_several(self):
         self.db.commit(put("a", "1"), put(("a", "b"), "2"))
         for read in self.db.get_many, lambda keys: self.db.transact(lambda txn: txn.get_many(keys)):
-            with self.assertWarnsRegex(RuntimeWarning, "several keys"):
-                self.assertEqual(read(("a", "b")), [b"1", None])
-            self.assertRaisesRegex(TypeError, "not a single tuple key", read, ("a", 1))
-            with warnings.catch_warnings():
-                warnings.simplefilter("error", RuntimeWarning)
-                self.assertEqual([read([("a", "b")]), read((("a", "b"),)), read(())], [[b"2"], [b"2"], []])
+            for keys in ("a", "b"), ("a", 1):
+                self.assertRaisesRegex(TypeError, "not a single tuple key", read, keys)
+            self.assertEqual([read([("a", "b")]), read((("a", "b"),)), read(())], [[b"2"], [b"2"], []])
+
+    def test_an_ambiguous_time_or_bound_is_refused(self):
+        self.assertRaisesRegex(lightcone.InvalidArgument, "time zone", self.db.put, "a", "", expires_at=datetime.datetime(2100, 1, 1))
+        for bound in {"after": "42"}, {"start": "42"}, {"end": "z"}:
+            self.assertRaisesRegex(lightcone.InvalidArgument, "outside the prefix", self.db.scan, "user/", **bound)
+
+    def test_json_changes_no_value(self):
+        for value in {1: "a"}, [{"a": {None: 1}}], decimal.Decimal("1.5"), lightcone.JsonNumber("NaN"):
+            self.assertRaises(TypeError, self.db.put_json, "a", value)
+        self.db.put("a", "[0.10,1e2,0.12345678901234567890]")
+        self.assertEqual([type(it) for it in self.db.get_json("a")], [float, float, lightcone.JsonNumber])
+        self.db.put("a", "[" * 100000 + "]" * 100000)
+        self.assertRaises(lightcone.InvalidArgument, self.db.get_json, "a")
 
     def test_put_takes_conditions(self):
         for key, write in ("a", self.db.put), ("b", self.db.put_json):

@@ -114,7 +114,8 @@ class SoloTest(BatchCase):
         def body(txn):
             attempts.append(txn.get("a"))
             self.proxy.rules["Batch"] = iter([interrupt])
-            self.assertRaises(KeyboardInterrupt, db.get, "a")
+            with lightcone.outside_transaction():
+                self.assertRaises(KeyboardInterrupt, db.get, "a")
             interrupted.set()
             txn.put("b", "1")
         db, interrupted, attempts = self.connect(), threading.Event(), []

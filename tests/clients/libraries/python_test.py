@@ -155,7 +155,7 @@ class ApiTest(JobCase):
         db = self.db
         db.commit(*(put(key, "") for key in ("a", "b", "i1", "i2", "i3", "x")))
         for options, keys in (({"limit": 3}, b"a b i1"), ({"limit": 2, "reverse": True}, b"x i3"), ({"start": "b", "end": "i2"}, b"b i1"),
-                              ({"prefix": "i", "after": "i1", "end": "z"}, b"i2 i3"), ({"prefix": "i", "after": "i3", "reverse": True}, b"i2 i1"),
+                              ({"prefix": "i", "after": "i1", "end": "j"}, b"i2 i3"), ({"prefix": "i", "after": "i3", "reverse": True}, b"i2 i1"),
                               ({"prefix": "i", "start": "j"}, b""), ({"after": "i" * 4096}, b"x"), ({"end": "i2", "reverse": True}, b"i1 b a")):
             for rows in (db.scan(**options), db.transact(lambda txn: list(txn.scan(**options)))):
                 self.assertEqual([row.key for row in rows], keys.split(), options)

@@ -156,8 +156,9 @@ class FeaturesTest(ActiveCase):
         def read_then_write(txn: lightcone.Transaction) -> None:
             seen.append(dict(txn.scan(end="l")).get(b"k"))
             if len(seen) == 1:
-                self.us.put(key, "remote")
-                self.converge()
+                with lightcone.outside_transaction():
+                    self.us.put(key, "remote")
+                    self.converge()
             txn.put("n", "")
         for key, expected in (("x", [None]), ("k", [None, b"remote"])):
             seen: list[bytes | None] = []

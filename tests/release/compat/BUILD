@@ -9,6 +9,7 @@ load(":paths.bzl", "released_paths")
         [
             "*.py",
             "baseline/*/*",
+            "breaks.txt",
         ],
         exclude = ["*_test.py"],
     ) + [

@@ -45,11 +45,17 @@ INTERFACES: dict[str, Callable[[], Iterable[str]]] = {
 }
 
 
+def broken_on_purpose(name: str) -> set[str]:
+    lines = (ROOT / "tests/release/compat/breaks.txt").read_text().splitlines()
+    return {line.removeprefix(f"{name}: ") for line in lines if line.startswith(f"{name}: ")}
+
+
 def released(name: str) -> list[str]:
-    """Returns the facts of all releases."""
+    """Returns the facts of all releases, except for those in breaks.txt."""
     facts = [fact for path in FOLDER.glob(f"*/{name}.txt") for fact in path.read_text().splitlines()]
     assert facts, f"no release has the baseline {name}"
-    return facts
+    excused = broken_on_purpose(name)
+    return [fact for fact in facts if fact not in excused]
 
 
 def lost(before: Iterable[str], now: Iterable[str]) -> str:

@@ -3,14 +3,16 @@
 import unittest
 
 import abi
-from baselines import ABIS, HEADER, INTERFACES, LIBRARY, lost, released
+from baselines import ABIS, HEADER, INTERFACES, LIBRARY, broken_on_purpose, lost, released
 
 
 class CompatTest(unittest.TestCase):
     def test_every_released_fact_still_holds(self):
         for name, facts in INTERFACES.items():
             with self.subTest(name):
-                if report := lost(released(name), facts()):
+                now = set(facts())
+                self.assertEqual(broken_on_purpose(name) & now, set(), "breaks.txt lists a fact that still holds")
+                if report := lost(released(name), now):
                     self.fail(f"released, but now removed or changed:\n{report}")
 
     def test_the_library_keeps_its_abi(self):

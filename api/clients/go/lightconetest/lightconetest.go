@@ -35,7 +35,7 @@ func Open(t testing.TB, options ...lightcone.Option) *lightcone.DB {
 // URL returns the URL of an empty keyspace. It is deleted when the test ends.
 func URL(t testing.TB) string {
 	t.Helper()
-	url := "lightcone://" + start(t) + "/test"
+	url := "lightcone://" + start(t) + "/test?tls=off"                            // whatever $LIGHTCONE_CERTS says
 	db, err := lightcone.Open(url, lightcone.WithLogger(func(string, ...any) {})) // It would warn about having one node.
 	must(t, err)
 	defer db.Close()

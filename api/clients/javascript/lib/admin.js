@@ -6,7 +6,7 @@ const { endOf } = require('./expiry.js');
 const { checkType, toFlag, toInteger } = require('./options.js');
 const { toKeys } = require('./values.js');
 
-const KEYSPACE = ['replicas', 'shards', 'splits', 'ttlMs', 'textKeys'];
+const KEYSPACE = ['replicas', 'shards', 'splits', 'ttlMs', 'textKeys', 'strict'];
 const TOPIC = ['deliveriesMax', 'refusalsMax', 'visibilityMs', 'bytesMax'];
 
 // Returns false if the request fails with the status that means there was nothing to do.
@@ -34,10 +34,20 @@ async function createKeyspace(call, name, options) {
   const ttlMs = options.ttlMs === undefined ? undefined : endOf(options).ttlMs ?? '0';
   const request = { name, ttlMs, replicas: toInteger(replicas, 'replicas', 1, 9), shardCount: toInteger(shards, 'shards', 1, 4096), splits: toKeys(splits) };
   request.textKeys = toFlag(textKeys, 'textKeys') && shards !== undefined;
+  request.strict = toFlag(options.strict ?? true, 'strict'); // not the default on a node of release 0.5
+  request.noStrict = !request.strict;
   checkType(name, 'string', 'the keyspace name');
   if (shards && splits.length > 0) throw new InvalidArgument('createKeyspace takes shards or splits, not both');
-  const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS');
-  const keyspace = await find(call, 'KeyspaceList', {}, ({ keyspaces }) => keyspaces.find((it) => it.name === name && !it.deletion));
+  const select = ({ keyspaces }) => keyspaces.find((it) => it.name.split('@')[0] === name && !it.deletion);
+  const isCreated = await change(call, 'KeyspaceCreate', request, 'ALREADY_EXISTS').catch(async (error) => {
+    // Below cluster version 12, a node refuses `strict` before it looks for the keyspace.
+    if (error instanceof FailedPrecondition && select(await call.ask('KeyspaceList', {}))) return false;
+    throw error;
+  });
+  const keyspace = await find(call, 'KeyspaceList', {}, select);
+  if ((options.strict ?? keyspace.strict) !== keyspace.strict) {
+    throw new FailedPrecondition(`keyspace ${name} exists with strict ${keyspace.strict}, which cannot be changed`);
+  }
   const actual = { ttlMs: String(keyspace.ttlMs), replicas: keyspace.policy?.voters || keyspace.replicas };
   for (const [setting, value] of Object.entries(actual)) {
     if ((request[setting] ?? value) === value) continue;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Deletes a range of any size. It names each key, so that concurrent writes cannot push a step over a limit.
 'use strict';
-const bypass = require('./bypass.js');
 const outcome = require('./outcome.js');
 const { Cursor, keyAfter } = require('./range.js');
 const { pages } = require('./scan.js');
@@ -16,7 +15,7 @@ async function clear(call, { start, end }) {
     for await (const { rows } of pages(call.sequel(), new Cursor('', { start: next, end, limit: STEP_KEYS }), request({ at: '0', keysOnly: true }))) {
       if (rows.length === 0) continue; // Any other page lies within one shard.
       const mutations = Array.from(rows, ({ key }) => ({ delete: { key } }));
-      await bypass.watching(call, mutations, () => outcome.commit(call.sequel(), request({ txnId: outcome.newTxnId(), mutations, conditions: [] }), true));
+      await outcome.commit(call.sequel(), request({ txnId: outcome.newTxnId(), mutations, conditions: [] }), true);
       count += rows.length;
       next = keyAfter(rows.at(-1).key);
     }

@@ -9,7 +9,7 @@ const { toFields, toPrimary } = require('./indexes.js');
 const { EXPIRY } = require('./mutations.js');
 const { CALL, NO_OPTIONS, checkType, kindOf, optionsOf, pick, toFlag, toInteger } = require('./options.js');
 const { SCAN } = require('./range.js');
-const { attemptOf } = require('./transaction.js');
+const { EXCLUSIVELY } = require('./transaction.js');
 
 class Collection {
   #documents;
@@ -26,7 +26,7 @@ class Collection {
   }
 
   within(txn) {
-    attemptOf(txn);
+    if (!txn?.[EXCLUSIVELY]) throw new TypeError(`expected the argument of a transaction's function, not ${kindOf(txn)}`);
     return new Collection(this.#documents, txn);
   }
 
@@ -37,7 +37,7 @@ class Collection {
   }
 
   #transact(call, work) {
-    return this.#txn ? attemptOf(this.#txn).exclusively(() => work(this.#txn)) : this.#documents.db.transact(trusted(work), call);
+    return this.#txn ? this.#txn[EXCLUSIVELY](() => work(this.#txn)) : this.#documents.db.transact(trusted(work), call);
   }
 
   async get(key, ...rest) {

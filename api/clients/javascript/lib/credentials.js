@@ -113,7 +113,8 @@ class Credentials {
 // Takes from the environment what the caller has not given. Returns nothing for plain connections.
 function choose(given, token) {
   if ([given, token].some((value) => typeof (value ?? '') !== 'string')) throw new TypeError('certs and token must be strings');
-  const certs = given || process.env.LIGHTCONE_CERTS;
+  const setting = given || process.env.LIGHTCONE_CERTS;
+  const certs = setting === 'off' ? undefined : setting;
   if (token && !certs) throw new InvalidArgument('a token requires TLS: specify a directory that contains ca.crt');
   return certs ? new Credentials(certs, token || process.env.LIGHTCONE_TOKEN || '') : undefined;
 }

@@ -82,10 +82,23 @@ class Database {
     const options = rest.length === 0 ? NO_OPTIONS : checkCallOptions(optionsOf(name, rest, [...known, ...CALL]));
     const { timeoutMs = this.#timeoutMs, traceparent, signal } = options;
     const noBareName = whyNoBareName(name, options);
+    if (noBareName === homes.NO_LOCKS) bypass.check('use locks around the transaction');
     if (noBareName === homes.NO_LOCKS && this.keyspace.includes('@')) throw homes.refusal(this.keyspace, noBareName);
     const isStrict = options.timeoutMs !== undefined;
     const isUrgent = noBareName === homes.NO_LOCKS;
     return [new Call({ nodes: this.#nodes, keyspace: this.keyspace, timeoutMs, traceparent, signal, noBareName, isStrict, isUrgent }), options];
+  }
+
+  // A read of a past or stale snapshot cannot be mistaken for part of a transaction.
+  #reading(name, rest, known = []) {
+    const [call, options] = this.#call(name, rest, [...known, ...SNAPSHOT]);
+    if (!options.at && options.maxStalenessMs === undefined && options.consistency !== 'any') bypass.check();
+    return [call, options];
+  }
+
+  #writing(name, rest, known) {
+    bypass.check();
+    return this.#call(name, rest, known);
   }
 
   async home(...rest) {
@@ -105,7 +118,7 @@ class Database {
   }
 
   async #read(name, keys, rest, convert = valuesOf) {
-    const [call, options] = this.#call(name, rest, SNAPSHOT);
+    const [call, options] = this.#reading(name, rest);
     const request = this.#readRequest(options, { keys: toKeys(keys) });
     if (keys.length === 0) return [];
     const answer = await call.ask('Read', request);
@@ -134,17 +147,17 @@ class Database {
   }
 
   scan(prefix, ...rest) {
-    const [call, options] = this.#call('scan', rest, [...SCAN, ...SNAPSHOT]);
+    const [call, options] = this.#reading('scan', rest, SCAN);
     return rows(call, new Cursor(prefix, options), this.#readRequest(options));
   }
 
   scanPages(prefix, ...rest) {
-    const [call, options] = this.#call('scanPages', rest, [...SCAN, ...SNAPSHOT]);
+    const [call, options] = this.#reading('scanPages', rest, SCAN);
     return pairPages(call, new Cursor(prefix, options), this.#readRequest(options));
   }
 
   async getPartial(keys, ...rest) {
-    const [call, options] = this.#call('getPartial', rest, [...PARTIAL, ...SNAPSHOT]);
+    const [call, options] = this.#reading('getPartial', rest, PARTIAL);
     const request = this.#readRequest(options, { keys: toKeys(keys), ...partialOf(call, options) });
     if (keys.length === 0) return [];
     const answer = await call.ask('Read', request);
@@ -153,12 +166,12 @@ class Database {
   }
 
   scanPartial(prefix, ...rest) {
-    const [call, options] = this.#call('scanPartial', rest, [...SCAN, ...PARTIAL, ...SNAPSHOT]);
+    const [call, options] = this.#reading('scanPartial', rest, [...SCAN, ...PARTIAL]);
     return rows(call, new Cursor(prefix, options), this.#readRequest(options, partialOf(call, options)));
   }
 
   async count(prefix, ...rest) {
-    const [call, options] = this.#call('count', rest, [...RANGE, ...SNAPSHOT]);
+    const [call, options] = this.#reading('count', rest, RANGE);
     const request = this.#readRequest(options, rangeOf(prefix, options));
     if (isEmpty(request)) return 0;
     const { header, count } = await call.ask('Count', request);
@@ -173,7 +186,7 @@ class Database {
 
   // Commits the mutations that `build` makes from the options in `own`.
   #commit(name, rest, own, build, send = outcome.commit) {
-    const [call, options] = this.#call(name, rest, [...own, ...COMMIT]);
+    const [call, options] = this.#writing(name, rest, [...own, ...COMMIT]);
     const { txnId, when } = options;
     const id = txnId === undefined ? outcome.newTxnId() : toBytes(txnId, 'txnId');
     if (id.length !== 16) throw new InvalidArgument(`txnId has ${id.length} bytes instead of 16`);
@@ -181,7 +194,7 @@ class Database {
     const conditions = mutations.toConditions(when);
     const request = { keyspace: this.keyspace, hlc: this.#nodes.newest, txnId: id, mutations: list, conditions, inOrder: list.length > 1 };
     if (options.note !== undefined) request.note = toNote(options.note);
-    if (list.length + conditions.length > 0) return bypass.watching(call, list, () => send(call, request, txnId === undefined));
+    if (list.length + conditions.length > 0) return send(call, request, txnId === undefined);
     call.signal?.throwIfAborted();
     this.#nodes.checkOpen();
     return this.#nodes.newest;
@@ -213,11 +226,11 @@ class Database {
   }
 
   async clearRange(start, end, ...rest) {
-    return clear(this.#call('clearRange', rest)[0], mutations.deleteRange(start, end).deleteRange);
+    return clear(this.#writing('clearRange', rest)[0], mutations.deleteRange(start, end).deleteRange);
   }
 
   async clearPrefix(prefix, ...rest) {
-    return clear(this.#call('clearPrefix', rest)[0], mutations.deletePrefix(prefix).deleteRange);
+    return clear(this.#writing('clearPrefix', rest)[0], mutations.deletePrefix(prefix).deleteRange);
   }
 
   async add(key, amount, ...rest) {
@@ -233,7 +246,7 @@ class Database {
   }
 
   async transact(fn, ...rest) {
-    const [call, { when, note }] = this.#call('transact', rest, ['when', 'note']);
+    const [call, { when, note }] = this.#writing('transact', rest, ['when', 'note']);
     return transaction.run(call, checkCallback(fn, 'the transaction'), mutations.toConditions(when), toNote(note));
   }
 
@@ -270,16 +283,16 @@ class Database {
 
   async requeueDeadLetters(topic, ...args) {
     const [key, ...rest] = splitOptional(args);
-    return backlog.amend(this.#call('requeueDeadLetters', rest)[0], topic, key, 'AMENDMENT_BACK');
+    return backlog.amend(this.#writing('requeueDeadLetters', rest)[0], topic, key, 'AMENDMENT_BACK');
   }
 
   async dropDeadLetters(topic, ...args) {
     const [key, ...rest] = splitOptional(args);
-    return backlog.amend(this.#call('dropDeadLetters', rest)[0], topic, key, 'AMENDMENT_DROP');
+    return backlog.amend(this.#writing('dropDeadLetters', rest)[0], topic, key, 'AMENDMENT_DROP');
   }
 
   async cancelMessages(topic, key, ...rest) {
-    return backlog.amend(this.#call('cancelMessages', rest)[0], topic, toKey(key), 'AMENDMENT_SKIP');
+    return backlog.amend(this.#writing('cancelMessages', rest)[0], topic, toKey(key), 'AMENDMENT_SKIP');
   }
 
   watch(prefix, ...rest) {
@@ -297,7 +310,7 @@ class Database {
     const fields = { after: toTime(after, 'after'), oldValues: toFlag(oldValues, 'oldValues'), expirations: expirations !== false };
     fields.atomicRestores = toFlag(options.atomicRestores, 'atomicRestores');
     fields.writers = toFlag(options.writers, 'writers');
-    if (toFlag(options.oldest, 'oldest')) {
+    if (toFlag(options.oldest, 'oldest') || after === 0n) {
       if (after) throw new InvalidArgument('a watch takes after or oldest, not both');
       Object.assign(fields, { after: '1', oldest: true });
     }
@@ -341,7 +354,7 @@ class Database {
   }
 
   async deleteTopic(name, ...rest) {
-    const [call, options] = this.#call('deleteTopic', rest, ['force']);
+    const [call, options] = this.#writing('deleteTopic', rest, ['force']);
     return admin.deleteTopic(call, name, options);
   }
 }

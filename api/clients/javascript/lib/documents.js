@@ -2,9 +2,10 @@
 // Reads and writes the documents of a collection, together with their index entries.
 'use strict';
 const json = require('./json.js');
-const { ConditionFailed, Duplicate } = require('./errors.js');
+const { ConditionFailed, Duplicate, InvalidArgument } = require('./errors.js');
 const { endOf } = require('./expiry.js');
 const { Schema, fromPrimary, parseDocument, sameBytes, show } = require('./indexes.js');
+const { JsonNumber } = require('./json_number.js');
 const { absent, equals, put } = require('./mutations.js');
 const { NO_OPTIONS } = require('./options.js');
 const { keyAfter } = require('./range.js');
@@ -13,6 +14,7 @@ const { pack } = require('./tuple.js');
 
 const READ_DOCUMENTS = 15; // of up to 1 MiB each, which fit in one response
 const PAGE_ENTRIES = 1000;
+const DEPTH_MAX = 256; // The parser of every client can read this many levels.
 
 async function readRows(txn, keys) {
   const chunks = Array.from({ length: Math.ceil(keys.length / READ_DOCUMENTS) }, (_, i) => keys.slice(i * READ_DOCUMENTS, (i + 1) * READ_DOCUMENTS));
@@ -27,9 +29,12 @@ async function readPairs(pages) {
 
 // Returns the result for an entry, unless a raw write has changed or deleted its document.
 function match(index, [key, primary], stored) {
-  const value = parseDocument(stored);
-  return sameBytes(index.entryIfValid(value, primary)?.key, key) ? [{ key: fromPrimary(primary), value, cursor: key.toString('hex') }] : [];
+  const value = index.match(key, primary, stored);
+  return value ? [{ key: fromPrimary(primary), value, cursor: key.toString('hex') }] : [];
 }
+
+const isDeeper = (value, levels) => typeof value === 'object' && value !== null && !(value instanceof JsonNumber)
+  && (levels === 0 || Object.values(value).some((it) => isDeeper(it, levels - 1)));
 
 class Documents {
   #schema; // the latest one seen, which each call validates
@@ -81,7 +86,9 @@ class Documents {
     const value = json.encode(document);
     if (!value.startsWith('{')) throw new TypeError(`a document must be an object, not ${show(document)}`);
     endOf(expiry);
-    return { value, document: JSON.parse(value), expiry };
+    const parsed = json.parse(value);
+    if (isDeeper(parsed, DEPTH_MAX)) throw new InvalidArgument(`a document must not be nested more than ${DEPTH_MAX} levels deep`);
+    return { value, document: parsed, expiry };
   }
 
   // Writes a new document in one round trip. Returns false if that takes a transaction after all.

@@ -2,6 +2,7 @@
 // Outbox messages, and the two loops that process them: `consume` and `work`.
 'use strict';
 const { inspect, types } = require('node:util');
+const bypass = require('./bypass.js');
 const { Notifier, onAbort } = require('./abort.js');
 const { performance } = require('./clock.js');
 const { DISPOSE } = require('./dispose.js');
@@ -37,6 +38,7 @@ class Effect {
 
   done(...rest) {
     optionsOf('done', rest);
+    bypass.check('use txn.consume(message)');
     this.#answer({ done: true });
   }
 

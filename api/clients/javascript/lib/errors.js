@@ -2,6 +2,7 @@
 // The errors, named after `ErrorDetail.status`.
 'use strict';
 const { inspect } = require('node:util');
+const { brand } = require('./copies.js');
 
 const NOTHING = Buffer.alloc(0);
 
@@ -52,7 +53,10 @@ const CLASSES = {
   FailedPrecondition, NotSupported, Cancelled, UnknownOutcome, Unauthenticated, PermissionDenied, SnapshotTooOld,
 };
 // Minifiers rename classes.
-for (const [value, kind] of Object.entries({ LightconeError, LockBusy, Duplicate, ...CLASSES })) Object.defineProperty(kind, 'name', { value });
+for (const [name, kind] of Object.entries({ LightconeError, LockBusy, Duplicate, ...CLASSES })) {
+  Object.defineProperty(kind, 'name', { value: name });
+  brand(kind, name);
+}
 const BY_STATUS = new Map([...Object.values(CLASSES).map((kind) => [kind.status, kind]), ['NOT_LEADER', Unavailable], ['STALE_SHARD_MAP', Unavailable]]);
 
 // Releases up to 0.3 send no action, and neither does gRPC.

@@ -10,7 +10,7 @@ const STEP_ROWS = 100;
 const PROBLEMS_MAX = 1000;
 const END = Buffer.of(0xff); // after every tuple
 const FOREVER = { expiresAt: 0n };
-const MISFITS = ['DUPLICATE', 'WRONG_TYPE', 'TOO_LONG'];
+const MISFITS = ['DUPLICATE', 'WRONG_TYPE', 'TOO_LONG', 'INEXACT_NUMBER', 'UNREADABLE_DOCUMENT'];
 
 function checkSame(index, current) {
   if (current?.id === index.id) return current;
@@ -139,8 +139,8 @@ class Indexer {
     const problems = [];
     for (const index of indexes) {
       const entries = (await txn.getRows(keys.filter((key) => index.holds(key)))).filter(Boolean).map((row) => [row.key, row.value]);
-      const valid = new Set((await this.#documents.resolve(txn, index, entries)).map((document) => document.cursor));
-      const stale = entries.filter(([key]) => !valid.has(key.toString('hex')));
+      const rows = await readRows(txn, entries.map(([, primary]) => this.#documents.keyOf(primary)));
+      const stale = entries.filter(([key, primary], i) => !index.entryIfValid(parseDocument(rows[i]?.value), primary)?.key.equals(key));
       problems.push(...stale.map(([, primary]) => ({ kind: 'stale', indexName: index.name, key: fromPrimary(primary) })));
     }
     return problems;

@@ -4,6 +4,7 @@
 const { inspect, types } = require('node:util');
 const json = require('./json.js');
 const { FailedPrecondition, InvalidArgument, NotFound, NotSupported } = require('./errors.js');
+const { JsonNumber, survives } = require('./json_number.js');
 const { checkType, isRecord } = require('./options.js');
 const { KEY_MAX, keyAfter } = require('./range.js');
 const { pack, unpack } = require('./tuple.js');
@@ -19,11 +20,22 @@ function toMicroseconds(value) {
   return BigInt(Date.parse(day + time + zone)) * 1000n + BigInt(fraction.padEnd(6, '0').slice(0, 6));
 }
 
+const isExactNumber = (value) => typeof value === 'bigint' || value instanceof JsonNumber;
+const toNumber = (value) => (isExactNumber(value) ? Number(String(value)) : value);
+const isObject = (value) => isRecord(value) && !(value instanceof JsonNumber);
+
+function toInteger(value) {
+  return Number.isSafeInteger(toNumber(value)) && survives(String(value)) ? toNumber(value) : undefined;
+}
+
+// Beyond the safe integers, different integers round to the same number.
+const isInexact = (value) => isExactNumber(value) && Math.abs(toNumber(value)) > Number.MAX_SAFE_INTEGER && !survives(String(value));
+
 // Each type converts a value to its tuple element, or to undefined. JSON does not tell 1 from 1.0, so the declaration decides.
 const TYPES = new Map([
   ['string', { expected: 'a Unicode string', convert: (value) => (typeof value === 'string' && !/\p{Surrogate}/u.test(value) ? value : undefined) }],
-  ['integer', { expected: 'an integer within ±(2^53 - 1)', convert: (value) => (Number.isSafeInteger(value) ? value : undefined) }],
-  ['number', { expected: 'a number', convert: (value) => (Number.isFinite(value) ? { double: value + 0 } : undefined) }], // -0 + 0 is 0.
+  ['integer', { expected: 'an integer within ±(2^53 - 1)', convert: toInteger }],
+  ['number', { expected: 'a number', convert: (value) => (Number.isFinite(toNumber(value)) ? { double: toNumber(value) + 0 } : undefined) }], // -0 + 0 is 0.
   ['boolean', { expected: 'a boolean', convert: (value) => (typeof value === 'boolean' ? value : undefined) }],
   ['time', { expected: 'an RFC 3339 time with a zone', convert: toMicroseconds }],
 ]);
@@ -54,13 +66,13 @@ function fromPrimary(primary) {
 // Returns undefined if there is no value, or a raw write has stored something else.
 function parseDocument(value) {
   const document = ifValid(() => json.decode(value));
-  return isRecord(document) ? document : undefined;
+  return isObject(document) ? document : undefined;
 }
 
 // An array along the path stays, and fits no type.
 function memberOf(value, name) {
   if (Array.isArray(value)) return value;
-  return isRecord(value) && Object.hasOwn(value, name) ? value[name] : null;
+  return isObject(value) && Object.hasOwn(value, name) ? value[name] : null;
 }
 
 const sameBytes = (a, b) => (a && b ? a.equals(b) : a === b);
@@ -89,8 +101,12 @@ class Index {
       const [path, type] = this.fields[i];
       const { expected, convert } = TYPES.get(type);
       const element = value === null ? null : convert(types.isDate(value) ? value.toJSON() : value); // A Date is stored as a string.
-      if (element !== undefined) return element;
+      const wouldRound = type === 'number' && element !== undefined && isInexact(value);
+      if (element !== undefined && !wouldRound) return element;
       const whose = primary ? ` of document ${show(fromPrimary(primary))}` : '';
+      if (wouldRound) {
+        throw this.error(InvalidArgument, 'INEXACT_NUMBER', `"${path}"${whose} is ${String(value)}, which a number index would round; store it as a string`);
+      }
       throw this.error(InvalidArgument, 'WRONG_TYPE', `"${path}"${whose} must be ${expected}, not ${show(value)}`);
     });
     return Buffer.concat([this.prefix, pack(elements), suffix]);
@@ -114,6 +130,22 @@ class Index {
 
   entryIfValid(document, primary) {
     return document && ifValid(() => this.entry(document, primary));
+  }
+
+  // Returns the document of an entry, or undefined if a raw write has changed or deleted it. Throws InvalidArgument if it cannot tell.
+  match(key, primary, stored) {
+    let document;
+    try {
+      document = json.decode(stored);
+    } catch (error) {
+      throw this.error(InvalidArgument, 'UNREADABLE_DOCUMENT', `document ${show(fromPrimary(primary))}: ${error.message}`);
+    }
+    try {
+      return isObject(document) && this.entry(document, primary).key.equals(key) ? document : undefined;
+    } catch (error) { // Release 0.5 indexed the rounded number.
+      if (error instanceof InvalidArgument && error.reason !== 'INEXACT_NUMBER') return undefined;
+      throw error;
+    }
   }
 
   range(values, { start, end, after, reverse }) {

@@ -1,27 +1,61 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values that are stored as JSON in UTF-8, and the JSON form of the objects that calls return.
 'use strict';
+const { randomUUID } = require('node:crypto');
+const { isDate } = require('node:util').types;
 const { InvalidArgument, named } = require('./errors.js');
+const { JsonNumber, parseNumber } = require('./json_number.js');
 const { kindOf } = require('./options.js');
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const SURROGATE = /\p{Surrogate}/u;
 
-// JSON.stringify would silently store these as null or {}.
-function rejectLoss(name, value) {
-  const isLost = typeof value === 'number' ? !Number.isFinite(value) : value instanceof Map || value instanceof Set || value instanceof Promise;
-  if (isLost) throw new TypeError(`the value cannot be stored as JSON: it contains ${typeof value === 'number' ? value : `a ${kindOf(value)}`}`);
-  return value;
+// Before Node.js 22, JSON gives no access to the text of a number, so a marked string stands in for it.
+const MARK = randomUUID();
+const STAND_INS = new RegExp(`"${MARK}([^"]*)"`, 'g');
+const MAY_ROUND = /[\d.]{16}|\d[eE][+-]?\d{3}/;
+const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g; // strings and numbers
+
+// Names a value whose content JSON.stringify would lose. `given` is what it was before its toJSON.
+function lossOf(value, given, isInArray) {
+  switch (typeof value) {
+    case 'string': return SURROGATE.test(value) && 'a string with an unpaired surrogate';
+    case 'number': return !Number.isFinite(value) && String(value);
+    case 'undefined': return isInArray && 'undefined in an array';
+    case 'function': case 'symbol': return `a ${typeof value}`;
+    case 'object': return value === null ? isDate(given) && 'an invalid Date' : !['Object', 'Array'].includes(kindOf(value)) && `a ${kindOf(value)}`;
+    default: return false;
+  }
+}
+
+function replace(name, value) {
+  const given = this[name];
+  const loss = lossOf(name) || lossOf(value, given, Array.isArray(this));
+  if (loss) throw new TypeError(`the value cannot be stored as JSON: it contains ${loss}`);
+  if (typeof given === 'bigint' || typeof value === 'bigint') return MARK + (typeof given === 'bigint' ? given : value); // even if BigInt has a toJSON
+  if (typeof given === 'object' && given instanceof JsonNumber) return MARK + given.text;
+  // Plain digits would be read as an exact integer, which differs from this number.
+  return Number.isInteger(value) && !Number.isSafeInteger(value) ? MARK + value.toExponential() : value;
 }
 
 function encode(value) {
-  const text = JSON.stringify(value, rejectLoss);
+  const text = JSON.stringify(value, replace);
   if (text === undefined) throw new TypeError(`the value cannot be stored as JSON: it is of type ${kindOf(value)}`);
-  return text;
+  return text.includes(MARK) ? text.replace(STAND_INS, '$1') : text;
+}
+
+function parse(text) {
+  const value = JSON.parse(text); // The patterns rely on valid JSON.
+  if (!MAY_ROUND.test(text)) return value;
+  const mayRound = (token) => token[0] !== '"' && MAY_ROUND.test(token) && typeof parseNumber(token) !== 'number';
+  const marked = text.replace(TOKENS, (token) => (mayRound(token) ? `"${MARK}${token}"` : token));
+  if (marked.length === text.length) return value;
+  return JSON.parse(marked, (_, it) => (typeof it === 'string' && it.startsWith(MARK) ? parseNumber(it.slice(MARK.length)) : it));
 }
 
 function decode(value, key) {
   try {
-    return value === undefined ? undefined : JSON.parse(UTF8.decode(value));
+    return value === undefined ? undefined : parse(UTF8.decode(value));
   } catch (cause) {
     throw new InvalidArgument(`the value${key ? ` of ${named(key)}` : ''} is not JSON: ${cause.message}`, { cause, ...(key && { key }) });
   }
@@ -36,4 +70,4 @@ const TO_JSON = {
 // JSON.stringify rejects a BigInt, so the object's timestamps become decimal strings.
 const serializable = (object) => Object.defineProperty(object, 'toJSON', TO_JSON);
 
-module.exports = { encode, decode, serializable };
+module.exports = { encode, decode, parse, serializable };

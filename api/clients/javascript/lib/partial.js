@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads and scans that return what is reachable.
 'use strict';
+const { brand } = require('./copies.js');
 const { toInteger } = require('./options.js');
 const { rowsOf } = require('./row.js');
 
@@ -16,6 +17,7 @@ class Missing {
     throw new TypeError(`the key could not be read; check for \`instanceof Missing\` first (${this.message})`);
   }
 }
+brand(Missing, 'Missing');
 
 // Returns the request fields, and lets the call wait for several rounds of requests to shards.
 function partialOf(call, { shardTimeoutMs = 3000 }) {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key ranges: [start, end), where an empty end is unbounded.
 'use strict';
-const warn = require('./warn.js');
 const { InvalidArgument } = require('./errors.js');
 const { toFlag, toInteger } = require('./options.js');
 const { isPacked } = require('./tuple.js');
@@ -31,13 +30,11 @@ function rangeOfKey(key) {
   return { start, end: keyAfter(start) };
 }
 
-// A bound outside the prefix was probably meant as relative to it. Releases accepted one, so it is an error only if it excludes every key.
-function checkBound(name, bound, isLower, { start, end }) {
-  const isAbove = end.length > 0 && bound.compare(end) > 0;
-  if (bound.length === 0 || !(isAbove || bound.compare(start) < 0)) return;
-  const text = `${name} is outside the prefix; a bound is a whole key, so it must begin with the prefix`;
-  if (isLower === isAbove) throw new InvalidArgument(text);
-  warn.aboutArgument(`${text}, or it has no effect`);
+// A bound outside the prefix was probably meant as relative to it.
+function checkBound(name, bound, { start, end }) {
+  if (bound.length > 0 && (bound.compare(start) < 0 || (end.length > 0 && bound.compare(end) > 0))) {
+    throw new InvalidArgument(`${name} is outside the prefix; a bound is a whole key, so it must begin with the prefix`);
+  }
 }
 
 // Returns the intersection of a prefix and bounds.
@@ -46,8 +43,8 @@ function rangeOf(prefix = '', { start = '', end = '' } = {}) {
   if (high.length > 0 && low.compare(high) > 0) throw new InvalidArgument('start must not be greater than end, even in a reverse scan');
   // After a tuple, 0xff can only continue its last element, as in "a\0b" after "a".
   const last = Array.isArray(prefix) || isPacked(prefix) ? extend(first, 0xff) : prefixEnd(first);
-  checkBound('start', low, true, { start: first, end: last });
-  checkBound('end', high, false, { start: first, end: last });
+  checkBound('start', low, { start: first, end: last });
+  checkBound('end', high, { start: first, end: last });
   return { start: laterStart(first, low), end: earlierEnd(last, high) };
 }
 
@@ -59,7 +56,7 @@ class Cursor {
     this.range = { ...rangeOf(prefix, options), reverse: toFlag(reverse, 'reverse') };
     this.left = limit === Infinity ? limit : toInteger(limit, 'limit', 1);
     if (last.length === 0) return;
-    checkBound('after', last, !reverse, rangeOf(prefix));
+    checkBound('after', last, rangeOf(prefix));
     const next = keyAfter(last);
     if (reverse) this.range.end = earlierEnd(this.range.end, last);
     else if (next.length > 0) this.range.start = laterStart(this.range.start, next);

@@ -2,6 +2,7 @@
 // Subspaces: the tuple keys that share a prefix.
 'use strict';
 const json = require('./json.js');
+const { brand } = require('./copies.js');
 const { InvalidArgument } = require('./errors.js');
 const { pack, unpack } = require('./tuple.js');
 const { toBytes, toKey } = require('./values.js');
@@ -37,5 +38,6 @@ class Subspace {
     return value === undefined ? undefined : json.decode(toBytes(value, 'value'));
   }
 }
+brand(Subspace, 'Subspace');
 
 module.exports = { Subspace };

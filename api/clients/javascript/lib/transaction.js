@@ -9,12 +9,14 @@ const warn = require('./warn.js');
 const wire = require('./wire.js');
 const { isSettled, leavesDoubt, mayRepeat } = require('./call.js');
 const { performance, runFakeTicks } = require('./clock.js');
+const { symbolOf } = require('./copies.js');
 const { AbortedRetry, DeadlineExceeded, FailedPrecondition, ResourceExhausted, fromDetail, retryOf } = require('./errors.js');
-const { kindOf, optionsOf, toFlag } = require('./options.js');
+const { optionsOf, toFlag } = require('./options.js');
 const { Cursor, RANGE, SCAN } = require('./range.js');
 const { pairOf, rowsOf, valuesOf } = require('./row.js');
 const { toKey, toKeys } = require('./values.js');
 
+const EXCLUSIVELY = symbolOf('exclusively'); // for collections, which may come from another copy of the package
 const UNSENT_BYTES_MAX = 1 << 20;
 const UNSENT_MAX = 1000;
 const GET_KEYS_MAX = 1000;
@@ -41,8 +43,6 @@ class Attempt {
   hasMergedReads = false;
   firsts = new Map(); // the first mutation of each kind: they decide on the home
   guarded = []; // the mutations that can fail like a condition
-  scope;
-  nestedWrites = []; // all mutations, if another transaction's function runs this one
   #call;
   #tries;
   #stream;
@@ -61,7 +61,6 @@ class Attempt {
   constructor(call, tries) {
     this.#call = call;
     this.#tries = tries;
-    this.scope = new bypass.Scope(call, tries.outer);
   }
 
   #check() {
@@ -91,7 +90,6 @@ class Attempt {
     const [kind] = Object.keys(mutation);
     if (!this.firsts.has(kind)) this.firsts.set(kind, mutation);
     if (mutation.merge || mutation.increment || mutation.consume) this.guarded.push(mutation);
-    if (this.scope.outer.length > 0) this.nestedWrites.push(mutation);
     this.#unsent.push(mutation);
     this.#unsentBytes += sizeOf(mutation);
     if (this.#unsentBytes >= UNSENT_BYTES_MAX || this.#unsent.length >= UNSENT_MAX) await this.#ask();
@@ -136,10 +134,7 @@ class Attempt {
     else requests.push({ get: { keys: [], forUpdate } });
     const request = requests.at(-1);
     const offset = request.get.keys.length;
-    for (const key of keys) {
-      request.get.keys.push(key);
-      this.scope.reads.push(bypass.spanOf(key));
-    }
+    for (const key of keys) request.get.keys.push(key);
     return (await this.#read(responses, request)).rows.slice(offset, offset + keys.length);
   }
 
@@ -165,25 +160,17 @@ class Attempt {
       this.#used.set(number, 0);
       const { requests, responses } = this.#openBatch();
       requests.push({ scan: { ...cursor.range, limit: Math.min(cursor.left, PAGE_ROWS) } });
-      const { start, end, reverse } = requests.at(-1).scan;
       const page = await this.#read(responses, requests.at(-1));
-      const span = { start, end, isClosed: false }; // what the function has seen
-      const far = reverse ? 'start' : 'end';
-      const whole = { ...span, ...(page.more && { [far]: page.resume }) };
-      this.scope.reads.push(span);
       cursor.advance(page.scanned.length, page);
       const { scanned } = page;
       for (let seen = 0; seen < scanned.length;) {
         this.#checkReadable();
         seen = byPage ? scanned.length : seen + 1;
         this.#used.set(number, seen);
-        span[far] = scanned[seen - 1].key;
-        span.isClosed = !reverse;
         yield byPage ? scanned.map(({ key, value }) => [key, value]) : pairOf(scanned[seen - 1]);
       }
       this.#checkReadable();
       this.#used.delete(number);
-      Object.assign(span, whole);
     }
   }
 
@@ -259,9 +246,8 @@ class Transaction {
     this.#attempt = attempt;
   }
 
-  static attemptOf(txn) {
-    if (!(txn instanceof Transaction)) throw new TypeError(`expected the argument of a transaction's function, not ${kindOf(txn)}`);
-    return txn.#attempt;
+  [EXCLUSIVELY](work) {
+    return this.#attempt.exclusively(work);
   }
 
   async #read(name, keys, rest, convert = valuesOf) {
@@ -352,20 +338,17 @@ class Transaction {
 
 async function run(call, fn, conditions, note) {
   // What one try leaves to the next. `begin` is that of the first: the older of two in conflict wins. The node's token, `retry`, replaces it.
-  const tries = { txnId: outcome.newTxnId(), begin: undefined, retry: undefined, mergesReads: true, outer: bypass.enclosing() };
+  const tries = { txnId: outcome.newTxnId(), begin: undefined, retry: undefined, mergesReads: true };
   for (;;) {
     call.signal?.throwIfAborted();
     const attempt = new Attempt(call, tries);
     const txn = new Transaction(attempt, tries.txnId);
     let result;
-    let record;
     let error;
     try {
-      result = await attempt.scope.run(fn, txn);
-      record = bypass.notice(call, attempt.nestedWrites, tries.outer);
+      result = await bypass.insideTransaction(fn, txn);
       const committed = await attempt.commit(conditions, note);
       if (committed) txn.timestamp = outcome.timestampOf(call, committed, { conditions, guarded: attempt.guarded });
-      record?.();
       return result;
     } catch (thrown) {
       // The function may have caught the failure, or wrapped it: the transaction's own record decides.
@@ -385,17 +368,14 @@ async function run(call, fn, conditions, note) {
       const told = await outcome.resolve(call, tries.txnId, error.key?.length > 0 ? error.key : outcome.homeOf([...attempt.firsts.values()], conditions));
       if (told.result !== outcome.ABORTED) {
         txn.timestamp = outcome.timestampOf(call, told, { conditions, guarded: attempt.guarded });
-        record?.();
         return result;
       }
       [tries.txnId, error] = [outcome.newTxnId(), outcome.withoutDoubt(error)];
     } else if (isSettled(error)) { // An operator has settled the id.
       [tries.txnId, error] = [outcome.newTxnId(), new AbortedRetry(error.message)];
-    } else if (error instanceof AbortedRetry) {
-      attempt.scope.check();
     }
     await call.recover(error);
   }
 }
 
-module.exports = { attemptOf: Transaction.attemptOf, run };
+module.exports = { EXCLUSIVELY, run };

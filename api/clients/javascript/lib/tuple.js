@@ -2,6 +2,7 @@
 // Order-preserving keys in FoundationDB's tuple encoding. See docs/reference/tuples.md.
 'use strict';
 const { isUint8Array } = require('node:util').types;
+const { shared } = require('./copies.js');
 const { InvalidArgument } = require('./errors.js');
 const { isRecord, kindOf, optionsOf } = require('./options.js');
 
@@ -10,7 +11,7 @@ const ESCAPE = 0xff;
 const LONG = 9; // Integers of at least this many bytes have a length byte.
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-const packed = new WeakSet();
+const packed = shared('packed', new WeakSet());
 const invert = (bytes) => bytes.map((byte) => ~byte);
 const flipSign = (bytes) => bytes.map((byte, i) => (i === 0 ? byte ^ 0x80 : byte));
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Warnings: those that nodes attach to responses, and those about arguments that a release accepted.
+// The warnings that nodes attach to responses.
 'use strict';
 
 const TEXTS_MAX = 1000;
@@ -22,9 +22,4 @@ function fromNode({ header }, mutations = []) {
   once(header.warning.slice(0, TEXT_MAX), hasCounters ? 'LIGHTCONE_COUNTER_TTL' : 'LIGHTCONE_NODE');
 }
 
-const aboutArgument = (text) => once(text, 'LIGHTCONE_ARGUMENT');
-
-// The stack shows where the mistake is, with `node --trace-warnings`.
-const aboutBypass = (text) => once(text, 'LIGHTCONE_BYPASS');
-
-module.exports = { fromNode, aboutArgument, aboutBypass };
+module.exports = { fromNode };

@@ -2,6 +2,7 @@
 """Client for Lightcone, a sharded transactional key-value database. Start with `connect`, or `aio.connect` for asyncio."""
 from . import aio as aio  # noqa: F401
 from .backlog import Backlog, DeadLetter
+from .bypass import outside_transaction
 from .collection import Problem
 from .database import Collection, Consumer, Database, Mirror, connect
 from .documents import Document
@@ -13,6 +14,7 @@ from .expiry import time_of
 from .history import Version, Writer
 from .holder import Leader
 from .homes import Other
+from .json_values import JsonNumber
 from .lightcone_pb2 import Condition, Mutation
 from .lock import Lock
 from .mutations import (absent, add, add_element, consume, delete, delete_prefix, delete_range, emit, equals, exists, put, put_json,
@@ -30,6 +32,7 @@ __all__ = [
     "Mutation", "put", "delete", "delete_range", "delete_prefix", "add", "set_counter", "add_element", "remove_element", "emit", "consume",
     "Condition", "exists", "absent", "equals", "version_equals", "pack", "unpack", "Missing", "Other", "elements",
     "put_json", "Subspace", "TypedKey", "Backlog", "DeadLetter", "Version", "Writer", "Collection", "Document", "Problem", "Duplicate",
+    "outside_transaction", "JsonNumber",
     "LightconeError", "AbortedRetry", "Cancelled", "ClockAhead", "ConditionFailed", "DeadlineExceeded", "FailedPrecondition", "InvalidArgument",
     "NoSpace", "NotFound", "NotSupported", "Overloaded", "PermissionDenied", "ResourceExhausted", "SnapshotTooOld", "Unauthenticated", "Unavailable",
     "UnknownOutcome",

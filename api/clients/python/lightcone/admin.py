@@ -18,15 +18,25 @@ async def _create(call: Call, method: str, request: Any) -> bool:
     return True
 
 
-async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_ttl: bool) -> bool:
-    is_new = await _create(call, "KeyspaceCreate", request)
-    if request.replicas or checks_ttl:
-        listing = await call.ask("KeyspaceList", pb.KeyspaceListRequest())
-        for keyspace in (keyspace for keyspace in listing.keyspaces if keyspace.name == request.name and not keyspace.HasField("deletion")):
-            for name, wanted, actual in (("replicas", request.replicas, keyspace.policy.voters or keyspace.replicas),
-                                         ("ttl", checks_ttl and (request.ttl_ms / 1000 or math.inf), keyspace.ttl_ms / 1000 or math.inf)):
-                if wanted and wanted != actual:
-                    raise FailedPrecondition(f'keyspace "{request.name}" exists with {name}={actual}, not {wanted}; see `lightcone keyspace alter`')
+async def _find_keyspace(call: Call, name: str) -> pb.Keyspace | None:
+    listing: pb.KeyspaceListResponse = await call.ask("KeyspaceList", pb.KeyspaceListRequest())
+    return next((it for it in listing.keyspaces if it.name.partition("@")[0] == name and not it.HasField("deletion")), None)
+
+
+async def create_keyspace(call: Call, request: pb.KeyspaceCreateRequest, checks_ttl: bool, checks_mode: bool) -> bool:
+    try:
+        is_new = await _create(call, "KeyspaceCreate", request)
+    except FailedPrecondition:  # Below cluster version 12, a node refuses `strict` before it looks for the keyspace.
+        if await _find_keyspace(call, request.name) is None:
+            raise
+        is_new = False
+    if (request.replicas or checks_ttl or checks_mode) and (keyspace := await _find_keyspace(call, request.name)):
+        for name, wanted, actual in (("replicas", request.replicas, keyspace.policy.voters or keyspace.replicas),
+                                     ("ttl", checks_ttl and (request.ttl_ms / 1000 or math.inf), keyspace.ttl_ms / 1000 or math.inf)):
+            if wanted and wanted != actual:
+                raise FailedPrecondition(f'keyspace "{request.name}" exists with {name}={actual}, not {wanted}; see `lightcone keyspace alter`')
+        if checks_mode and keyspace.strict != request.strict:
+            raise FailedPrecondition(f'keyspace "{request.name}" exists with strict={keyspace.strict}, which cannot be changed')
     return is_new
 
 

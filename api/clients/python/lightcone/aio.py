@@ -241,6 +241,7 @@ class Database(_Closing, BaseDatabase):
         """Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
 
         The function is retried after a conflict or node failure, so it should have no side effects.
+        It must use its transaction: a read or write on a database raises FailedPrecondition, except within `outside_transaction`.
         """
         return await self._core.transact(Transaction, function, when, note, timeout, traceparent)
 

@@ -6,7 +6,7 @@ import itertools
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence
 from typing import Any, Generic, NamedTuple
 
-from . import batched, bypass, fork, json_values, warn, wire
+from . import batched, fork, json_values, warn, wire
 from . import lightcone_pb2 as pb
 from .call import Call
 from .cursor import Cursor
@@ -30,7 +30,6 @@ class History:
     begin: int = 0  # of the first attempt: the older of two conflicting transactions wins
     retry: bytes = b""  # the node's token, which replaces `begin`
     merges_reads: bool = True
-    outer: list[bypass.Scope] = dataclasses.field(default_factory=bypass.enclosing)  # their functions may return before this one
 
 
 @dataclasses.dataclass
@@ -43,9 +42,6 @@ class _Step:
 class _Page(NamedTuple):
     number: int  # of the scan request
     rows: Sequence[pb.ScanRow]
-    start: bytes
-    end: bytes
-    reverse: bool
 
 
 class Attempt:
@@ -56,8 +52,6 @@ class Attempt:
         self.has_merged_reads = False
         self.firsts: dict[str, pb.Mutation] = {}  # the first mutation of each kind, which determine the home shard
         self.guarded: list[pb.Mutation] = []  # those that can fail like a condition
-        self.scope = bypass.Scope(call, history.outer)
-        self.nested_writes: list[pb.Mutation] = []  # all mutations, if another transaction's function runs this one
         self.coroutines: set[Coroutine[Any, Any, Any]] = set()  # reads that asyncio may not have started
         self._call, self._history = call, history
         self._monitor = call.nodes.runtime.monitor()
@@ -101,8 +95,6 @@ class Attempt:
             else:
                 step, offset = self._enqueue(pb.TransactRequest(get=pb.TransactGet(keys=wanted, for_update=for_update))), 0
             self._readers += 1
-            for key in wanted:
-                self.scope.reads[key] = key, key, True
         return list((await self._read(step)).rows[offset:offset + len(wanted)])
 
     async def get_json(self, key: Key, *, for_update: bool = False) -> Any:
@@ -138,8 +130,6 @@ class Attempt:
                 self.firsts.setdefault(kind := mutation.WhichOneof("kind"), mutation)
                 if kind in ("merge", "increment", "consume"):
                     self.guarded.append(mutation)
-            if self.scope.outer:
-                self.nested_writes.extend(mutations)
 
     async def exclusively(self, work: Callable[["Attempt"], Awaitable[T]]) -> T:
         """Runs one operation of several steps at a time. Two that interleave could both find a unique value free."""
@@ -183,23 +173,17 @@ class Attempt:
             self._scans, self._readers, self._used[number] = number + 1, self._readers + 1, 0
         page = await self._read(step)
         rest.advance(len(page.scanned), page)
-        start = page.resume if page.more and scan.reverse else scan.start
-        end = page.resume if page.more and not scan.reverse else scan.end
-        return _Page(number, page.scanned[:], start, end, scan.reverse)
+        return _Page(number, page.scanned[:])
 
     def _reveal(self, page: _Page, items: Iterable[T], rows_each: int) -> Iterator[T]:
-        number, rows, start, end, reverse = page
         for item in itertools.chain(items, [None]):
             with self._monitor:
                 if self._has_returned and (self.is_commit_sent or not self._is_over):  # The commit does not validate unread rows.
                     self._check_open()
                 if item is None:
-                    del self._used[number]
-                    self.scope.reads[number] = start, end, False
+                    del self._used[page.number]
                     return
-                self._used[number] += rows_each
-                last = rows[self._used[number] - 1].key
-                self.scope.reads[number] = (last, end, False) if reverse else (start, last, True)
+                self._used[page.number] += rows_each
             yield item
 
     async def commit(self, when: list[pb.Condition], note: str) -> pb.CommitResponse | None:

@@ -3,7 +3,7 @@
 import contextlib
 
 from . import lightcone_pb2 as pb
-from . import bypass, mutations, outcome
+from . import mutations, outcome
 from .call import Call
 from .scan import PairScan, Remainder
 from .values import key_after, new_txn_id
@@ -27,9 +27,7 @@ async def clear(call: Call, bounds: pb.DeleteRange) -> int:
                 for page in pages:  # A page lies within one shard.
                     request = pb.CommitRequest(keyspace=call.keyspace, txn_id=new_txn_id(), mutations=[mutations.delete(key) for key, _ in page],
                                                hlc=call.nodes.newest)
-                    record = bypass.notice(call, request.mutations)
                     await outcome.commit(call.sequel(), request, may_settle=True)
-                    record()
                     count, start = count + len(page), key_after(page[-1][0])
         total += count
         if count < _STEP_KEYS:

@@ -79,10 +79,20 @@ class Client:
         call.is_strict = timeout is not None
         return call
 
-    def _reading(self, timeout: Duration | None, traceparent: str | None, at_least: Instant) -> Call:
-        return self._call(timeout, traceparent, homes.needs_full_name("a session token (at_least)") if at_least else "")
+    def _reading(self, timeout: Duration | None, traceparent: str | None, at: Instant, level: Level | None, max_staleness: Duration | None,
+                 at_least: Instant) -> tuple[Call, dict[str, Any]]:
+        """Returns the call, and the request fields that select its snapshot."""
+        if not at and max_staleness is None and level != "any":  # A past or stale snapshot cannot be mistaken for part of a transaction.
+            bypass.check()
+        call = self._call(timeout, traceparent, homes.needs_full_name("a session token (at_least)") if at_least else "")
+        return call, snapshot_fields(self.nodes.newest, at, level, max_staleness, at_least)
+
+    def _writing(self, timeout: Duration | None, traceparent: str | None, no_bare_name: str = "") -> Call:
+        bypass.check()
+        return self._call(timeout, traceparent, no_bare_name)
 
     def _locking(self, timeout: Duration | None, traceparent: str | None) -> Call:
+        bypass.check("use locks around the transaction")
         if "@" in self.keyspace:
             raise homes.refusal(self.keyspace, homes.NO_LOCKS)
         call = self._call(timeout, traceparent, homes.NO_LOCKS)
@@ -99,8 +109,7 @@ class Client:
 
     # --- Reads ---
 
-    async def _read(self, call: Call, keys: list[bytes], *snapshot: Any) -> pb.ReadResponse:
-        fields = snapshot_fields(self.nodes.newest, *snapshot)
+    async def _read(self, call: Call, fields: dict[str, Any], keys: list[bytes]) -> pb.ReadResponse:
         is_plain = len(keys) == len(fields) == 1
         request = encoding.get(keys[0], fields["hlc"]) if is_plain else pb.ReadRequest(keyspace=self.keyspace, keys=keys, **fields)
         response: pb.ReadResponse = await call.ask("Read", request) if keys else pb.ReadResponse()
@@ -113,7 +122,8 @@ class Client:
 
         A weaker `consistency`, or `max_staleness`, allows follower reads. `at_least` is a lower bound for the snapshot.
         """
-        row = (await self._read(self._reading(timeout, traceparent, at_least), [to_key(key)], at, consistency, max_staleness, at_least)).rows[0]
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        row = (await self._read(call, snapshot, [to_key(key)])).rows[0]
         return row.value if row.found else None
 
     async def get_json(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
@@ -126,19 +136,22 @@ class Client:
     async def get_many(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[bytes | None]:
         """Reads up to 1000 keys from a single snapshot."""
-        response = await self._read(self._reading(timeout, traceparent, at_least), to_keys(keys), at, consistency, max_staleness, at_least)
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        response = await self._read(call, snapshot, to_keys(keys))
         return [row.value if row.found else None for row in response.rows]
 
     async def get_row(self, key: Key, *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                       at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> Row | None:
         """Like `get`, but includes the version and expiry time."""
-        call, wanted = self._reading(timeout, traceparent, at_least), [to_key(key)]
-        return rows_of(wanted, (await self._read(call, wanted, at, consistency, max_staleness, at_least)).rows)[0]
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        wanted = [to_key(key)]
+        return rows_of(wanted, (await self._read(call, snapshot, wanted)).rows)[0]
 
     async def get_rows(self, keys: Iterable[Key], *, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                        at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> list[Row | None]:
-        call, wanted = self._reading(timeout, traceparent, at_least), to_keys(keys)
-        return rows_of(wanted, (await self._read(call, wanted, at, consistency, max_staleness, at_least)).rows)
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        wanted = to_keys(keys)
+        return rows_of(wanted, (await self._read(call, snapshot, wanted)).rows)
 
     def scan(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None, limit: int | None = None,
              reverse: bool = False, at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
@@ -147,24 +160,24 @@ class Client:
 
         To paginate in either direction, pass the last key of the previous page as `after`.
         """
-        return Scan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
-                    snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        return Scan(call, Remainder(prefix, start, end, after, limit, reverse), snapshot)
 
     def scan_pages(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Key | None = None,
                    limit: int | None = None, reverse: bool = False, at: Instant = 0, consistency: Level | None = None,
                    max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,
                    traceparent: str | None = None) -> Cursor[list[Pair]]:
         """Like `scan`, but cheaper: yields nonempty lists of plain (key, value) tuples."""
-        return PairScan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
-                        snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        return PairScan(call, Remainder(prefix, start, end, after, limit, reverse), snapshot)
 
     async def get_partial(self, keys: Iterable[Key], *, shard_timeout: Duration = 3, at: Instant = 0, consistency: Level | None = None,
                           max_staleness: Duration | None = None, at_least: Instant = 0, timeout: Duration | None = None,
                           traceparent: str | None = None) -> list[Row | Missing | None]:
         """Like `get_rows`, but returns a `Missing` for each key whose shard does not serve it within `shard_timeout`."""
-        call, wanted = self._reading(timeout, traceparent, at_least), to_keys(keys)
-        request = pb.ReadRequest(keyspace=self.keyspace, keys=wanted, **partial_fields(call, shard_timeout),
-                                 **snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least))
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        wanted = to_keys(keys)
+        request = pb.ReadRequest(keyspace=self.keyspace, keys=wanted, **partial_fields(call, shard_timeout), **snapshot)
         response: pb.ReadResponse = await call.ask("Read", request) if wanted else pb.ReadResponse()
         self.nodes.observe(response.header.certificate.timestamp)
         return partial_rows(wanted, response)
@@ -174,14 +187,14 @@ class Client:
                      consistency: Level | None = None, max_staleness: Duration | None = None, at_least: Instant = 0,
                      timeout: Duration | None = None, traceparent: str | None = None) -> Cursor[Row | Missing]:
         """Like `scan`, but yields a `Missing` in place of each range that cannot be read. `limit` counts only rows."""
-        return PartialScan(self._reading(timeout, traceparent, at_least), Remainder(prefix, start, end, after, limit, reverse),
-                           snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least), shard_timeout)
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
+        return PartialScan(call, Remainder(prefix, start, end, after, limit, reverse), snapshot, shard_timeout)
 
     async def count(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None,
                     at: Instant = 0, consistency: Level | None = None, max_staleness: Duration | None = None,
                     at_least: Instant = 0, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Counts the rows that `scan` would yield, without transferring them."""
-        call, snapshot = self._reading(timeout, traceparent, at_least), snapshot_fields(self.nodes.newest, at, consistency, max_staleness, at_least)
+        call, snapshot = self._reading(timeout, traceparent, at, consistency, max_staleness, at_least)
         if (bounds := range_of(prefix, start, end)) is None:
             return 0
         call.expect_slow_response()
@@ -198,9 +211,9 @@ class Client:
     async def put(self, key: Key, value: Data, *, ttl: Duration | None = None, expires_at: Instant | None = None, when: Iterable[pb.Condition] = (),
                   note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Writes a key if all conditions hold. It expires `ttl` seconds after the commit or at `expires_at` (default: the keyspace's TTL)."""
-        if ttl is None and expires_at is None and when == () and note == "" and not bypass.enclosing():
+        if ttl is None and expires_at is None and when == () and note == "":
             request = encoding.put(to_key(key), to_bytes(value, "value"), new_txn_id(), self.nodes.newest)
-            return (await outcome.commit(self._call(timeout, traceparent), request, may_settle=True)).timestamp
+            return (await outcome.commit(self._writing(timeout, traceparent), request, may_settle=True)).timestamp
         return await self.commit(mutations.put(key, value, ttl=ttl, expires_at=expires_at), when=when, note=note, timeout=timeout,
                                  traceparent=traceparent)
 
@@ -223,11 +236,11 @@ class Client:
 
     async def clear_range(self, start: Key, end: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Deletes any number of keys in [start, end), and returns how many. Not atomic: it works in steps, each with its own timeout."""
-        return await clearing.clear(self._call(timeout, traceparent), mutations.delete_range(start, end).delete_range)
+        return await clearing.clear(self._writing(timeout, traceparent), mutations.delete_range(start, end).delete_range)
 
     async def clear_prefix(self, prefix: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Like `clear_range`, for the keys with a nonempty prefix."""
-        return await clearing.clear(self._call(timeout, traceparent), mutations.delete_prefix(prefix).delete_range)
+        return await clearing.clear(self._writing(timeout, traceparent), mutations.delete_prefix(prefix).delete_range)
 
     async def add(self, key: Key, amount: int, *, ttl: Duration | None = None, min: int | None = None, max: int | None = None,
                   note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
@@ -244,11 +257,7 @@ class Client:
         mutation.increment.returns_value = True
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id(), mutations=[mutation], hlc=self.nodes.newest,
                                    note=expect(note, str, "the note"))
-        call = self._call(timeout, traceparent)
-        record = bypass.notice(call, [mutation])
-        value = await outcome.increment(call, request)
-        record()
-        return value
+        return await outcome.increment(self._writing(timeout, traceparent), request)
 
     async def set_counter(self, key: Key, value: int, *, note: str = "", timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Replaces any value with a counter that does not expire."""
@@ -266,19 +275,18 @@ class Client:
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
                                    conditions=mutations.to_conditions(when), hlc=self.nodes.newest, in_order=len(parts) > 1,
                                    note=expect(note, str, "the note"))
-        call = self._call(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
+        call = self._writing(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
         if not parts and not request.conditions:
             if self.nodes.closed.is_set():
                 raise Cancelled("the database is closed")
             return self.nodes.newest
-        record = bypass.notice(call, parts)
         committed = await outcome.commit(call, request, may_settle=txn_id is None)
-        record()
         return committed.timestamp
 
     async def transact(self, kind: type[transaction.BaseTransaction], function: Callable[..., Any], when: Iterable[pb.Condition],
                        note: str, timeout: Duration | None, traceparent: str | None) -> Any:
-        return await transaction.run(self._call(timeout, traceparent), kind, function, mutations.to_conditions(when), expect(note, str, "the note"))
+        call = self._writing(timeout, traceparent)
+        return await transaction.run(call, kind, function, mutations.to_conditions(when), expect(note, str, "the note"))
 
     async def settle(self, txn_id: bytes, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int | None:
         """Resolves an UnknownOutcome. Returns the commit timestamp, or None if the transaction is permanently aborted."""
@@ -310,29 +318,30 @@ class Client:
         subscription = self.consume(topic, room=room, keepalive=keepalive, timeout=timeout, traceparent=traceparent)
         await Worker(self.nodes.runtime, subscription, handler, on_error, stop).run(concurrency)
 
-    def watch(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Instant = 0, old_values: bool = False,
-              expirations: bool | None = None, atomic_restores: bool = False, writers: bool = False, oldest: bool = False,
-              timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+    def watch(self, prefix: Key = b"", *, start: Key | None = None, end: Key | None = None, after: Instant | None = None,
+              old_values: bool = False, expirations: bool | None = None, atomic_restores: bool = False, writers: bool = False,
+              oldest: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
         """Streams changes to the keys that have the prefix and lie in [start, end), later than timestamp `after` (default: when it starts).
 
         Expiry is delivered as a deletion if the cluster supports that. `expirations=True` requires it, and False turns it off.
         `atomic_restores` buffers an in-place restore in memory, and delivers it in one batch.
-        `writers` sets `Change.writers`. `oldest` starts at the oldest retained change, instead of `after`.
+        `writers` sets `Change.writers`. `oldest`, or `after=0`, starts at the oldest retained change.
         """
         bounds = watched_range(prefix, start, end)
         request = pb.WatchRequest(keyspace=self.keyspace, start=bounds[0], end=bounds[1], after=to_timestamp(after, "after", sentinel_max=1),
                                   old_values=expect(old_values, bool, "old_values"), atomic_restores=expect(atomic_restores, bool, "atomic_restores"),
                                   expirations=expirations is None or expect(expirations, bool, "expirations"),
-                                  writers=expect(writers, bool, "writers"), oldest=expect(oldest, bool, "oldest"))
-        if oldest:
+                                  writers=expect(writers, bool, "writers"), oldest=expect(oldest, bool, "oldest") or after == 0)
+        if request.oldest:
             if request.after:
                 raise InvalidArgument("a watch takes after or oldest, not both")
             request.after = 1
         call = self._call(timeout, traceparent, homes.needs_full_name("a watch position (after)") if request.after > 1 else "")
         return Feed(call, request, needs_expirations=bool(expirations))
 
-    def watch_key(self, key: Key, *, after: Instant = 0, old_values: bool = False, expirations: bool | None = None, atomic_restores: bool = False,
-                  writers: bool = False, oldest: bool = False, timeout: Duration | None = None, traceparent: str | None = None) -> Feed:
+    def watch_key(self, key: Key, *, after: Instant | None = None, old_values: bool = False, expirations: bool | None = None,
+                  atomic_restores: bool = False, writers: bool = False, oldest: bool = False, timeout: Duration | None = None,
+                  traceparent: str | None = None) -> Feed:
         """Like `watch`, for exactly one key."""
         if not (key := to_key(key)):
             raise InvalidArgument("the key must not be empty")
@@ -360,15 +369,15 @@ class Client:
     async def requeue_dead_letters(self, topic: str, key: Key | None = None, *, timeout: Duration | None = None,
                                    traceparent: str | None = None) -> int:
         """Makes dead letters pending again, and returns how many. Not atomic."""
-        return await backlog.amend(self._call(timeout, traceparent), topic, key, pb.AMENDMENT_BACK)
+        return await backlog.amend(self._writing(timeout, traceparent), topic, key, pb.AMENDMENT_BACK)
 
     async def drop_dead_letters(self, topic: str, key: Key | None = None, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Deletes dead letters, and returns how many. Not atomic."""
-        return await backlog.amend(self._call(timeout, traceparent), topic, key, pb.AMENDMENT_DROP)
+        return await backlog.amend(self._writing(timeout, traceparent), topic, key, pb.AMENDMENT_DROP)
 
     async def cancel_messages(self, topic: str, key: Key, *, timeout: Duration | None = None, traceparent: str | None = None) -> int:
         """Deletes a key's pending messages, including scheduled ones, and returns how many. It does not stop a running handler."""
-        return await backlog.amend(self._call(timeout, traceparent), topic, to_key(key), pb.AMENDMENT_SKIP)
+        return await backlog.amend(self._writing(timeout, traceparent), topic, to_key(key), pb.AMENDMENT_SKIP)
 
     # --- Locks ---
 
@@ -398,20 +407,23 @@ class Client:
     # --- Administration ---
 
     async def create_keyspace(self, name: str | None = None, *, replicas: int | None = None, shards: int | None = None, splits: Iterable[Key] = (),
-                              ttl: Duration | None = None, text_keys: bool = True, timeout: Duration | None = None,
+                              ttl: Duration | None = None, text_keys: bool = True, strict: bool | None = None, timeout: Duration | None = None,
                               traceparent: str | None = None) -> bool:
-        """Creates a keyspace (default: the URL's). Returns False if it exists; its `replicas` and default `ttl` must then match.
+        """Creates a keyspace (default: the URL's). Returns False if it exists; any `replicas`, `ttl` or `strict` given must then match.
 
         `shards` are spread over keys that are text or, with `text_keys=False`, over all byte values.
+        A new keyspace is strictly serializable, unless `strict` is False.
         """
         request = pb.KeyspaceCreateRequest(name=self.keyspace if name is None else expect(name, str, "the name"),
                                            replicas=0 if replicas is None else to_int(replicas, "replicas", 1, 255),
                                            shard_count=0 if shards is None else to_int(shards, "shards", 1, 4096),
                                            splits=to_keys(splits, "splits"), ttl_ms=to_optional_ttl_ms(ttl),
                                            text_keys=expect(text_keys, bool, "text_keys") and shards is not None)
+        request.strict = strict is None or expect(strict, bool, "strict")  # not the default on a node of release 0.5
+        request.no_strict = not request.strict
         if request.shard_count and request.splits:
             raise InvalidArgument("a keyspace takes shards or splits, not both")
-        return await admin.create_keyspace(self._call(timeout, traceparent), request, checks_ttl=ttl is not None)
+        return await admin.create_keyspace(self._call(timeout, traceparent), request, checks_ttl=ttl is not None, checks_mode=strict is not None)
 
     async def create_topic(self, name: str, *, deliveries_max: int | None = None, refusals_max: int | None = None, visibility: Duration | None = None,
                            bytes_max: int | None = None, timeout: Duration | None = None, traceparent: str | None = None) -> bool:
@@ -427,4 +439,4 @@ class Client:
 
         Stop producers first: a message emitted during the call can be discarded either way.
         """
-        return await admin.delete_topic(self._call(timeout, traceparent), expect(name, str, "the name"), expect(force, bool, "force"))
+        return await admin.delete_topic(self._writing(timeout, traceparent), expect(name, str, "the name"), expect(force, bool, "force"))

@@ -153,8 +153,10 @@ class Indexer(Documents):
         problems = []
         for index in (await self.read_schema(txn)).complete:
             entries = [(row.key, row.value) for row in await txn.get_rows([key for key in keys if key.startswith(index.prefix)]) if row]
-            valid = {document.cursor for document in await self.resolve(txn, index, entries)}
-            problems += [Problem("stale", index.name, from_primary(primary)) for key, primary in entries if key.hex() not in valid]
+            for (key, primary), row in zip(entries, await read_rows(txn, [self.space.prefix + primary for _, primary in entries])):
+                entry = index.entry_if_valid(parse_document(row.value if row else None), primary)
+                if entry is None or entry.key != key:
+                    problems.append(Problem("stale", index.name, from_primary(primary)))
         return problems
 
 

@@ -125,6 +125,8 @@ class Credentials:
 def choose(certs: str, token: str | None) -> Credentials | None:
     """Takes from the environment what the caller has not given. None stands for plain connections."""
     certs = certs or os.environ.get("LIGHTCONE_CERTS", "")
+    if certs == "off":
+        certs = ""
     if token and not certs:
         raise InvalidArgument("a token requires TLS: specify a directory that contains ca.crt")
     return Credentials(certs, token or os.environ.get("LIGHTCONE_TOKEN") or "") if certs else None

@@ -25,7 +25,7 @@ def connect(url: str | None = None, *, timeout: Duration = 30, certs: str | os.P
     """Opens `lightcone://HOST[:PORT][,HOST[:PORT]...]/KEYSPACE[?tls=DIR]` (default: $LIGHTCONE_URL). Connects on first use.
 
     `timeout` limits each call and its retries, in seconds; `math.inf` = no limit.
-    `certs` is the TLS certificate directory, as `DIR` or `prefer:DIR`. It defaults to the URL's `tls`, then $LIGHTCONE_CERTS.
+    `certs` is the TLS certificate directory, as `DIR` or `prefer:DIR`, or `off`. It defaults to the URL's `tls`, then $LIGHTCONE_CERTS.
     `token` (default: $LIGHTCONE_TOKEN) authenticates the user if the directory has only ca.crt.
     """
     return Database(Client(Threads(), url, timeout, certs, token))
@@ -116,6 +116,7 @@ class Database(BaseDatabase):
         """Runs the function in a transaction and returns its result. Commits once if all conditions hold; an exception rolls back.
 
         The function is retried after a conflict or node failure, so it should have no side effects.
+        It must use its transaction: a read or write on a database raises FailedPrecondition, except within `outside_transaction`.
         """
         result: T = run(self._core.transact(Transaction, function, when, note, timeout, traceparent))
         return result

@@ -20,6 +20,7 @@ from .values import T, expect, key_after, to_int
 
 _READ_DOCUMENTS = 15  # of up to 1 MiB each, which fit in one response
 _PAGE_ENTRIES = 1000
+_DEPTH_MAX = 256  # The parser of every client can read this many levels.
 
 
 class Document(NamedTuple):
@@ -76,8 +77,7 @@ class Documents:
         """Returns the documents of the entries, without those that a raw write has changed or deleted."""
         found = []
         for (key, primary), row in zip(entries, await read_rows(reader, [self.space.prefix + primary for _, primary in entries], **options)):
-            document = parse_document(row.value if row else None)
-            if (entry := index.entry_if_valid(document, primary)) and entry.key == key:
+            if (document := index.match(key, primary, row.value if row else None)) is not None:
                 found.append(Document(from_primary(primary), document, key.hex()))
         return found
 
@@ -101,7 +101,7 @@ class Documents:
     async def put(self, key: Any, document: Any, *, ttl: Duration | None = None, expires_at: Instant | None = None,
                   timeout: Duration | None = None) -> None:
         """Creates or replaces a document. Raises Duplicate or InvalidArgument, and writes nothing, if an index rejects it."""
-        primary, value = to_primary(key), json_values.encode(document)
+        primary, value = to_primary(key), json_values.encode(document, _DEPTH_MAX)
         if (stored := parse_document(value)) is None:
             raise TypeError(f"a document must be a dict, not {type(document).__name__}")
 

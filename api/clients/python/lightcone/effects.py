@@ -3,6 +3,7 @@
 import math
 from collections.abc import Callable
 
+from . import bypass
 from . import lightcone_pb2 as pb
 from .expiry import Duration, to_ms
 from .values import expect
@@ -40,6 +41,7 @@ class Effect:
 
     def done(self) -> None:
         """Acknowledges and removes the message, unblocking its key."""
+        bypass.check("use txn.consume(message)")
         self._answer(pb.Answer(done=True))
 
     def later(self, seconds: Duration = 0, *, reason: str = "") -> None:

@@ -3,7 +3,6 @@
 import datetime
 import math
 
-from . import warn
 from .errors import InvalidArgument
 
 Duration = float | datetime.timedelta  # A number is seconds.
@@ -44,9 +43,9 @@ def to_ms(duration: Duration, name: str, low_ms: int, high_ms: int) -> int:
 def to_end(end: Instant, name: str = "expires_at") -> int:
     if isinstance(end, datetime.datetime):
         if end.utcoffset() is None:
-            warn.about_argument(f"{name} is a datetime without a time zone, and is read as local time, which is wrong for utcnow(); "
-                                "pass one with a zone, such as datetime.now(timezone.utc)")
-        end = max(1, (end.astimezone() - EPOCH) // MICROSECOND << 12)  # 0 would mean never.
+            raise InvalidArgument(f"{name} is a datetime without a time zone, so it could be local time or UTC; "
+                                  "pass one with a zone, such as datetime.now(timezone.utc)")
+        end = max(1, (end - EPOCH) // MICROSECOND << 12)  # 0 would mean never.
     elif isinstance(end, bool) or not isinstance(end, int):
         raise TypeError(f"{name} must be a timestamp or a datetime, not {type(end).__name__}")
     if not 0 <= end < 2**64:

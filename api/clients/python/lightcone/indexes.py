@@ -18,7 +18,8 @@ Failure = TypeVar("Failure", bound=LightconeError)
 
 _FORMAT = 1
 _INDEXES_MAX = 32
-_INTEGER_MAX = 2**53 - 1  # JavaScript rounds larger ones.
+_INTEGER_MAX = 2**53 - 1  # Beyond it, different integers round to the same float.
+_FLOAT_MAX = int(sys.float_info.max)
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)", re.ASCII)
 _EXPECTED = {"string": "a Unicode string", "integer": "an integer within ±(2^53 - 1)", "time": "an RFC 3339 time with a zone"}
 
@@ -46,10 +47,14 @@ def from_primary(primary: bytes) -> Any:
 
 def parse_document(value: bytes | None) -> dict[str, Any] | None:
     """Returns None if there is no value, or a raw write has stored something else."""
-    with contextlib.suppress(InvalidArgument, RecursionError):
+    with contextlib.suppress(InvalidArgument):
         if isinstance(document := json_values.decode(value), dict):
             return document
     return None
+
+
+class _Inexact(ValueError):
+    """The index could not tell this number from its neighbors."""
 
 
 def _element(kind: str, value: object) -> object:
@@ -58,11 +63,13 @@ def _element(kind: str, value: object) -> object:
         return value
     if kind == "time" and isinstance(text := value.isoformat() if isinstance(value, datetime.datetime) else value, str) and _TIME.fullmatch(text):
         return (datetime.datetime.fromisoformat(text) - EPOCH) // MICROSECOND
-    if isinstance(value, (int, float)) and not isinstance(value, bool):
-        if kind == "integer" and abs(value) <= _INTEGER_MAX and value == int(value):
+    if isinstance(value, (int, float, json_values.JsonNumber)) and not isinstance(value, bool) and value == value:  # not NaN
+        if kind == "integer" and -_INTEGER_MAX <= value <= _INTEGER_MAX and value == int(value):
             return int(value)
-        if kind == "number" and abs(value) <= sys.float_info.max:
-            return value + 0.0  # Also turns -0.0 into 0.0.
+        if kind == "number" and -_FLOAT_MAX <= value <= _FLOAT_MAX:
+            if abs(number := float(value)) > _INTEGER_MAX and not isinstance(json_values.exact_number(str(value)), float):
+                raise _Inexact
+            return number + 0.0  # Turns -0.0 into 0.0.
     raise ValueError
 
 
@@ -96,9 +103,12 @@ class Index:
         for (path, kind), value in zip(self.fields, values):
             try:
                 key += pack((_element(kind, value),))
-            except ValueError:
+            except ValueError as error:
                 expected = _EXPECTED.get(kind, f"a {kind}")
                 whose = f" of document {from_primary(primary)!r}" if primary else ""
+                if isinstance(error, _Inexact):
+                    text = f'"{path}"{whose} is {value!s:.60}, which a number index would round; store it as a string'
+                    raise self.error(InvalidArgument, "INEXACT_NUMBER", text) from None
                 raise self.error(InvalidArgument, "WRONG_TYPE", f'"{path}"{whose} must be {expected}, not {value!r:.60}') from None
         return key
 
@@ -123,6 +133,19 @@ class Index:
         try:
             return None if document is None else self.entry(document, primary)
         except InvalidArgument:
+            return None
+
+    def match(self, key: bytes, primary: bytes, value: bytes | None) -> dict[str, Any] | None:
+        """Returns the document of an entry, or None if a raw write has changed or deleted it. Raises InvalidArgument if it cannot tell."""
+        try:
+            document = json_values.decode(value)
+        except InvalidArgument as error:
+            raise self.error(InvalidArgument, "UNREADABLE_DOCUMENT", f"document {from_primary(primary)!r}: {error.message}") from None
+        try:
+            return document if isinstance(document, dict) and self.entry(document, primary).key == key else None
+        except InvalidArgument as error:
+            if error.reason == "INEXACT_NUMBER":  # Release 0.5 indexed the rounded number.
+                raise
             return None
 
     def range(self, values: Sequence[object], start: object, end: object, after: str | None, reverse: bool) -> tuple[bytes, bytes]:

@@ -1,28 +1,69 @@
 # SPDX-License-Identifier: Apache-2.0
 """Values that are stored as compact JSON in UTF-8, and the typed signatures of the calls that read and write them."""
+import decimal
 import json
+import os
+import re
 from collections.abc import Coroutine
 from typing import Any, Protocol, overload
 
 from .errors import InvalidArgument, named
 from .values import PlainKey, T, TypedKey
 
+_PLACEHOLDER = os.urandom(16).hex()  # The encoder cannot write a number from its text, so a marked string stands in for it.
+_PLACEHOLDERS = re.compile(f'"{_PLACEHOLDER}([^"]*)"')
+_CONTAINERS = (dict, list, tuple)
 
-def encode(value: object) -> bytes:
+
+class JsonNumber(decimal.Decimal):
+    """A JSON number that a float would round. It is stored again with all its digits."""
+
+
+def _stand_in(value: object) -> str:
+    if not isinstance(value, JsonNumber):
+        raise TypeError(f"the value cannot be stored as JSON: it contains a {type(value).__name__}")
+    if not value.is_finite():
+        raise ValueError(f"{value} is not a number")
+    return f"{_PLACEHOLDER}{value}"
+
+
+def _check_structure(value: object, depth_max: float) -> None:
+    """The encoder would turn other keys into strings."""
+    level, depth = [value] if isinstance(value, _CONTAINERS) else [], 0
+    while level:
+        if (depth := depth + 1) > depth_max:
+            raise InvalidArgument(f"a document must not be nested more than {depth_max} levels deep")
+        for key in (key for it in level if isinstance(it, dict) for key in it if not isinstance(key, str)):
+            raise TypeError(f"the value cannot be stored as JSON: the key {key!r} is not a string")
+        level = [item for it in level for item in (it.values() if isinstance(it, dict) else it) if isinstance(item, _CONTAINERS)]
+
+
+def encode(value: object, depth_max: float = float("inf")) -> bytes:
     try:
-        return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
-    except ValueError as error:
+        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_stand_in)
+        _check_structure(value, depth_max)
+        return (_PLACEHOLDERS.sub(r"\1", text) if _PLACEHOLDER in text else text).encode()
+    except (ValueError, RecursionError) as error:
         raise TypeError(f"the value cannot be stored as JSON: {error}") from None
+
+
+def exact_number(text: str) -> float | JsonNumber:
+    """Returns a float if that would be written as the same number again."""
+    number = float(text)
+    return number if repr(number) == text or decimal.Decimal(repr(number)) == decimal.Decimal(text) else JsonNumber(text)
 
 
 def _reject(constant: str) -> None:
     raise ValueError(f"{constant} is not a number")
 
 
+_DECODER = json.JSONDecoder(parse_float=exact_number, parse_constant=_reject)
+
+
 def decode(value: bytes | None, key: bytes = b"") -> Any:
     try:
-        return None if value is None else json.loads(value.decode(), parse_constant=_reject)
-    except ValueError as error:
+        return None if value is None else _DECODER.decode(value.decode())
+    except (ValueError, ArithmeticError, RecursionError) as error:
         whose = f" of {named(key)}" if key else ""
         raise InvalidArgument(f"the value{whose} is not JSON: {error}", key=key) from None
 

@@ -35,7 +35,7 @@ def temporary_database() -> Iterator[str]:
                 if not (more := shell.stdout.read(4096)):
                     raise FailedPrecondition(f"{program} did not start: {output.decode(errors='replace').strip()}")
                 output += more
-            url = f"lightcone://{listening[1].decode()}/test"
+            url = f"lightcone://{listening[1].decode()}/test?tls=off"  # whatever $LIGHTCONE_CERTS says
             with connect(url) as db:
                 db.create_keyspace()
             yield url

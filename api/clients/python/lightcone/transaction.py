@@ -89,12 +89,10 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
         attempt = Attempt(call, history)
         txn = kind(attempt)
         try:
-            with attempt.scope:
+            with bypass.inside_transaction():
                 result = await call.nodes.runtime.invoke(function, txn)
-            record = bypass.notice(call, attempt.nested_writes, history.outer)
             if (committed := await attempt.commit(when, note)) is not None:
                 txn.timestamp = outcome.timestamp_of(call, committed, tested, attempt.guarded)
-                record()
             else:
                 await attempt.abandon()
             return result
@@ -114,11 +112,8 @@ async def run(call: Call, kind: type[BaseTransaction], function: Callable[..., A
             status = await outcome.resolve(call, history.txn_id, error.key or outcome.home_of(list(attempt.firsts.values()), when))
             if status.result != pb.COMMIT_RESULT_ABORTED:
                 txn.timestamp = outcome.timestamp_of(call, status, tested, attempt.guarded)
-                record()
                 return result
             history.txn_id, error = new_txn_id(), outcome.without_doubt(error)
         elif is_settled(error):  # An operator has settled the id.
             history.txn_id, error = new_txn_id(), AbortedRetry(error.message, address=error.address)
-        elif isinstance(error, AbortedRetry):
-            attempt.scope.check()
         await call.recover(error)

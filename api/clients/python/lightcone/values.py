@@ -6,7 +6,6 @@ import time
 from collections.abc import Iterable
 from typing import Any, Generic, TypeVar
 
-from . import warn
 from .errors import InvalidArgument
 from .tuples import Packed, pack
 
@@ -43,11 +42,8 @@ def to_key(key: Key, name: str = "key") -> bytes:
 def to_keys(keys: Iterable[Key], name: str = "keys") -> list[bytes]:
     if isinstance(keys, (str, bytes, bytearray, memoryview)):
         raise TypeError(f"the {name} must be a list, not a single string")
-    if isinstance(keys, tuple) and name == "keys":  # Releases accepted a tuple of keys.
-        if not all(isinstance(key, (str, bytes, bytearray, memoryview, tuple)) for key in keys):
-            raise TypeError("the keys must be a list, not a single tuple key")
-        if keys and not isinstance(keys[0], (tuple, Packed)):
-            warn.about_argument("a tuple is read as several keys, not as one tuple key; pass a list, such as [(a, b)] or [a, b]")
+    if isinstance(keys, tuple) and name == "keys" and not all(isinstance(key, (tuple, Packed)) for key in keys):
+        raise TypeError("the keys must be a list, not a single tuple key; pass [(a, b)] for one key, or [a, b] for two")
     return [to_key(key) for key in keys]
 
 
@@ -93,14 +89,10 @@ def key_after(key: bytes) -> bytes:
     return key + b"\0" if len(key) < KEY_SIZE_MAX else _prefix_end(key)
 
 
-def _check_bound(name: str, bound: bytes, is_lower: bool, low: bytes, high: bytes) -> None:
-    """A bound outside the prefix was probably meant as relative to it. Releases accepted one, so it is an error only if it excludes every key."""
-    if not bound or (low <= bound and (not high or bound <= high)):
-        return
-    text = f"{name} is outside the prefix; a bound is a whole key, so it must begin with the prefix"
-    if is_lower == (bound > low):
-        raise InvalidArgument(text)
-    warn.about_argument(f"{text}, or it has no effect")
+def _check_bound(name: str, bound: bytes, low: bytes, high: bytes) -> None:
+    """A bound outside the prefix was probably meant as relative to it."""
+    if bound and (bound < low or high and bound > high):
+        raise InvalidArgument(f"{name} is outside the prefix; a bound is a whole key, so it must begin with the prefix")
 
 
 def prefix_range(prefix: Key) -> tuple[bytes, bytes]:
@@ -119,8 +111,8 @@ def range_of(prefix: Key, start: Key | None, end: Key | None, after: Key | None 
         raise InvalidArgument("start is greater than end; start is the lower bound, even in a reverse scan")
     low, high = prefix_range(prefix)
     if low or high:
-        for name, bound, is_lower in (("start", first, True), ("end", last, False), ("after", cursor, not reverse)):
-            _check_bound(name, bound, is_lower, low, high)
+        for name, bound in (("start", first), ("end", last), ("after", cursor)):
+            _check_bound(name, bound, low, high)
     if cursor and not reverse:
         if not (following := key_after(cursor)):
             return None

@@ -1,8 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warnings: those that nodes attach to responses, and those about arguments that a release accepted."""
-import inspect
-import warnings
-
+"""The warnings that nodes attach to responses."""
 from .runtime import log
 
 _TEXTS_MAX = 1000
@@ -18,11 +15,3 @@ def from_node(text: str) -> None:
             _logged.clear()
         _logged.add(text)
         log.warning("%s", text)
-
-
-def about_argument(text: str) -> None:
-    """Attributes the warning to the application's line, so that each such line is reported."""
-    frame, level = inspect.currentframe(), 1
-    while frame and frame.f_globals.get("__package__") == __package__:
-        frame, level = frame.f_back, level + 1
-    warnings.warn(text, RuntimeWarning, stacklevel=level)

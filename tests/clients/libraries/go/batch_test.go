@@ -75,11 +75,13 @@ func TestACanceledTransactionUnlocksWhileItsFunctionRuns(t *testing.T) {
 	db := batched(t)
 	canceled, cancel := context.WithTimeout(ctx, time.Hour)
 	defer cancel()
-	lock := func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, "k", lightcone.ForUpdate())) }
-	fails(t, failure(db.Transact(canceled, func(txn *lightcone.Txn) error {
-		equal(t, lock(txn), nil)
+	lock := func(_ context.Context, txn *lightcone.Txn) error {
+		return failure(txn.Get(ctx, "k", lightcone.ForUpdate()))
+	}
+	fails(t, failure(db.TransactContext(canceled, func(_ context.Context, txn *lightcone.Txn) error {
+		equal(t, lock(ctx, txn), nil)
 		cancel()
-		must(db.Transact(ctx, lock))
+		must(db.TransactContext(lightcone.OutsideTransaction(ctx), lock))
 		return txn.Put("k", nil)
 	})), lightcone.ErrCanceled, "")
 	equal(t, len(keysOf(db)), 0)
@@ -87,7 +89,7 @@ func TestACanceledTransactionUnlocksWhileItsFunctionRuns(t *testing.T) {
 
 func TestATransactionOutgrowsItsSharedStream(t *testing.T) {
 	db := batched(t)
-	must(db.Transact(ctx, func(txn *lightcone.Txn) error {
+	must(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 		_, err := txn.Get(ctx, "k")
 		for i := 0; i < 5; i++ {
 			txn.Put(fmt.Sprint(i), make([]byte, 1<<20))
@@ -135,7 +137,7 @@ func TestStalledCallsDoNotPileUpOnOneStream(t *testing.T) {
 	for i := 0; i < 400; i++ { // Each kind has its own queue.
 		go db.Get(ctx, "stalled")
 		go db.Scan(ctx, lightcone.Prefix("stalled"), lightcone.Limit(1)).All()
-		go db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, "stalled")) })
+		go db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error { return failure(txn.Get(ctx, "stalled")) })
 	}
 	eventually(t, "all calls", func() bool { return total.Load() >= 1200 })
 	equal(t, overfull.Load(), false)
@@ -154,7 +156,7 @@ func TestAProxyWithoutBatchGetsSeparateCalls(t *testing.T) {
 		return true
 	})
 	must(open(t, address).Increment(ctx, "n", 1))
-	must(open(t, address).Transact(ctx, func(txn *lightcone.Txn) error { return txn.Put("k", nil) }))
+	must(open(t, address).TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error { return txn.Put("k", nil) }))
 	equal(t, []any{streams.Load(), keysOf(direct)}, []any{int32(2), []string{"k", "n"}})
 }
 

@@ -4,53 +4,42 @@ package idioms
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"testing"
 
 	"lightcone"
 )
 
-func TestABypassIsBlamedOnlyForWhatWasRead(t *testing.T) {
-	db := fresh(t)
-	must(db.Commit(ctx, lightcone.Put("q1", nil), lightcone.Put("q2", nil), lightcone.Put("q3", nil)))
-	var ended context.Context
-	must(db.TransactContext(ctx, func(inner context.Context, _ *lightcone.Txn) error { ended = inner; return nil }))
-	attempt := func(key string) error {
-		runs := 0
-		return failure(db.TransactContext(ctx, func(inner context.Context, txn *lightcone.Txn) error {
-			rows := txn.Scan(inner, lightcone.Prefix("q"), lightcone.Reverse())
-			rows.Next()
-			rows.Next()
-			must(db.Put(inner, key, nil))
-			if runs++; runs == 1 {
-				must(db.Put(ended, "q3", nil))
-			}
-			return txn.Put("a", nil)
-		}))
+func deep(levels int, call func() error) error {
+	if levels == 0 {
+		return call()
 	}
-	equal(t, attempt("q1"), nil)
-	fails(t, attempt("q2"), lightcone.ErrFailedPrecondition, `"q2": the transaction conflicts with a write`)
+	return deep(levels-1, call)
 }
 
-func TestANestedTransactionThatOutlivesTheFunctionIsLogged(t *testing.T) {
-	logged := make(chan string, 10)
-	db := fresh(t, lightcone.WithLogger(func(format string, args ...any) { logged <- fmt.Sprintf(format, args...) }))
-	started, resume, done := make(chan bool, 100), make(chan bool), make(chan error)
+func TestACallBesideItsTransactionIsRefusedWhateverItsContext(t *testing.T) {
+	db := fresh(t)
+	var ended context.Context
+	must(db.TransactContext(ctx, func(inner context.Context, _ *lightcone.Txn) error { ended = inner; return nil }))
+	inGoroutine := func(ctx context.Context, key string) error {
+		result := make(chan error)
+		go func() { result <- failure(db.Put(ctx, key, nil)) }()
+		return <-result
+	}
 	must(db.TransactContext(ctx, func(inner context.Context, _ *lightcone.Txn) error {
-		go func() {
-			done <- failure(db.Transact(inner, func(txn *lightcone.Txn) error {
-				started <- true
-				<-resume
-				return txn.Put("a", nil)
-			}))
-		}()
-		<-started
-		return nil
+		for _, err := range []error{
+			failure(db.Put(ctx, "outer context", nil)),
+			failure(db.Get(ended, "ended context")),
+			deep(200, func() error { return failure(db.Put(context.Background(), "deep", nil)) }),
+			inGoroutine(inner, "own goroutine"),
+			new(lightcone.Message).Ack(),
+		} {
+			fails(t, err, lightcone.ErrFailedPrecondition, "would not be part of")
+		}
+		equal(t, inGoroutine(ctx, "unrelated"), nil)
+		equal(t, inGoroutine(ended, "outliving"), nil)
+		return failure(db.Put(lightcone.OutsideTransaction(inner), "outside", nil))
 	}))
-	close(resume)
-	equal(t, <-done, nil)
-	equal(t, len(logged) == 1 && strings.Contains(<-logged, "bypasses"), true)
+	equal(t, keysOf(db), []string{"outliving", "outside", "unrelated"})
 }
 
 func TestErrorsShowTupleKeys(t *testing.T) {

@@ -37,14 +37,16 @@ func TestValuesAndRanges(t *testing.T) {
 	fails(t, failure(db.Clear(ctx, lightcone.Prefix(""))), lightcone.ErrInvalidArgument, "unbounded")
 	equal(t, []bool{must(db.CreateKeyspace(ctx, lightcone.KeyspaceOptions{})), must(db.CreateTopic(ctx, "jobs", lightcone.TopicOptions{}))}, []bool{false, false})
 	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(0), lightcone.Max(1))), lightcone.ErrConditionFailed, `"n": the counter would go out of bounds`)
-	sell := func(txn *lightcone.Txn) error { return txn.Write(lightcone.Add(key("stock", 7), -1, lightcone.Min(0))) }
-	fails(t, failure(db.Transact(ctx, sell)), lightcone.ErrConditionFailed, "[stock 7]: the counter would go out of bounds")
+	sell := func(_ context.Context, txn *lightcone.Txn) error {
+		return txn.Write(lightcone.Add(key("stock", 7), -1, lightcone.Min(0)))
+	}
+	fails(t, failure(db.TransactContext(ctx, sell)), lightcone.ErrConditionFailed, "[stock 7]: the counter would go out of bounds")
 	fails(t, failure(db.Increment(ctx, "n", 2, lightcone.Min(3), lightcone.Max(1))), lightcone.ErrInvalidArgument, "")
 }
 
 func TestATransactionScansSeveralPagesAndIsSharedByGoroutines(t *testing.T) {
 	db := fresh(t)
-	must(db.Transact(ctx, func(txn *lightcone.Txn) error {
+	must(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 		var writers sync.WaitGroup
 		for g := 0; g < 5; g++ {
 			writers.Add(1)
@@ -59,7 +61,7 @@ func TestATransactionScansSeveralPagesAndIsSharedByGoroutines(t *testing.T) {
 		writers.Wait()
 		return nil
 	}))
-	must(db.Transact(ctx, func(txn *lightcone.Txn) error {
+	must(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 		equal(t, len(must(txn.Scan(ctx, lightcone.Range{}).All())), 2500)
 		rows := must(txn.Scan(ctx, lightcone.Range{}, lightcone.Reverse(), lightcone.Limit(1500)).All())
 		equal(t, []any{len(rows), rows[1499].Key}, []any{1500, "2/000"})
@@ -78,7 +80,7 @@ func TestAnIgnoredErrorFailsTheTransaction(t *testing.T) {
 		"as JSON":  func(txn *lightcone.Txn) { txn.GetJSON(ctx, "debit", new(int)) },
 		"limit":    func(txn *lightcone.Txn) { txn.Scan(ctx, lightcone.Range{}, lightcone.Limit(0)) },
 	} {
-		_, err := db.Transact(ctx, func(txn *lightcone.Txn) error {
+		_, err := db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 			txn.Put("debit", nil)
 			ignored(txn)
 			return nil
@@ -92,7 +94,7 @@ func TestAGoroutineThatOutlivesItsTransaction(t *testing.T) {
 	db, tunnel := fresh(t), newTunnel(t)
 	remote := open(t, tunnel.address, lightcone.WithLogger(func(format string, args ...any) { logged <- fmt.Sprintf(format, args...) }))
 	late := make(chan error, 2)
-	_, err := remote.Transact(ctx, func(txn *lightcone.Txn) error {
+	_, err := remote.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 		must(txn.Get(ctx, "debit"))
 		tunnel.mute.Store(true)
 		go func() {
@@ -116,7 +118,7 @@ func TestACommitThatIsCanceledAfterItWasSentIsInDoubt(t *testing.T) {
 			return failure(db.Put(ctx, "commit", nil))
 		},
 		"transact": func(ctx context.Context, db *lightcone.DB, tunnel *tunnel) error {
-			return failure(db.Transact(ctx, func(txn *lightcone.Txn) error {
+			return failure(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 				must(txn.Get(ctx, "transact"))
 				tunnel.mute.Store(true)
 				return txn.Put("transact", nil)
@@ -231,10 +233,11 @@ func TestNestedTransactionsDoNotDeadlock(t *testing.T) {
 	started.Add(count)
 	for i := 0; i < count; i++ {
 		go func() {
-			results <- failure(db.Transact(ctx, func(*lightcone.Txn) error {
+			results <- failure(db.TransactContext(ctx, func(_ context.Context, _ *lightcone.Txn) error {
 				started.Done()
 				started.Wait()
-				return failure(db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, "k")) }))
+				read := func(ctx context.Context, txn *lightcone.Txn) error { return failure(txn.Get(ctx, "k")) }
+				return failure(db.TransactContext(lightcone.OutsideTransaction(ctx), read))
 			}))
 		}()
 	}
@@ -250,7 +253,7 @@ func TestAPanicRollsBack(t *testing.T) {
 		must(db.Put(ctx, "locked", nil))
 		equal(t, keysOf(db), []string{"locked"})
 	}()
-	db.Transact(ctx, func(txn *lightcone.Txn) error {
+	db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error {
 		txn.Put("debit", nil)
 		must(txn.Get(ctx, "locked", lightcone.ForUpdate()))
 		panic("bad luck")
@@ -267,7 +270,7 @@ func TestOutcomesAreHonestWhileCallsAreCanceledAndTheDBCloses(t *testing.T) {
 		if i%2 == 0 {
 			return failure(remote.Commit(short, lightcone.Add("n", 1)))
 		}
-		return failure(remote.Transact(short, func(txn *lightcone.Txn) error {
+		return failure(remote.TransactContext(short, func(_ context.Context, txn *lightcone.Txn) error {
 			txn.Get(short, "other")
 			return txn.Write(lightcone.Add("n", 1))
 		}))
@@ -297,7 +300,7 @@ func TestTracesAndTopicOptionsReachTheNode(t *testing.T) {
 	equal(t, db.Ping(lightcone.ContextWithTraceparent(ctx, "bad\n")), nil)
 	equal(t, must(db.CreateTopic(ctx, "mails", lightcone.TopicOptions{MaxDeliveries: 1, Visibility: time.Minute})), true)
 	var id lightcone.TxnID
-	committed := must(db.Transact(lightcone.ContextWithTraceparent(ctx, parent), func(txn *lightcone.Txn) error {
+	committed := must(db.TransactContext(lightcone.ContextWithTraceparent(ctx, parent), func(_ context.Context, txn *lightcone.Txn) error {
 		id = txn.ID()
 		return txn.Write(lightcone.Emit("mails", "k", nil))
 	}))

@@ -110,7 +110,7 @@ func TestAHomeIsChosenOnce(t *testing.T) {
 	db := must(lightcone.Open("lightcone://" + node + "/carts"))
 	defer db.Close()
 	fails(t, failure(db.CommitWithID(ctx, lightcone.NewTxnID(), lightcone.Add("n", 1))), lightcone.ErrInvalidArgument, "full name")
-	must(db.Transact(ctx, func(txn *lightcone.Txn) error { return txn.Write(lightcone.Add("n", 1)) }))
+	must(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error { return txn.Write(lightcone.Add("n", 1)) }))
 	must(db.Commit(ctx, lightcone.Add("n", 1)))
 	equal(t, []any{db.Keyspace(), string(must(db.Get(ctx, "n"))), keysOf(db)}, []any{"carts@region1", "2", []string{"n"}})
 	fails(t, failure(db.Lock(ctx, "lock", lightcone.LockOptions{})), lightcone.ErrInvalidArgument, "ordinary keyspace")
@@ -252,7 +252,7 @@ func TestStalledCallsDoNotHoldUpTheRest(t *testing.T) {
 		return failure(db.Count(ctx, lightcone.Prefix(key)))
 	}
 	transact := func(ctx context.Context, db *lightcone.DB, key string) error {
-		return failure(db.Transact(ctx, func(txn *lightcone.Txn) error { return failure(txn.Get(ctx, key)) }))
+		return failure(db.TransactContext(ctx, func(_ context.Context, txn *lightcone.Txn) error { return failure(txn.Get(ctx, key)) }))
 	}
 	for name, burst := range map[string]struct {
 		calls, keySize int
@@ -320,7 +320,7 @@ func TestAnInterruptedTransactionNamesTheRateLimit(t *testing.T) {
 	for _, inPause := range []bool{false, true} {
 		limited, cancel := context.WithCancel(ctx)
 		attempts := 0
-		_, err := db.Transact(limited, func(txn *lightcone.Txn) error {
+		_, err := db.TransactContext(limited, func(_ context.Context, txn *lightcone.Txn) error {
 			if attempts++; attempts > 1 {
 				cancel()
 			}

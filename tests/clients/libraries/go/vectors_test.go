@@ -94,7 +94,7 @@ func TestTimesAreNotMisread(t *testing.T) {
 		failure(db.Get(ctx, "k", lightcone.At(0))),
 		failure(db.Get(ctx, "k", lightcone.At(unix))),
 		failure(db.Get(ctx, "k", lightcone.MaxStaleness(5))),
-		failure(db.Watch(ctx, lightcone.Range{}, lightcone.WatchOptions{After: unix})),
+		failure(db.Watch(ctx, lightcone.Range{}, lightcone.WatchOptions{After: &unix})),
 		failure(db.Lock(ctx, "k", lightcone.LockOptions{TTL: 15})),
 		failure(db.Lock(ctx, "k", lightcone.LockOptions{Wait: 15})),
 		failure(lightcone.Open("lightcone://127.0.0.1/k", lightcone.WithTimeout(30))),

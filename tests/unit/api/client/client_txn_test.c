@@ -370,82 +370,47 @@ static void *disturb(void *ctx) {
     return NULL;
 }
 
-enum bypass_form { BYPASS_ASYNC, BYPASS_WAITING, BYPASS_NESTED, BYPASS_FORMS };
-
-struct bypassing {
-    struct world *world;
-    enum bypass_form form;
-    uint32_t runs;
-    _Atomic int outcome;  // of the bypass; -1 = pending
-};
-
-static void store_outcome(void *ctx, const struct lc_result *result) {
-    struct bypassing *self = ctx;
-    self->outcome = (int)result->outcome;
+static void never_called(void *ctx, const struct lc_result *result) {
+    (void)ctx;
+    (void)result;
+    fail();
 }
 
-// The asynchronous write fails its condition, and the others get no response.
-static void bypass_without_success(struct bypassing *self) {
-    struct lc_client *client = self->world->client;
-    const struct lc_mutation write = {.kind = LC_PUT, .key = world_text("a")};
-    const struct lc_condition absent = {.kind = LC_ABSENT, .key = write.key};
-    const struct lc_commit body = {.keyspace = FAKE_KEYSPACE,
-                                   .conditions = &absent,
-                                   .condition_count = 1,
-                                   .mutations = &write,
-                                   .mutation_count = 1};
-    if (self->form == BYPASS_ASYNC) {
-        const struct lc_call call = {.done = store_outcome, .ctx = self};
-        assert_int_equal(lc_commit(client, &body, &call), STATUS_OK);
-        while (self->outcome < 0) {
-            (void)usleep(1000);
-        }
-        return;
-    }
+static enum status put_outside(void *ctx) {
+    const struct world *world = ctx;
+    (void)world_put(world->client, "log", "1");
+    return STATUS_OK;
+}
+
+static enum status bypass(struct lc_txn *txn, void *ctx) {
+    struct world *world = ctx;
+    const struct slice key = world_text("a");
+    const struct lc_mutation write = {.kind = LC_PUT, .key = key};
+    const struct lc_commit commit = {FAKE_KEYSPACE, .mutations = &write, .mutation_count = 1};
+    const struct lc_read read = {.keyspace = FAKE_KEYSPACE, .keys = &key, .key_count = 1};
+    const struct lc_call call = {.done = never_called};
     struct lc_reply reply;
-    struct lc_txn *txn = NULL;
-    if (self->form == BYPASS_NESTED) {
-        txn = lc_txn_begin(client,
-                           &(struct lc_txn_options){.keyspace = FAKE_KEYSPACE, .timeout_ms = 1500});
-        put(txn, "a", "");
-        expect_get(txn, "a", "");
-    }
-    fake_node_hold(self->world->node, true);
-    assert_int_equal(txn != NULL ? lc_txn_commit(txn, &absent, 1, &reply)
-                                 : lc_commit_wait(client, &body, 200, &reply),
-                     STATUS_UNKNOWN_OUTCOME);
-    fake_node_hold(self->world->node, false);
+    assert_int_equal(lc_outside_transaction(put_outside, world), STATUS_OK);
+    assert_int_equal(lc_commit(world->client, &commit, &call), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(lc_read(world->client, &read, &call), STATUS_FAILED_PRECONDITION);
+    struct lc_txn *nested =
+        lc_txn_begin(world->client, &(struct lc_txn_options){.keyspace = FAKE_KEYSPACE});
+    assert_int_equal(lc_txn_get(nested, key, &reply), STATUS_FAILED_PRECONDITION);
     lc_reply_free(&reply);
-    lc_txn_close(txn);
+    lc_txn_close(nested);
+    expect_get(txn, "log", "1");
+    return STATUS_OK;
 }
 
-static enum status lose_and_bypass(struct lc_txn *txn, void *ctx) {
-    struct bypassing *self = ctx;
-    expect_get(txn, "a", "100");
-    if (self->runs++ == 0) {
-        pthread_t thread;
-        assert_int_equal(pthread_create(&thread, NULL, disturb, self->world), 0);
-        assert_int_equal(pthread_join(thread, NULL), 0);
-        bypass_without_success(self);
-    }
-    return lc_txn_put(txn, world_text("b"), SLICE_EMPTY);
-}
-
-// Goal: a bypass that is not known to have committed is not blamed for another writer's conflict.
-static void test_client_txn_run_blames_only_committed_writes(void **state) {
+// Goal: asynchronous calls and step-by-step transactions are refused in a body, even after it has
+// stepped outside and back. The conformance suite covers the waiting calls.
+static void test_client_txn_run_refuses_calls_beside_it(void **state) {
     struct world *world = *state;
     const struct lc_txn_options options = {.keyspace = FAKE_KEYSPACE, .timeout_ms = 60000};
-    uint32_t failed_forms = 0;
+    struct lc_reply reply;
+    assert_int_equal(lc_txn_run(world->client, &options, bypass, world, &reply), STATUS_OK);
+    lc_reply_free(&reply);
     (void)world_put(world->client, "a", "100");
-    for (enum bypass_form form = 0; form < BYPASS_FORMS; form++) {
-        struct bypassing bypassing = {.world = world, .form = form, .outcome = -1};
-        struct lc_reply reply;
-        if (lc_txn_run(world->client, &options, lose_and_bypass, &bypassing, &reply) != STATUS_OK) {
-            failed_forms |= 1U << form;
-        }
-        lc_reply_free(&reply);
-    }
-    assert_int_equal(failed_forms, 0);
 }
 
 // a = a + 1, by reading it.
@@ -830,7 +795,7 @@ int main(void) {
         WORLD_BATCH(test_client_txn_knows_its_home),
         WORLD_BATCH(test_client_txn_of_a_silent_node),
         WORLD_BATCH(test_client_txn_run_tries_again),
-        WORLD_BATCH(test_client_txn_run_blames_only_committed_writes),
+        WORLD_BATCH(test_client_txn_run_refuses_calls_beside_it),
         WORLD_BATCH(test_client_txn_run_knows_when_to_stop),
         WORLD_BATCH(test_client_txn_run_out_of_time),
         WORLD_BATCH(test_client_txn_run_gets_in_line),

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Converts values to and from JSON. Where encoding/json would silently change one, these fail.
+
+package lightcone
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// encodeJSON leaves <, > and & as they are, like the other clients.
+func encodeJSON(v any) ([]byte, error) {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(v); err != nil {
+		return nil, wrap(ErrInvalidArgument, err)
+	}
+	return bytes.TrimSuffix(text.Bytes(), []byte("\n")), public(checkStrings(v, text.Bytes()))
+}
+
+// checkStrings fails if the encoder has replaced bytes of v that are not UTF-8. It escapes only those.
+func checkStrings(v any, encoded []byte) *Error {
+	if bytes.Contains(encoded, []byte(`\ufffd`)) && hasInvalidString(reflect.ValueOf(v)) {
+		return invalid("the value cannot be stored as JSON: it contains a string that is not UTF-8; use a []byte")
+	}
+	return nil
+}
+
+// hasInvalidString visits only what the encoder has visited, so it meets no cycle.
+func hasInvalidString(v reflect.Value) (found bool) {
+	if !v.IsValid() || reflect.PointerTo(v.Type()).Implements(marshalerType) || reflect.PointerTo(v.Type()).Implements(textMarshalerType) {
+		return false
+	}
+	switch v.Kind() {
+	case reflect.String:
+		return !utf8.ValidString(v.String())
+	case reflect.Pointer, reflect.Interface:
+		return hasInvalidString(v.Elem())
+	case reflect.Slice, reflect.Array:
+		for i := 0; i < v.Len() && !found; i++ {
+			found = hasInvalidString(v.Index(i))
+		}
+	case reflect.Map:
+		for it := v.MapRange(); !found && it.Next(); {
+			found = hasInvalidString(it.Key()) || hasInvalidString(it.Value())
+		}
+	case reflect.Struct:
+		for i := 0; i < v.NumField() && !found; i++ {
+			field := v.Type().Field(i)
+			found = (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" && hasInvalidString(v.Field(i))
+		}
+	}
+	return found
+}
+
+var (
+	marshalerType     = reflect.TypeOf((*json.Marshaler)(nil)).Elem()
+	textMarshalerType = reflect.TypeOf((*encoding.TextMarshaler)(nil)).Elem()
+)
+
+// parseJSON returns nil for anything that is not JSON. Numbers stay text, so that none is out of range.
+func parseJSON(text []byte) (v any) {
+	if utf8.Valid(text) && json.Valid(text) {
+		decoder := json.NewDecoder(bytes.NewReader(text))
+		decoder.UseNumber()
+		_ = decoder.Decode(&v)
+	}
+	return v
+}
+
+// decodeJSON fails instead of rounding a number to a float64, or replacing bytes that are not UTF-8.
+func decodeJSON(text []byte, v any) error {
+	if !utf8.Valid(text) {
+		return errors.New("it is not UTF-8")
+	} else if err := json.Unmarshal(text, v); err != nil || !mayRound(text) {
+		return err
+	}
+	return checkNumbers(text, v)
+}
+
+// checkLossless fails if decoding a document into a T and encoding it again would lose part of it.
+// A document that a T cannot hold at all passes, because no T can have come from it.
+func checkLossless[T any](text []byte) error {
+	decoder, v := json.NewDecoder(bytes.NewReader(text)), new(T)
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(v); err == nil {
+		return checkNumbers(text, v)
+	} else if json.Unmarshal(text, new(T)) == nil {
+		return err
+	}
+	return nil
+}
+
+// mayRound reports whether the text may have a number of 16 or more digits, or with a long exponent.
+func mayRound(text []byte) bool {
+	run, limit := 0, 16
+	for _, c := range text {
+		switch {
+		case c >= '0' && c <= '9' || c == '.':
+			if run++; run == limit {
+				return true
+			}
+		case (c == 'e' || c == 'E') && run > 0:
+			run, limit = 0, 3
+		case c != '+' && c != '-' || run > 0:
+			run, limit = 0, 16
+		}
+	}
+	return false
+}
+
+// checkNumbers fails if v, which was decoded from the text, would be encoded with other numbers.
+func checkNumbers(text []byte, v any) error {
+	again, _ := json.Marshal(v)
+	if number := changedNumber(parseJSON(text), parseJSON(again)); number != "" {
+		return fmt.Errorf("%.60s would be rounded; decode it into an int64 or a json.Number", number)
+	}
+	return nil
+}
+
+// changedNumber compares the numbers that have the same place in two parsed values.
+func changedNumber(before, after any) (changed json.Number) {
+	switch before := before.(type) {
+	case json.Number:
+		if now, ok := after.(json.Number); ok && normalize(string(now)) != normalize(string(before)) {
+			return before
+		}
+	case []any:
+		now, _ := after.([]any)
+		for i := 0; i < len(before) && i < len(now) && changed == ""; i++ {
+			changed = changedNumber(before[i], now[i])
+		}
+	case map[string]any:
+		now, _ := after.(map[string]any)
+		for name, value := range before {
+			if changed = changedNumber(value, memberOf(now, name)); changed != "" {
+				break
+			}
+		}
+	}
+	return changed
+}
+
+// memberOf prefers the exact name, but ignores case like encoding/json.
+func memberOf(object map[string]any, name string) any {
+	if value, ok := object[name]; ok {
+		return value
+	}
+	for other, value := range object {
+		if strings.EqualFold(other, name) {
+			return value
+		}
+	}
+	return nil
+}
+
+// normalize returns the same text for all spellings of a magnitude.
+func normalize(number string) string {
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(strings.TrimPrefix(number, "-")), "e")
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	digits := strings.TrimLeft(whole+fraction, "0")
+	if digits == "" {
+		return "0"
+	}
+	power, _ := strconv.ParseInt(exponent, 10, 32) // 0 if there is none, and saturated if it is huge
+	return fmt.Sprintf("%se%d", strings.TrimRight(digits, "0"), power+int64(len(digits)-len(fraction)))
+}
+
+// survives reports whether the float would be written as the same number as the text that it came from.
+func survives(text json.Number, number float64) bool {
+	return normalize(strconv.FormatFloat(number, 'e', -1, 64)) == normalize(string(text))
+}
+
+// deeperThan reports whether a parsed value is nested more than this many levels.
+func deeperThan(v any, levels int) (deeper bool) {
+	switch v := v.(type) {
+	case []any:
+		for _, item := range v {
+			deeper = deeper || deeperThan(item, levels-1)
+		}
+	case map[string]any:
+		for _, member := range v {
+			deeper = deeper || deeperThan(member, levels-1)
+		}
+	default:
+		return false
+	}
+	return deeper || levels <= 0
+}
