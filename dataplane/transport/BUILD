@@ -3,14 +3,9 @@ load("//deploy/bazel:defs.bzl", "lightcone_cc_library")
 
 lightcone_cc_library(
     name = "transport",
-    srcs = glob([
-        "*.c",
-        "*_internal.h",
-    ]),
-    hdrs = glob(
-        ["*.h"],
-        exclude = ["*_internal.h"],
-    ),
+    srcs = glob(["*.c"]),
+    # The internal header is for the unit test of the dial backoff.
+    hdrs = glob(["*.h"]),
     visibility = ["//visibility:public"],
     deps = [
         "//dataplane/base",

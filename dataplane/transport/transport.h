@@ -113,11 +113,10 @@ struct transport_stats {
 };
 
 struct transport_peer_stats {
-    bool is_up;           // we can send
-    bool is_heard;        // it can send
-    uint32_t boot;        // the latest seen
-    uint32_t version;     // the newest of the cluster's that its program spoke, 0 = not heard yet
-    uint32_t backoff_ms;  // the longest wait before the next dial
+    bool is_up;        // we can send
+    bool is_heard;     // it can send
+    uint32_t boot;     // the latest seen
+    uint32_t version;  // the newest of the cluster's that its program spoke, 0 = not heard yet
     size_t queue_bytes;
     uint64_t messages_dropped;
 };

@@ -378,7 +378,6 @@ enum status transport_peer_stats(const struct transport *self, struct node_id no
         .is_heard = peer->in != NULL,
         .boot = peer->boot,
         .version = peer->version,
-        .backoff_ms = peer->backoff_ms,
         .queue_bytes = peer->queue.bytes,
         .messages_dropped = peer->queue.dropped,
     };

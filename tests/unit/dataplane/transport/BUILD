@@ -60,3 +60,14 @@ lightcone_cc_test(
         "//dataplane/transport",
     ],
 )
+
+lightcone_cc_test(
+    name = "transport_backoff_test",
+    srcs = ["transport_backoff_test.c"],
+    waits = True,
+    deps = [
+        ":mesh",
+        "//dataplane/base",
+        "//dataplane/transport",
+    ],
+)

@@ -526,29 +526,6 @@ static void test_transport_other_incarnation_is_refused(void **state) {
     mesh_deinit(&mesh);
 }
 
-// Goal: the dialling side notices that another node answers at the address.
-static void test_transport_wrong_node_at_address_is_noticed(void **state) {
-    (void)state;
-    struct mesh mesh;
-    mesh_init(&mesh);
-    mesh_start_all(&mesh, 2);
-    assert_int_equal(transport_set_peer(mesh.nodes[0].transport, (struct node_id){3},
-                                        transport_address(mesh.nodes[1].transport)),
-                     STATUS_OK);
-    // Node 2 has taken over the address of node 3. Dialing it must not break its own connection.
-    for (uint64_t i = 0; mesh_stats(&mesh, 0).refusals[TRANSPORT_REFUSAL_WRONG_NODE] < 2; i++) {
-        assert_int_equal(mesh.nodes[0].downs, 0);
-        mesh_send_numbered(&mesh, PEER_RAFT, i, 8);
-        mesh_spin(&mesh);
-    }
-    assert_int_equal(mesh.nodes[0].downs, 0);
-    struct transport_peer_stats stats;
-    assert_int_equal(transport_peer_stats(mesh.nodes[0].transport, (struct node_id){3}, &stats),
-                     STATUS_OK);
-    assert_int_equal(stats.backoff_ms, 4000);
-    mesh_deinit(&mesh);
-}
-
 // ------------------------------------------------------------------------ joins
 
 // Goal: a node without identity asks, is answered on the same connection, gets an identity, and is
@@ -736,7 +713,6 @@ int main(void) {
         cmocka_unit_test(test_transport_later_boot_replaces_earlier),
         cmocka_unit_test(test_transport_later_boot_found_silences_earlier),
         cmocka_unit_test(test_transport_other_incarnation_is_refused),
-        cmocka_unit_test(test_transport_wrong_node_at_address_is_noticed),
         cmocka_unit_test(test_transport_join_then_peer),
         cmocka_unit_test(test_transport_dial_address_failure_is_told),
         cmocka_unit_test(test_transport_join_of_other_cluster_is_refused),
