@@ -3,7 +3,6 @@
 import json
 import os
 import pathlib
-import re
 import subprocess
 import tempfile
 import time
@@ -54,6 +53,13 @@ class DebtTest(unittest.TestCase):
         self.assertEqual(show(node).write_state, "free")
         hold_flushes(node)
         wait(lambda: self.write(node, b"a") or show(node).debt_percent >= 90, 60, "a debt of 90 %")
+
+        # RocksDB counts whole arena blocks of the active memtable, but only the used bytes of a full one. Its estimate thus
+        # falls by up to one block, or 2.5%, at the next switch. Small writes are still admitted, and add that margin.
+        def has_margin():
+            put(node, "t", b"a" + os.urandom(8), VALUE[:3000])
+            return show(node).debt_percent >= 93
+        wait(has_margin, 60, "a debt of 93 %")
         for keys in ([b"a"], [b"a", b"b"]):
             with self.assertRaises(grpc.RpcError) as caught:
                 mutations = [pb.Mutation(put=pb.Put(key=key, value=VALUE)) for key in keys]
@@ -63,9 +69,7 @@ class DebtTest(unittest.TestCase):
             self.assertIn("the flushes and compactions of node 1 are behind", told.message)
         put(node, "t", b"small", b"v")
         self.assertEqual(get(node, "t", b"small"), b"v")
-        # The backlog follows RocksDB's estimate of its memtables, which can dip without a flush.
-        wait(lambda: re.search(f"writes +slowed, compaction backlog {show(node).debt_percent} %", cli("node", "show", "1", address=node.rpc).stdout),
-             30, "the same backlog in `node show`")
+        self.assertRegex(cli("node", "show", "1", address=node.rpc).stdout, r"writes +slowed, compaction backlog 9\d %")
         self.assertIn("event=node.writes.slowed", node.log_text())
 
         def refused():
