@@ -181,9 +181,12 @@ static enum status recover_state(struct recovery *self) {
     }
     if (self->bounds.damaged_from != 0) { self->health = RAFT_DAMAGED; }
     if (self->health == RAFT_WHOLE) { return STATUS_OK; }
-    LOG_WARN("replica.open.not_whole", LOG_U64("shard", shard.v),
-             LOG_BOOL("damaged", self->health == RAFT_DAMAGED),
-             LOG_U64("damaged_from", self->bounds.damaged_from));
+    // A new replica of a shard that has split starts like this, and has lost nothing.
+    if (!empty || self->health == RAFT_DAMAGED) {
+        LOG_WARN("replica.open.not_whole", LOG_U64("shard", shard.v),
+                 LOG_BOOL("damaged", self->health == RAFT_DAMAGED),
+                 LOG_U64("damaged_from", self->bounds.damaged_from));
+    }
     replica->hollow = true;
     forget_state(replica);
     return STATUS_OK;
