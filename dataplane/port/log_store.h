@@ -88,13 +88,14 @@ struct log_checkpoint {
     bool persists;            // needs CLUSTER_VERSION_LOG_REPAIR
 };
 
-// The entries [low, high) that a reader wants, up to about size_max bytes.
+// The entries [low, high) that a reader wants. The store loads them in parts of bounded size, and
+// the last part may reach beyond `high`.
 struct log_load {
     struct shard_id shard;
     uint64_t low;
     uint64_t high;
-    uint64_t size_max;
-    bool is_urgent;  // they are to be applied, which must not wait for a slow peer's catch-up
+    bool is_urgent;       // they are to be applied, which must not wait for a slow peer's catch-up
+    struct node_id peer;  // that they are sent to; 0 = none
 };
 
 struct log_store {
@@ -112,11 +113,13 @@ struct log_store {
                         uint32_t count_max, uint64_t size_max, struct log_entry *out,
                         uint32_t *out_count);
     // Returns whether a read of the first entry would not wait for the disk. Otherwise the entries
-    // are fetched in the background, and `take_loaded` then names the shard. Both may be NULL.
+    // are fetched in the background, and `take_loaded` then names the shard. While one part is in
+    // use, the next is read ahead. Both may be NULL.
     bool (*load)(void *ctx, const struct log_load *wanted);
     // Returns a shard whose readers should call `load` again, or false if there is none.
     bool (*take_loaded)(void *ctx, struct shard_id *out);
-    // Bytes of the entries that are held after index. Needed only with a budget for the log.
+    // Bytes of the entries that are held after index. Without it, the log has no budget, and no
+    // write is slowed for a lagging replica.
     uint64_t (*size_after)(void *ctx, struct shard_id shard, uint64_t index);
     // Drops entries up to and including index (durable when the next group is). The caller holds
     // the trim certificate.

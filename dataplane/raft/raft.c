@@ -122,7 +122,7 @@ enum status raft_create(const struct raft_config *config, uint64_t now_ns, uint6
 
 void raft_destroy(struct raft_core *core) {
     if (core == NULL) { return; }
-    raft__catchup_free(core);
+    raft__catchup_release(core);
     raft__configs_free(core);
     raft__log_deinit(&core->log);
     mem_free(core);

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Design note. The only door from the core to the log store: terms and entries older than the
-// window. Both are rare (a follower that was away, a conflict after a restart), so one small
-// buffer, made at the first need and kept while leading, serves one lagging follower a step; the
-// next one is served by its own reply. Reads are bounded by RAFT_CATCHUP_MAX entries and one
-// append message of bytes.
+// window. The store loads entries in the background, bounded in bytes, and reads ahead. A step takes
+// one append message of them into a buffer, which lasts until the next step. Further messages and
+// peers queue for their links, which give each a step of its own.
 //
 // An applied entry that cannot be read counts as trimmed, so a peer that needs it gets a snapshot.
 // Any other stops the process: recovery then decides whether the replica may still vote.
@@ -84,57 +83,58 @@ const struct log_entry *raft__entry(const struct raft_core *core, uint64_t index
     return held ? &catchup->entries[index - catchup->first] : NULL;
 }
 
-static struct raft_range raft_catchup_range(const struct raft_core *core, uint64_t index) {
-    return (struct raft_range){index, min_u64(index + RAFT_CATCHUP_MAX, core->log.first),
-                               core->config.append_size_max};
+static uint64_t raft_catchup_batch(const struct raft_core *core) {
+    enum { MESSAGES_IN_FLIGHT = 8 };
+    return min_u64(RAFT_APPEND_ENTRIES_MAX, core->log.count_max / MESSAGES_IN_FLIGHT);
 }
 
-bool raft__catchup_load(const struct raft_core *core, uint64_t index) {
+bool raft__catchup_fits(const struct raft_core *core, const struct raft_progress *peer) {
+    const uint64_t in_flight = peer->next - 1 - peer->match;
+    return peer->next >= core->log.first ||
+           in_flight + raft_catchup_batch(core) <= core->log.count_max;
+}
+
+bool raft__catchup_load(const struct raft_core *core, const struct raft_progress *peer) {
     const struct log_store *store = core->config.log;
+    const uint64_t index = peer->next;
     if (store->load == NULL || index >= core->log.first || index <= core->log.trim_index) {
         return true;
     }
-    const struct raft_range range = raft_catchup_range(core, index);
-    return store->load(store->ctx, &(struct log_load){core->config.shard, range.low, range.high,
-                                                      .size_max = range.size_max});
+    return store->load(store->ctx, &(struct log_load){core->config.shard, index, core->log.first,
+                                                      .peer = peer->node});
 }
 
-bool raft__catchup_fill(struct raft_core *core, uint64_t index) {
+bool raft__catchup_fill(struct raft_core *core, const struct raft_progress *peer) {
     struct raft_catchup *catchup = &core->catchup;
+    const uint64_t index = peer->next;
     ASSERT(index > core->log.trim_index);
     ASSERT(index < core->log.first);
     if (catchup->count > 0) { return raft__entry(core, index) != NULL; }
-    if (!raft__catchup_load(core, index)) { return false; }
-    if (catchup->entries == NULL) {
-        catchup->entries = mem_alloc_array(RAFT_CATCHUP_MAX, sizeof(*catchup->entries));
-    }
+    if (!raft__catchup_load(core, peer)) { return false; }
+    const struct raft_range range = {index,
+                                     min_u64(index + raft_catchup_batch(core), core->log.first),
+                                     core->config.append_size_max};
+    struct log_entry *entries = mem_alloc_array(range.high - range.low, sizeof(*entries));
     uint32_t count = 0;
-    enum status st =
-        raft_store_read(core, raft_catchup_range(core, index), catchup->entries, &count);
+    enum status st = raft_store_read(core, range, entries, &count);
     if (st != STATUS_OK && st != STATUS_NOT_FOUND) {
         raft_trimmed(core, index, raft__term_at(core, index));
     }
-    if (st != STATUS_OK) { return false; }
+    if (st != STATUS_OK) {
+        mem_free(entries);
+        return false;
+    }
     MARK("raft.catchup.read_from_store");
-    catchup->first = index;
-    catchup->count = count;
+    *catchup = (struct raft_catchup){entries, index, count};
     return true;
 }
 
 void raft__catchup_release(struct raft_core *core) {
     struct raft_catchup *catchup = &core->catchup;
+    if (catchup->entries == NULL) { return; }
     for (uint32_t i = 0; i < catchup->count; i++) {
         log_entry_unref(&catchup->entries[i]);
     }
-    catchup->count = 0;
-    if (core->role != RAFT_LEADER && catchup->entries != NULL) {
-        mem_free(catchup->entries);
-        catchup->entries = NULL;
-    }
-}
-
-void raft__catchup_free(struct raft_core *core) {
-    raft__catchup_release(core);
-    mem_free(core->catchup.entries);
-    core->catchup = (struct raft_catchup){0};
+    mem_free(catchup->entries);
+    *catchup = (struct raft_catchup){0};
 }

@@ -20,7 +20,6 @@
 
 enum {
     RAFT_PEERS_MAX = RAFT_MEMBERS_MAX,
-    RAFT_CATCHUP_MAX = 64,
     RAFT_RING_MIN = 16,
     RAFT_BACKOFF_MAX = 5,        // an absent peer is asked every resend_ns * 32
     RAFT_SENDS_PROPOSE_MAX = 2,  // append messages for one peer in one step of PROPOSE
@@ -54,7 +53,7 @@ struct raft_log {
 
 // Entries read back from the store for one lagging peer; valid until the next step.
 struct raft_catchup {
-    struct log_entry *entries;  // RAFT_CATCHUP_MAX, allocated when first needed
+    struct log_entry *entries;  // NULL while it holds none
     uint64_t first;
     uint32_t count;
 };
@@ -208,13 +207,15 @@ uint64_t raft__last_index_of_term(const struct raft_core *core, uint64_t low, ui
                                   uint64_t term);
 // The entry from memory or from the catch-up buffer, or NULL.
 const struct log_entry *raft__entry(const struct raft_core *core, uint64_t index);
-// Returns false if the store must first load that entry. RAFT_EVENT_LOADED then follows.
-bool raft__catchup_load(const struct raft_core *core, uint64_t index);
-// Tries to hold entries from index on in the catch-up buffer; false when it is taken in this step,
+// Returns false if another message of stored entries could overflow the peer's ring, which holds
+// them until they are synced. The peer would drop the excess.
+bool raft__catchup_fits(const struct raft_core *core, const struct raft_progress *peer);
+// Returns false if the store must first load the peer's next entry. RAFT_EVENT_LOADED then follows.
+bool raft__catchup_load(const struct raft_core *core, const struct raft_progress *peer);
+// Tries to hold the peer's next entries in the catch-up buffer; false when it is taken in this step,
 // or the entries are trimmed or not loaded.
-bool raft__catchup_fill(struct raft_core *core, uint64_t index);
+bool raft__catchup_fill(struct raft_core *core, const struct raft_progress *peer);
 void raft__catchup_release(struct raft_core *core);
-void raft__catchup_free(struct raft_core *core);
 
 // --- quorums (raft_quorum.c)
 // Largest v such that a majority of the values is >= v. count > 0; the array is reordered.

@@ -74,7 +74,7 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
     append.commit = core->commit;
     append.read_round = core->reads.round;
     if (with_entries && peer->state != RAFT_SNAPSHOT && peer->next <= core->log.last) {
-        bool held = raft__entry(core, peer->next) != NULL || raft__catchup_fill(core, peer->next);
+        bool held = raft__entry(core, peer->next) != NULL || raft__catchup_fill(core, peer);
         append.entry_count = held ? raft_batch_count(core, peer->next) : 0;
     }
     raft__send(core, &append, 0);
@@ -91,7 +91,7 @@ void raft__send_append(struct raft_core *core, struct raft_progress *peer, bool 
 }
 
 static void raft_await_link(struct raft_core *core, struct raft_progress *peer) {
-    if (peer->awaits_link) { return; }
+    if (peer->awaits_link || support_find(core->config.support, peer->node) == NULL) { return; }
     peer->awaits_link = true;
     raft__emit(core, RAFT_ACTION_AWAIT_LINK)->u.awaited = peer->node;
 }
@@ -116,17 +116,18 @@ void raft__replicate(struct raft_core *core, struct raft_progress *peer, uint32_
         }
         // A peer that awaits a snapshot may be dropping entries, and must not tie up the link.
         if (peer->wants && budget != 0 && peer->window.size > budget / HOLLOW_PARTS) { return; }
+        if (!raft__catchup_fits(core, peer)) { return; }
         const bool full = support_link_is_full(link, peer->window.size - charged);
         if (link->crowded || ((full || link->has_waiters) && !raft_next_fits(core, peer, 0))) {
             raft_await_link(core, peer);
             return;
         }
         uint64_t next = peer->next;
-        if (!raft__catchup_load(core, next)) { return; }
+        if (!raft__catchup_load(core, peer)) { return; }
         if (raft__entry(core, next) == NULL && core->catchup.count > 0) {
-            // The buffer serves another peer in this step; this one's reply or its resend gets the
-            // next.
+            // The buffer holds another message in this step.
             MARK("raft.replicate.catchup_taken");
+            raft_await_link(core, peer);
             return;
         }
         raft__send_append(core, peer, true);
@@ -149,8 +150,7 @@ enum status raft__on_link_free(struct raft_core *core, struct node_id node) {
 enum status raft__on_loaded(struct raft_core *core) {
     for (uint32_t i = 0; core->role == RAFT_LEADER && i < core->peer_count; i++) {
         struct raft_progress *peer = &core->peers[i];
-        if (peer->state == RAFT_REPLICATE && peer->next < core->log.first &&
-            support_find(core->config.support, peer->node) != NULL) {
+        if (peer->state == RAFT_REPLICATE && peer->next < core->log.first) {
             raft_await_link(core, peer);
         }
     }

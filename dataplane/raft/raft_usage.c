@@ -21,6 +21,15 @@ void raft_usage(const struct raft_core *core, struct raft_usage *out) {
     }
 }
 
+uint64_t raft_first_cached(const struct raft_core *core) {
+    return core->log.first;
+}
+
+uint64_t raft_sent_index(const struct raft_core *core, struct node_id peer) {
+    const struct raft_progress *found = raft__find_peer(core, peer);
+    return core->role == RAFT_LEADER && found != NULL ? found->next - 1 : 0;
+}
+
 void raft_release_reads(struct raft_core *core) {
     raft__catchup_release(core);
 }

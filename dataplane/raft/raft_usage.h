@@ -23,6 +23,10 @@ struct raft_usage {
 uint64_t raft_flow_size(struct shard_id shard, const struct log_entry *entry);
 
 void raft_usage(const struct raft_core *core, struct raft_usage *out);
+// Returns the oldest index in memory, or the next index if no entry is in memory.
+uint64_t raft_first_cached(const struct raft_core *core);
+// Returns the last index that a leader has sent to the peer and does not know to be lost.
+uint64_t raft_sent_index(const struct raft_core *core, struct node_id peer);
 // Drops the entries that the last step read from the log store.
 void raft_release_reads(struct raft_core *core);
 // Evicts the oldest entries until `size` bytes are freed, or no more can go.

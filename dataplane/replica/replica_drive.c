@@ -38,10 +38,10 @@ void replica__reschedule(struct replica *self) {
 
 bool replica__load(const struct replica *self, uint64_t index) {
     const struct log_store *log = self->table->config.log;
-    return log->load == NULL || raft_entry(self->raft, index) != NULL ||
-           log->load(log->ctx,
-                     &(struct log_load){self->descriptor.id, index, index + REPLICA_COLLECT_MAX,
-                                        UINT64_MAX, .is_urgent = true});
+    if (log->load == NULL || raft_entry(self->raft, index) != NULL) { return true; }
+    const uint64_t end = min_u64(raft_commit_index(self->raft) + 1, raft_first_cached(self->raft));
+    return log->load(log->ctx, &(struct log_load){self->descriptor.id, index,
+                                                  max_u64(end, index + 1), .is_urgent = true});
 }
 
 void replica__resume_loaded(struct replica_table *table) {

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads stored entries in jobs, and keeps them for the reader's retry.
 //
-// A result is not evicted until its last entry has been read, or its reader has stayed away for a
-// while. While such results fill the budget no job starts, so loads proceed at the pace at which
-// they are used. Urgent loads have their own queue and limits, so neither kind starves the other.
+// A result is not evicted until its wanted entries have been read, or its reader has stayed away for
+// a while. While such results fill the budget no job starts, so loads proceed at the pace at which
+// they are used. No peer may fill the budget alone, or a slow one would set the pace for all. Urgent
+// loads have their own queue and limits, so neither kind starves the other.
+//
+// A load is bounded in bytes only. It also takes entries beyond the wanted ones, which the reader
+// has in memory now: on a busy shard, they will have been evicted when the reader gets there.
+#include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
@@ -14,6 +19,7 @@ enum {
     LOAD_SIZE = 1 << 20,             // unless its first entry is larger
     LOAD_SIZE_MIN = LOAD_SIZE / 32,  // as charged, which limits their number
     LOADED_SIZE_MAX = 4 * LOAD_SIZE,
+    PEER_SIZE_MAX = LOADED_SIZE_MAX - LOAD_SIZE,
     RUNNING_MAX = 2,
     UNFINISHED_MAX = 8,  // per shard
     AWAITED_TICKS = 3,
@@ -32,6 +38,7 @@ struct raftlog_load {
     bool is_awaited;
     uint32_t idle_ticks;
     uint64_t size;  // as charged
+    struct log_load wanted;
     // The job's, while it runs:
     struct engine *engine;
     struct raftlog_read read;
@@ -93,11 +100,15 @@ static void done(struct job *job) {
     }
 }
 
+static bool is_evictable(const struct raftlog_load *self) {
+    return self->is_announced && (!self->is_awaited || self->idle_ticks >= AWAITED_TICKS);
+}
+
 static bool make_room(struct raftlog_loads *loads, uint64_t size) {
     for (struct raftlog_load *next, *it = loads->started;
          it != NULL && loads->size + size > LOADED_SIZE_MAX; it = next) {
         next = it->next;
-        if (it->is_announced && (!it->is_awaited || it->idle_ticks >= AWAITED_TICKS)) { drop(it); }
+        if (is_evictable(it)) { drop(it); }
     }
     return loads->size == 0 || loads->size + size <= LOADED_SIZE_MAX;
 }
@@ -125,10 +136,32 @@ static bool start(struct raftlog *log, struct raftlog_load *self) {
     return true;
 }
 
-void raftlog__loads_start(struct raftlog *self) {
-    for (const struct raftlog_loads *it = self->loads; it < self->loads + 2; it++) {
-        while (it->queued != NULL && it->running < RUNNING_MAX && start(self, it->queued)) {}
+// Returns whether another load for that peer would leave too little for the others.
+static bool has_its_share(const struct raftlog_loads *loads, struct node_id peer) {
+    uint64_t size = LOAD_SIZE;
+    for (const struct raftlog_load *it = loads->started; it != NULL; it = it->next) {
+        if (node_id_equal(it->wanted.peer, peer) && !is_evictable(it)) { size += it->size; }
     }
+    return peer.v != 0 && size > PEER_SIZE_MAX;
+}
+
+static void start_queued(struct raftlog *log, const struct raftlog_loads *loads) {
+    struct node_id skipped = {0};
+    for (struct raftlog_load *next, *it = loads->queued; it != NULL && loads->running < RUNNING_MAX;
+         it = next) {
+        next = it->next;
+        if (skipped.v != 0 && node_id_equal(it->wanted.peer, skipped)) { continue; }
+        if (has_its_share(loads, it->wanted.peer)) {
+            skipped = it->wanted.peer;
+        } else if (!start(log, it)) {
+            return;
+        }
+    }
+}
+
+void raftlog__loads_start(struct raftlog *self) {
+    start_queued(self, &self->loads[0]);
+    start_queued(self, &self->loads[1]);
 }
 
 // --- Readers ---
@@ -149,31 +182,70 @@ static struct raftlog_load *find_ready(const struct raftlog_shard *shard, uint64
     return it;
 }
 
-bool raftlog__load(void *ctx, const struct log_load *wanted) {
-    struct raftlog *log = ctx;
-    struct raftlog_shard *shard = raftlog__find(log, wanted->shard);
-    const uint64_t low = wanted->low;
-    ASSERT(low < wanted->high);
-    if (log->jobs == NULL || shard == NULL || low <= shard->bounds.trim_index ||
-        low >= raftlog__pending_first(shard) || find_ready(shard, low) != NULL) {
-        return true;
-    }
+// Returns the memory that the entries [low, high) take once they are loaded.
+static uint64_t loaded_size(struct raftlog *log, struct shard_id id, uint64_t low, uint64_t high) {
+    return raftlog__size_after(log, id, low - 1) - raftlog__size_after(log, id, high - 1) +
+           (high - low) * sizeof(struct log_entry);
+}
+
+// Returns the end of the stored entries that one load takes. The first one always fits.
+static uint64_t load_end(struct raftlog *log, const struct raftlog_shard *shard,
+                         const struct log_load *wanted) {
+    const uint64_t size_max = LOAD_SIZE - LOAD_SIZE_MIN;
+    const uint64_t second = wanted->low + 1;
+    uint64_t more = 0;
+    ARRAY_LOWER_BOUND(more, raftlog__pending_first(shard) - second,
+                      loaded_size(log, wanted->shard, wanted->low, second + more + 1) <= size_max);
+    return second + more;
+}
+
+// Queues a load of a stored entry, unless one is under way.
+static void enqueue(struct raftlog *log, struct raftlog_shard *shard,
+                    const struct log_load *wanted) {
     struct raftlog_loads *loads = &log->loads[wanted->is_urgent];
     uint32_t unfinished = 0;
     for (const struct raftlog_load *it = shard->loads; it != NULL; it = it->sibling) {
         if (it->loads != loads || it->state == LOAD_READY) { continue; }
-        if (covers(it, low) || ++unfinished == UNFINISHED_MAX) { return false; }
+        if (covers(it, wanted->low) || ++unfinished == UNFINISHED_MAX) { return; }
     }
     struct raftlog_load *self = mem_alloc(sizeof(*self));
     *self = (struct raftlog_load){
         .job = {.run = run, .done = done, .rank = JOB_URGENT},
         .log = log,
         .loads = loads,
+        .wanted = *wanted,
         .engine = log->config.engine,
-        .read = {wanted->shard, low, wanted->high, min_u64(wanted->size_max, LOAD_SIZE)}};
+        .read = {wanted->shard, wanted->low, load_end(log, shard, wanted), LOAD_SIZE}};
     LL_PREPEND2(shard->loads, self, sibling);
     DL_APPEND(loads->queued, self);
-    return false;
+}
+
+// While other loads are queued, the threads are busy anyway.
+static void read_ahead(struct raftlog *log, struct raftlog_shard *shard,
+                       const struct raftlog_load *current, struct log_load wanted) {
+    wanted.low = current->read.low + current->read.count;
+    if (current->status == STATUS_OK && log->loads[wanted.is_urgent].queued == NULL &&
+        wanted.low < min_u64(wanted.high, raftlog__pending_first(shard)) &&
+        find_ready(shard, wanted.low) == NULL) {
+        enqueue(log, shard, &wanted);
+    }
+}
+
+bool raftlog__load(void *ctx, const struct log_load *wanted) {
+    struct raftlog *log = ctx;
+    struct raftlog_shard *shard = raftlog__find(log, wanted->shard);
+    ASSERT(wanted->low < wanted->high);
+    if (log->jobs == NULL || shard == NULL || wanted->low <= shard->bounds.trim_index ||
+        wanted->low >= raftlog__pending_first(shard)) {
+        return true;
+    }
+    const struct raftlog_load *ready = find_ready(shard, wanted->low);
+    if (ready != NULL) {
+        read_ahead(log, shard, ready, *wanted);
+    } else {
+        enqueue(log, shard, wanted);
+    }
+    return ready != NULL;
 }
 
 bool raftlog__take_loaded(void *ctx, struct shard_id *out) {
@@ -203,7 +275,7 @@ enum status raftlog__read_loaded(const struct raftlog_shard *shard, struct raftl
          at++) {
         log_entry_ref(&read->entries[read->count++], &self->read.entries[at]);
     }
-    self->is_awaited = at < self->read.count;
+    self->is_awaited = at < self->read.count && self->read.low + at < self->wanted.high;
     return STATUS_OK;
 }
 

@@ -302,7 +302,8 @@ static void act(struct world_node *node, const struct raft_action *action) {
     case RAFT_ACTION_SNAPSHOT:
         world__act_snapshot(node, action);
         break;
-    case RAFT_ACTION_AWAIT_LINK:  // links of this world are never crowded
+    case RAFT_ACTION_AWAIT_LINK:  // see free_links
+        break;
     case RAFT_ACTION_TYPE_COUNT:
         ASSERT(false);
     }
@@ -313,6 +314,17 @@ static void note_decided(struct world_node *node) {
     while (self->decided < node->core->commit) {
         self->decided_in[self->decided] = raft_term(node->core);
         self->decided++;
+    }
+}
+
+// The links of this world are never crowded, so a peer's turn comes right after the step.
+static void free_links(struct world_node *node, const struct raft_actions *actions) {
+    for (uint32_t i = 0; i < actions->count; i++) {
+        if (actions->items[i].type != RAFT_ACTION_AWAIT_LINK) { continue; }
+        const enum status st =
+            world_step(node, &(struct raft_event){.type = RAFT_EVENT_LINK_FREE,
+                                                  .u.target = actions->items[i].u.awaited});
+        ASSERT(st == STATUS_OK);
     }
 }
 
@@ -339,6 +351,7 @@ enum status world_step(struct world_node *node, struct raft_event *event) {
         note_leader(node);
         if (!node->world->first_entry_by_hand) { propose_first(node); }
     }
+    free_links(node, &actions);
     if (!node->world->apply_by_hand) { world_apply(node); }
     world__snapshots_send(node);
     check_leases(node->world);

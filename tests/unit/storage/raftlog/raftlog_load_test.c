@@ -37,7 +37,7 @@ static int teardown_jobs(void **state) {
 
 static bool load(const struct fixture *f, struct shard_id shard, uint64_t low) {
     return f->store->load(f->store->ctx,
-                          &(struct log_load){shard, low, LAST + 1, .size_max = UINT64_MAX});
+                          &(struct log_load){shard, low, LAST + 1, .is_urgent = false});
 }
 
 // Returns how many loads have finished when no further job starts.
@@ -117,7 +117,7 @@ static void test_unused_results_delay_no_urgent_load_and_others_only_for_a_while
     }
     uint32_t count = finish_loads(f);
     assert_in_range(count, A.v, SHARDS / 2);
-    const struct log_load urgent = {{SHARDS}, 1, LAST, UINT64_MAX, .is_urgent = true};
+    const struct log_load urgent = {{SHARDS}, 1, LAST, .is_urgent = true};
     assert_false(f->store->load(f->store->ctx, &urgent));
     assert_int_equal(finish_loads(f), 1);
     assert_entries(f, urgent.shard, 1, LAST - 1, 1);
@@ -149,6 +149,60 @@ static void test_a_removed_shard_abandons_its_loads(void **state) {
     assert_int_equal(finish_loads(f), 0);
 }
 
+// --- Logs of several loads ---
+
+enum { LONG_LAST = 40000 };
+
+static void lengthen(struct fixture *f, struct shard_id shard) {
+    for (uint64_t low = LAST + 1; low <= LONG_LAST; low += LAST) {
+        f->done_count = 0;
+        submit(f, shard, low, low + LAST - 1, 1);
+        raftlog_turn(f->log);
+    }
+}
+
+static bool load_for(const struct fixture *f, uint32_t peer, struct shard_id shard, uint64_t low) {
+    return f->store->load(f->store->ctx,
+                          &(struct log_load){shard, low, LONG_LAST + 1, .peer = {peer}});
+}
+
+static void test_a_reader_that_keeps_reading_waits_only_once(void **state) {
+    struct fixture *f = *state;
+    lengthen(f, A);
+    assert_false(load_for(f, 2, A, 1));
+    uint32_t count = finish_loads(f);
+    for (uint64_t low = 1; low <= LONG_LAST;) {
+        assert_true(load_for(f, 2, A, low));
+        low += read_count(f, A, low, low + LAST);
+        count += finish_loads(f);
+    }
+    const uint64_t size =
+        f->store->size_after(f->store->ctx, A, 0) + LONG_LAST * sizeof(struct log_entry);
+    assert_in_range(count, (size >> 20) + 1, (size >> 20) + 2);
+}
+
+static void test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept(void **state) {
+    struct fixture *f = *state;
+    for (uint64_t id = 1; id <= SHARDS; id++) {
+        const struct shard_id shard = {id};
+        assert_false(f->store->load(f->store->ctx, &(struct log_load){shard, 1, .high = 3}));
+        assert_int_equal(finish_loads(f), 1);
+        assert_true(load(f, shard, LAST));
+        assert_entries(f, shard, 1, 2, 1);
+    }
+}
+
+static void test_a_slow_peer_leaves_room_for_another(void **state) {
+    struct fixture *f = *state;
+    for (uint64_t id = 2; id <= SHARDS; id++) {
+        assert_false(load_for(f, 2, (struct shard_id){id}, 1));
+    }
+    assert_in_range(finish_loads(f), 1, SHARDS / 2);
+    assert_false(load_for(f, 3, (struct shard_id){1}, 1));
+    assert_int_equal(finish_loads(f), 1);
+    assert_true(load_for(f, 3, (struct shard_id){1}, 1));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup_jobs, teardown_jobs)
 
 int main(void) {
@@ -160,6 +214,9 @@ int main(void) {
         TEST(test_unused_results_delay_no_urgent_load_and_others_only_for_a_while),
         TEST(test_results_that_were_read_make_room_at_once),
         TEST(test_a_removed_shard_abandons_its_loads),
+        TEST(test_a_reader_that_keeps_reading_waits_only_once),
+        TEST(test_entries_beyond_the_wanted_ones_are_loaded_but_not_kept),
+        TEST(test_a_slow_peer_leaves_room_for_another),
     };
     return cmocka_run_group_tests_name("raftlog_load", tests, NULL, NULL);
 }
