@@ -38,6 +38,11 @@ static void print_peers(struct cli *cli, const Lightcone__V1__NodeShowResponse *
     cli_print_table(cli, &table);
 }
 
+static const char *write_state_text(const char *state) {
+    if (strcmp(state, "free") == 0) { return "not throttled"; }
+    return strcmp(state, "catch_up") == 0 ? "slowed for a lagging replica" : state;
+}
+
 static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *show) {
     static const struct table_column columns[] = {{.title = "FIELD"}, {.title = "VALUE"}};
     const Lightcone__V1__Node *node = show->node;
@@ -64,8 +69,7 @@ static void print_show(struct cli *cli, const Lightcone__V1__NodeShowResponse *s
     }
     if (show->write_state[0] != '\0') {  // an older node does not tell
         TABLE_FIELD(&table, "writes", "%s, compaction backlog %" PRIu32 " %%",
-                    strcmp(show->write_state, "free") == 0 ? "not throttled" : show->write_state,
-                    show->debt_percent);
+                    write_state_text(show->write_state), show->debt_percent);
     }
     TABLE_FIELD(&table, "clock", "%s", admin_json_skew_state(show->skew_state));
     TABLE_FIELD(&table, "location", "%s / %s (%.2f, %.2f)", node->region, node->zone,

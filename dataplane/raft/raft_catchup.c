@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Design note. The only door from the core to the log store: terms and entries older than the
-// window. The store loads entries in the background, bounded in bytes, and reads ahead. A step takes
-// one append message of them into a buffer, which lasts until the next step. Further messages and
-// peers queue for their links, which give each a step of its own.
+// window. The store loads entries in the background, bounded in bytes, and reads ahead. A step
+// takes one append message of them into a buffer, which lasts until the next step. Further messages
+// and peers queue for their links, which give each a step of its own.
 //
 // An applied entry that cannot be read counts as trimmed, so a peer that needs it gets a snapshot.
 // Any other stops the process: recovery then decides whether the replica may still vote.

@@ -212,8 +212,8 @@ const struct log_entry *raft__entry(const struct raft_core *core, uint64_t index
 bool raft__catchup_fits(const struct raft_core *core, const struct raft_progress *peer);
 // Returns false if the store must first load the peer's next entry. RAFT_EVENT_LOADED then follows.
 bool raft__catchup_load(const struct raft_core *core, const struct raft_progress *peer);
-// Tries to hold the peer's next entries in the catch-up buffer; false when it is taken in this step,
-// or the entries are trimmed or not loaded.
+// Tries to hold the peer's next entries in the catch-up buffer; false when it is taken in this
+// step, or the entries are trimmed or not loaded.
 bool raft__catchup_fill(struct raft_core *core, const struct raft_progress *peer);
 void raft__catchup_release(struct raft_core *core);
 

@@ -89,6 +89,21 @@ void replica__ask_turn(struct replica *self, struct replica_proposal *proposal);
 // Admits as many waiting proposals as the current round allows.
 void replica__take_turn(struct replica *self);
 
+// --- Lagging replicas ---
+// replica_catchup.c
+
+// Returns the shard's rate limit and the peer that it is for, or NULL while writes need not wait.
+struct replica_rate_limit *replica__catchup_limit(struct replica *self, struct node_id *out_node);
+// Returns whether a live peer follows the log, and has not proved too slow to wait for.
+bool replica__can_catch_up(const struct replica *self, struct node_id node);
+// Returns whether the log should be truncated past that peer, because a snapshot costs less.
+bool replica__prefers_snapshot(const struct replica *self, struct node_id node);
+
+// replica_log_budget.c
+uint64_t replica__log_size_after(const struct replica *self, uint64_t index);
+// Returns the size beyond which the node truncates its logs even past a peer that is catching up.
+uint64_t replica__catchup_log_size(const struct replica_table *table);
+
 // --- Compaction debt ---
 // The table's view of the compaction backlog, and the checks that depend on it.
 // Invariants: while a replica is held back, the table has a deadline.
@@ -109,11 +124,12 @@ struct replica_debt {
     uint64_t poll_ns;
     uint64_t report_ns;
     uint64_t calm_ns;        // when the log says that writes are free again; 0 = it has
+    uint64_t lag_ns;         // when a write was last refused for a lagging replica; 0 = never
     uint64_t unseen_size;    // applied since the last poll
     uint64_t turn_size;      // and in this turn
     uint64_t total_size;     // and since the start
     uint64_t followed_size;  // applied by followers, not yet counted by the throttle
-    char text[96];
+    char text[128];
 };
 
 // False sets the proposal's time to try again.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Polls the stores' compaction backlog (debt), reports it to peers, and throttles writes.
+// Polls the stores' compaction backlog (debt), reports it to peers, and throttles writes for
+// that backlog and for lagging replicas (replica_catchup.c).
 //
 //   PEER_DEBT  varint debt      every REPORT_NS while the sender slows writes or its disk lags;
 //                               it counts for HEARD_NS
@@ -26,6 +27,7 @@
 #define HEARD_NS        UINT64_C(300000000)
 #define PRESSURE_NS     UINT64_C(10000000000)  // after that: imports cause waves of backlog
 #define RESIGN_NS       UINT64_C(1000000000)
+#define LAG_NS          UINT64_C(2000000000)   // longer than any retry delay
 #define CALM_NS         UINT64_C(10000000000)  // without a backlog, before that is logged
 enum {
     POLL_SIZE = 256 << 10,  // applied between two polls
@@ -53,7 +55,10 @@ static bool slows(const struct replica_debt *self) {
 }
 
 struct replica_debt_status replica_table_debt(const struct replica_table *self) {
-    const char *state = slows(&self->debt) ? "slowed" : "free";
+    const bool lags =
+        self->debt.lag_ns != 0 && env_now(self->config.env) < self->debt.lag_ns + LAG_NS;
+    const char *state = lags ? "catch_up" : "free";
+    if (slows(&self->debt)) { state = "slowed"; }
     const bool stalled = self->debt.backlogged || self->debt.resigned;
     return (struct replica_debt_status){self->debt.own, stalled ? "stalled" : state,
                                         slows(&self->debt)};
@@ -147,23 +152,52 @@ static void count_members(const struct replica *self, uint64_t now_ns, uint32_t 
 
 // --- Admitting
 
-bool replica__admits(struct replica *self, struct replica_proposal *proposal) {
+static bool is_small(const struct replica_proposal *proposal) {
+    return proposal->payload.size <= REPLICA_THROTTLE_SMALL_SIZE;
+}
+
+static bool lag_admits(struct replica *self, struct replica_proposal *proposal) {
+    struct node_id node = {0};
+    struct replica_rate_limit *limit = replica__catchup_limit(self, &node);
+    if (limit == NULL) { return true; }
+    const uint64_t now_ns = replica__now(self);
+    proposal->retry_after_ms =
+        replica_rate_limit_admit(limit, proposal->payload.size, proposal->pace, now_ns);
+    if (proposal->retry_after_ms == 0) { return true; }
+    struct replica_debt *debt = &self->table->debt;
+    if (debt->lag_ns == 0 || now_ns >= debt->lag_ns + CALM_NS) {
+        LOG_WARN("node.writes.catch_up", LOG_U64("shard", self->descriptor.id.v),
+                 LOG_U64("node", node.v), LOG_U64("bytes_per_s", limit->rate));
+    }
+    debt->lag_ns = now_ns;
+    (void)snprintf(debt->text, sizeof(debt->text),
+                   "writes are slowed down: the replica of shard %" PRIu64 " on node %" PRIu32
+                   " is catching up",
+                   self->descriptor.id.v, node.v);
+    return false;
+}
+
+static bool backlog_admits(struct replica *self, struct replica_proposal *proposal) {
     struct replica_debt *debt = &self->table->debt;
     if (proposal->pace == REPLICA_PACE_NEVER || debt->config.debts == NULL) { return true; }
     const uint64_t now_ns = replica__now(self);
-    const bool small = proposal->payload.size <= REPLICA_THROTTLE_SMALL_SIZE;
     struct replica_throttle_write write = {proposal->payload.size, debt->own,
                                            .is_part = proposal->pace == REPLICA_PACE_PART};
     struct node_id node = self->table->config.self;
-    if (!small) { count_members(self, now_ns, &write.debt, &node); }
+    if (!is_small(proposal)) { count_members(self, now_ns, &write.debt, &node); }
     proposal->retry_after_ms =
         replica_throttle_admit(&debt->throttle, debt->config.limits, write, now_ns);
     if (proposal->retry_after_ms == 0) { return true; }
-    metrics_count(METRIC_writes_slowed_total, small ? "small" : "large");
     (void)snprintf(debt->text, sizeof(debt->text),
                    "writes are slowed down: the flushes and compactions of node %" PRIu32
                    " are behind",
                    node.v);
+    return false;
+}
+
+bool replica__admits(struct replica *self, struct replica_proposal *proposal) {
+    if (lag_admits(self, proposal) && backlog_admits(self, proposal)) { return true; }
+    metrics_count(METRIC_writes_slowed_total, is_small(proposal) ? "small" : "large");
     return false;
 }
 

@@ -64,6 +64,23 @@ void replica_throttle_follow(struct replica_throttle *self, uint64_t size, uint6
 uint32_t replica_throttle_admit(struct replica_throttle *self, struct replica_brake_limits limits,
                                 struct replica_throttle_write write, uint64_t now_ns);
 
+// --- Rate limit ---
+// Admits writes at a given rate, with the same bursts and retry times as the throttle.
+// Invariants: small writes never wait for large ones, and leave them an eighth of the rate.
+//             Together they therefore get at most 9/8 of it.
+// Ownership:  plain values; all zero is a limit that has seen no write.
+
+struct replica_rate_limit {
+    uint64_t rate;  // bytes of log per second; 0 = unlimited
+    struct replica_throttle_lane small;
+    struct replica_throttle_lane large;
+};
+
+// Returns 0 and charges the write, or the milliseconds after which to try again. A write that may
+// not be throttled is charged too, so that the rate holds for the whole log.
+uint32_t replica_rate_limit_admit(struct replica_rate_limit *self, uint64_t payload_size,
+                                  enum replica_pace pace, uint64_t now_ns);
+
 // --- Compaction backlog ---
 
 enum {
@@ -93,8 +110,8 @@ void replica_table_set_disk_lags(struct replica_table *self, bool lags);
 
 struct replica_debt_status {
     uint32_t debt;      // of the store that is further behind
-    const char *state;  // "free", "slowed" or "stalled"
-    bool slows;
+    const char *state;  // "free", "catch_up", "slowed" or "stalled"
+    bool slows;         // because of that backlog
 };
 struct replica_debt_status replica_table_debt(const struct replica_table *self);
 

@@ -41,6 +41,7 @@ struct replica_gather {
     struct log_entry entries[];
 };
 
+struct replica_catchup;
 struct replica_incoming;
 struct replica_outgoing;
 struct replica_digest_round;
@@ -61,7 +62,9 @@ struct replica {
     uint64_t by_sync[2];  // the commits above [0] up to [1] waited for this disk, not for a peer
     struct replica_events events;
     struct replica_charge charge;
-    uint64_t resign_term;  // in which its leadership was offered to another; 0 = was not
+    struct replica_catchup *catchup;  // leader: NULL unless a peer lags
+    uint64_t catchup_due_ns;          // of the next look at its peers
+    uint64_t resign_term;             // in which its leadership was offered to another; 0 = was not
     uint64_t campaign_ns;  // when the first leader of a new shard campaigns; 0 = not, or done
 
     // Proposals: sealed entries of this turn, then those in the log awaiting their apply, in index

@@ -27,15 +27,16 @@ uint64_t replica_table_log_budget(const struct replica_table *self) {
     return size == 0 ? UINT64_MAX : min_u64(size, part_of_space(self, SPACE_PARTS));
 }
 
-static uint64_t catch_up_limit(const struct replica_table *table) {
+uint64_t replica__catchup_log_size(const struct replica_table *table) {
     const struct replica_budgets *budgets = &table->config.budgets;
+    if (budgets->log_size == 0) { return UINT64_MAX; }
     return min_u64(max_u64(CATCH_UP_FACTOR * budgets->log_size, budgets->log_size_min),
                    part_of_space(table, CATCH_UP_SPACE_PARTS));
 }
 
 // --- Sizes ---
 
-static uint64_t size_after(const struct replica *self, uint64_t index) {
+uint64_t replica__log_size_after(const struct replica *self, uint64_t index) {
     const struct log_store *log = self->table->config.log;
     return log->size_after(log->ctx, self->descriptor.id, index);
 }
@@ -47,11 +48,12 @@ static uint64_t last_removable(const struct replica *self) {
 }
 
 static uint64_t removable_size(const struct replica *self) {
-    return size_after(self, 0) - size_after(self, last_removable(self));
+    return replica__log_size_after(self, 0) - replica__log_size_after(self, last_removable(self));
 }
 
 static uint64_t stranded_size(const struct replica *self) {
-    return raft_health_of(self->raft) == RAFT_WHOLE ? 0 : size_after(self, self->applied);
+    return raft_health_of(self->raft) == RAFT_WHOLE ? 0
+                                                    : replica__log_size_after(self, self->applied);
 }
 
 static uint64_t capped_sum(const uint64_t *sizes, uint32_t count, uint64_t cap) {
@@ -99,9 +101,9 @@ static void fit(struct replica_table *table, uint64_t budget, bool spares_peers)
         struct replica *replica = table->replicas[i];
         if (removable_size(replica) <= cap) { continue; }
         const uint64_t last = last_removable(replica);
-        const uint64_t kept = cap + size_after(replica, last);
+        const uint64_t kept = cap + replica__log_size_after(replica, last);
         uint64_t index = 0;
-        ARRAY_LOWER_BOUND(index, last, size_after(replica, index) > kept);
+        ARRAY_LOWER_BOUND(index, last, replica__log_size_after(replica, index) > kept);
         replica__trim(replica, index, spares_peers ? needed_after(replica) : index);
     }
 }
@@ -110,7 +112,7 @@ static void fit(struct replica_table *table, uint64_t budget, bool spares_peers)
 static void supersede_last_entry(struct replica *self) {
     const uint64_t last = raft_last_index(self->raft);
     if (replica__ready(self) && self->flush_applied == last &&
-        size_after(self, last - 1) > LAST_ENTRY_SIZE_MAX) {
+        replica__log_size_after(self, last - 1) > LAST_ENTRY_SIZE_MAX) {
         self->renew_wanted = true;
         replica__mark_dirty(self);
     }
@@ -119,7 +121,7 @@ static void supersede_last_entry(struct replica *self) {
 void replica__fit_logs(struct replica_table *table) {
     if (table->config.budgets.log_size == 0) { return; }
     fit(table, replica_table_log_budget(table), true);
-    fit(table, catch_up_limit(table), false);
+    fit(table, replica__catchup_log_size(table), false);
     table->totals.log_size = 0;
     for (uint32_t i = 0; i < table->count; i++) {
         table->totals.log_size += removable_size(table->replicas[i]);

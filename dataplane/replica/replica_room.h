@@ -53,6 +53,6 @@ enum replica_room replica_table_room(const struct replica_table *self);
 const char *replica_table_room_text(const struct replica_table *self);
 
 // Truncates each log to an equal share of `entries_max`, even if lagging peers then need snapshots.
-// Keeps unflushed entries and those after an outgoing snapshot. Call only after a successful
-// replica_table_flush_done.
+// Keeps unflushed entries, those after an outgoing snapshot, and those from which a live peer is
+// catching up. Call only after a successful replica_table_flush_done.
 void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max);

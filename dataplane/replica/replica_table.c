@@ -60,6 +60,7 @@ static void replica_free(struct replica *self) {
         mem_free(held);
     }
     replica__budget_leave(self);
+    mem_free(self->catchup);
     raft_destroy(self->raft);
     shard_descriptor_deinit(&self->descriptor);
     mem_free(self);

@@ -28,6 +28,7 @@ enum {
     PLACES = REPLICA_THROTTLE_SECONDS + 1,
     RECENT_SECONDS = 3,
     PARTS = 1200,
+    LARGE_PARTS = 8,   // small writes leave large ones 1/N of a rate limit
     ENTRY_SIZE = 128,  // what an entry adds to the stores beside its payload
     QUIET_SIZE = 1 << 20,
     PACE_MIN = 4 << 20,  // bytes a second, for a leader that has admitted little
@@ -84,11 +85,25 @@ static uint64_t rate_at(const struct replica_throttle *self, struct replica_brak
     return recent_rate(self) * min_u64(gentle, 3 * left) / PARTS;
 }
 
+static uint64_t cost_at(uint64_t size, uint64_t rate) {
+    return min_u64(size * SECOND_NS / rate, WAIT_NS);
+}
+
+static void charge(struct replica_throttle_lane *lane, uint64_t cost_ns, uint64_t now_ns) {
+    lane->paid_ns = min_u64(max_u64(lane->paid_ns, now_ns) + cost_ns, now_ns + 2 * WAIT_NS);
+}
+
+static uint32_t rounded_ms(uint64_t wait_ns) {
+    return (uint32_t)((wait_ns + MS_NS - 1) / MS_NS);
+}
+
 // Returns how long the write has to wait; 0 = it is paid for.
-static uint64_t pay(struct replica_throttle_lane *lane, uint64_t cost_ns, uint64_t ahead_ns,
+static uint64_t pay(struct replica_throttle_lane *lane, uint64_t cost_ns, bool is_part,
                     uint64_t now_ns) {
+    // A transaction fails with any of its parts: these may go further ahead.
+    const uint64_t ahead_ns = is_part ? WAIT_NS : BURST_NS;
     if (lane->paid_ns <= now_ns + ahead_ns) {
-        lane->paid_ns = max_u64(lane->paid_ns, now_ns) + cost_ns;
+        charge(lane, cost_ns, now_ns);
         return 0;
     }
     const uint64_t at = max_u64(lane->paid_ns - ahead_ns, lane->promised_ns + cost_ns);
@@ -102,10 +117,8 @@ static uint64_t wait_ns(struct replica_throttle *self, struct replica_brake_limi
     const uint64_t rate =
         max_u64(rate_at(self, limits, write.debt), small ? REPLICA_THROTTLE_SMALL_RATE : 0);
     if (rate == 0) { return STOPPED_NS; }
-    const uint64_t cost_ns = min_u64((write.size + ENTRY_SIZE) * SECOND_NS / rate, WAIT_NS);
-    // A transaction fails with any of its parts: these may go further ahead.
-    const uint64_t ahead_ns = write.is_part ? WAIT_NS : BURST_NS;
-    return pay(small ? &self->small : &self->large, cost_ns, ahead_ns, now_ns);
+    const uint64_t cost_ns = cost_at(write.size + ENTRY_SIZE, rate);
+    return pay(small ? &self->small : &self->large, cost_ns, write.is_part, now_ns);
 }
 
 uint32_t replica_throttle_admit(struct replica_throttle *self, struct replica_brake_limits limits,
@@ -118,5 +131,21 @@ uint32_t replica_throttle_admit(struct replica_throttle *self, struct replica_br
         second->admitted += write.size + ENTRY_SIZE;
         second->all += write.size + ENTRY_SIZE;
     }
-    return (uint32_t)((wait + MS_NS - 1) / MS_NS);
+    return rounded_ms(wait);
+}
+
+uint32_t replica_rate_limit_admit(struct replica_rate_limit *self, uint64_t payload_size,
+                                  enum replica_pace pace, uint64_t now_ns) {
+    if (self->rate == 0) { return 0; }
+    const bool small = payload_size <= REPLICA_THROTTLE_SMALL_SIZE;
+    struct replica_throttle_lane *lane = small ? &self->small : &self->large;
+    const uint64_t cost_ns = cost_at(payload_size + LOG_ENTRY_HEADER_SIZE, self->rate);
+    uint64_t wait = 0;
+    if (pace == REPLICA_PACE_NEVER) {
+        charge(lane, cost_ns, now_ns);
+    } else {
+        wait = pay(lane, cost_ns, pace == REPLICA_PACE_PART, now_ns);
+    }
+    if (small && wait == 0) { charge(&self->large, cost_ns - cost_ns / LARGE_PARTS, now_ns); }
+    return rounded_ms(wait);
 }

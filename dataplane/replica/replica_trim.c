@@ -3,8 +3,9 @@
 // be sent any more.
 //
 // A replica that lags is served from the log, whether it is there or away: a restart must not cost
-// a copy of the shard. Only the node's budgets cut entries that a peer still needs: the one for the
-// disk (replica_log_budget.c), and the one for the log's index in memory.
+// a copy of the shard. Entries that a peer still needs are cut only if that copy is smaller, or by
+// the node's budgets: the one for the disk (replica_log_budget.c), and the one for the log's index
+// in memory.
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
@@ -90,6 +91,7 @@ uint64_t replica__trim_safe(const struct replica *self) {
     uint64_t safe = durable;
     const struct raft_membership *members = raft_members(self->raft);
     for (uint32_t i = 0; i < members->count; i++) {
+        if (replica__prefers_snapshot(self, members->members[i].node)) { continue; }
         // 0 also before a new leader has heard of it: then the floor decides
         uint64_t match = raft_match_index(self->raft, members->members[i].node);
         if (match < lag_floor) { MARK("replica.trim.past_a_peer"); }
@@ -121,14 +123,25 @@ void replica_table_trim(struct replica_table *self, struct shard_id shard, uint6
     replica__trim(replica, flushed, leads ? replica__trim_safe(replica) : replica->trim_safe);
 }
 
+// Without this bound, a peer that has just installed a snapshot would need the next one.
+static uint64_t bound_by_catchups(const struct replica *self, uint64_t safe) {
+    const struct raft_membership *members = raft_members(self->raft);
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct node_id node = members->members[i].node;
+        if (replica__can_catch_up(self, node)) {
+            safe = min_u64(safe, raft_match_index(self->raft, node));
+        }
+    }
+    return replica__bound_by_snapshots(self, safe);
+}
+
 void replica_table_shrink_logs(struct replica_table *self, uint64_t entries_max) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct replica *replica = self->replicas[i];
         const uint64_t share = entries_max / self->count;
         const uint64_t durable = raft_durable_index(replica->raft);
         if (replica->hollow || durable <= share) { continue; }
-        replica__trim(replica, replica->flush_applied,
-                      replica__bound_by_snapshots(replica, durable - share));
+        replica__trim(replica, replica->flush_applied, bound_by_catchups(replica, durable - share));
     }
 }
 

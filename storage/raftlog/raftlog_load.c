@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads stored entries in jobs, and keeps them for the reader's retry.
 //
-// A result is not evicted until its wanted entries have been read, or its reader has stayed away for
-// a while. While such results fill the budget no job starts, so loads proceed at the pace at which
-// they are used. No peer may fill the budget alone, or a slow one would set the pace for all. Urgent
-// loads have their own queue and limits, so neither kind starves the other.
+// A result is not evicted until its wanted entries have been read, or its reader has stayed away
+// for a while. While such results fill the budget no job starts, so loads proceed at the pace at
+// which they are used. No peer may fill the budget alone, or a slow one would set the pace for all.
+// Urgent loads have their own queue and limits, so neither kind starves the other.
 //
 // A load is bounded in bytes only. It also takes entries beyond the wanted ones, which the reader
 // has in memory now: on a busy shard, they will have been evicted when the reader gets there.

@@ -672,6 +672,20 @@ lightcone_cc_test(
 )
 
 lightcone_cc_test(
+    name = "catchup_test",
+    size = "medium",
+    srcs = ["catchup_test.c"],
+    deps = [
+        ":fleet",
+        "//controlplane/catalog",
+        "//controlplane/node:node_core",
+        "//dataplane/base",
+        "//dataplane/obs",
+        "//dataplane/replica",
+    ],
+)
+
+lightcone_cc_test(
     name = "slow_disks_test",
     srcs = ["slow_disks_test.c"],
     visibility = ["//tests/mutants:__pkg__"],

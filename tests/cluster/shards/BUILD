@@ -3,6 +3,7 @@ load("//tests/harness:suite.bzl", "cluster_suite")
 
 cluster_suite(
     full = [
+        "catch_up_test",
         "hot_shards_test",
         "leader_hints_test",
         "merge_faults_test",

@@ -110,6 +110,7 @@ lightcone_cc_test(
     deps = [
         ":replica_world",
         "//dataplane/base",
+        "//dataplane/obs",
         "//dataplane/replica",
     ],
 )
@@ -182,6 +183,15 @@ lightcone_cc_test(
     name = "replica_throttle_test",
     srcs = ["replica_throttle_test.c"],
     deps = ["//dataplane/replica"],
+)
+
+lightcone_cc_test(
+    name = "replica_lag_test",
+    srcs = ["replica_lag_test.c"],
+    deps = [
+        "//dataplane/base",
+        "//dataplane/replica",
+    ],
 )
 
 lightcone_cc_test(

@@ -3,6 +3,7 @@
 // speaks for the state that comes after it; and what a state that is under way will need stays.
 
 #include "dataplane/base/mark.h"
+#include "dataplane/obs/log.h"
 #include "dataplane/replica/replica_room.h"
 #include "tests/unit/dataplane/replica/replica_world.h"
 
@@ -10,6 +11,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -196,8 +198,8 @@ static void test_state_comes_by_snapshot_after_logs_shrink(void **state) {
     start_all(world);
     world_puts(world, 10);
     world->cut[2] = true;
-    world_puts(world, 15);  // within the permitted lag of 20
-    world_run(world, 500);
+    world_puts(world, 15);   // within the permitted lag of 20
+    world_run(world, 2000);  // until its liveness lease has expired
     for (uint32_t i = 1; i <= 2; i++) {
         replica_table_shrink_logs(world_node(world, i)->table, 5);
         assert_int_equal(world_frontiers(world, i).trim, world_frontiers(world, i).last - 5);
@@ -208,10 +210,36 @@ static void test_state_comes_by_snapshot_after_logs_shrink(void **state) {
     world_destroy(world);
 }
 
+static void count_warnings(void *ctx, enum log_level level, const char *line, size_t size) {
+    (void)level, (void)size;
+    *(uint32_t *)ctx += strstr(line, "event=replica.open.not_whole") != NULL;
+}
+
+static void test_state_is_reported_missing_only_by_a_replica_that_had_entries(void **state) {
+    (void)state;
+    static uint32_t warnings;
+    log_set_sink(count_warnings, &warnings);
+    struct world *world = world_create(3, 3, 33);
+    struct world_node *third = world_node(world, 3);
+    third->state.hollow = third->flushed.hollow = true;
+    start_all(world);
+    world_puts(world, 10);
+    assert_true(world_run_until(world, 3000, world_is_equal));
+    assert_int_equal(third->ingests_ended, 1);
+    assert_int_equal(warnings, 0);
+    third->flushed.hollow = true;
+    world_crash(world, 3, true);
+    world_start(world, 3, false);
+    assert_int_equal(warnings, 1);
+    world_destroy(world);
+    log_set_sink(NULL, NULL);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_state_of_a_removed_replica_closes_nothing_for_its_successor),
         cmocka_unit_test(test_state_that_was_lost_closes_nothing),
+        cmocka_unit_test(test_state_is_reported_missing_only_by_a_replica_that_had_entries),
         cmocka_unit_test(test_state_older_than_the_lost_one_takes_closed_back),
         cmocka_unit_test(test_state_under_way_keeps_the_log_behind_it),
         cmocka_unit_test(test_state_comes_by_snapshot_after_logs_shrink),
