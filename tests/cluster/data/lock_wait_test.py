@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients that wait for a lock in the node."""
+import collections
 import concurrent.futures
 import os
 import subprocess
@@ -93,16 +94,20 @@ class LineTest(unittest.TestCase):
         cls.cluster = cls.enterClassContext(Cluster(3, http=True)).found()
         cls.cluster.create("t", shards=1)
 
+    def setUp(self):
+        self.waiters = collections.Counter()
+
     def contenders(self, count, nodes=1):
         return [Contender(self, self.cluster.nodes[i % nodes], self.id().encode()) for i in range(count)]
 
     def enqueue(self, contender, start):
         """Returns what `start` returns, once its call has reached the node."""
-        def open_calls():
-            return series(contender.node)["rpc_in_flight_requests"]
-        before = open_calls()
+        def has_only_waiters():
+            return series(contender.node)["rpc_in_flight_requests"] == self.waiters[contender.node]
+        wait(has_only_waiters, 60, "the end of earlier calls")
         started = start()
-        wait(lambda: open_calls() > before, 60, "the call")
+        self.waiters[contender.node] += 1
+        wait(has_only_waiters, 60, "the call")
         return started
 
     # Regression: every waiter committed at each release.
