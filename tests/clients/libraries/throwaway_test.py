@@ -33,7 +33,7 @@ class Case(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.data = self.folder / "with space"
         self.data.mkdir()
-        self.enterContext(mock.patch.dict(os.environ, LIGHTCONED=os.path.abspath(LIGHTCONED), TMPDIR=str(self.data)))
+        self.enterContext(mock.patch.dict(os.environ, LIGHTCONED=os.path.abspath(LIGHTCONED), TMPDIR=str(self.data), LIGHTCONE_CERTS="/missing"))
 
     def leftovers(self):
         nodes = [path for path in pathlib.Path("/proc").glob("[0-9]*/cmdline") if str(self.data) in procfs.read(path)]
