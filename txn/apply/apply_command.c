@@ -7,7 +7,9 @@
 //
 // Nothing goes into the batch before the whole commit is decided, because it may yet be deferred.
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/mem.h"
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_range.h"
 #include "storage/mvcc/mvcc_gc.h"
@@ -17,6 +19,9 @@
 #include "txn/apply/apply_range.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_context.h"
+#include "txn/command/command_spans.h"
+
+enum { DELETE_COST = 64 };  // of a key that a range delete finds, in bytes of the turn's budget
 
 static void note_written(struct apply *self, struct slice key, struct hlc_ts ts,
                          struct hlc_ts expires) {
@@ -128,27 +133,43 @@ static bool key_has_newer(struct evaluation *self, struct slice key, struct hlc_
     return hlc_before(snapshot, *out);
 }
 
+// Returns the reads without their overlap, or NULL if there can be none.
+static struct command_piece *trim_reads(struct command_commit_reader reader) {
+    if (reader.read_count < 2) { return NULL; }
+    struct command_piece *pieces = mem_alloc_array(reader.read_count, sizeof(*pieces));
+    for (uint32_t i = 0; i < reader.read_count; i++) {
+        const enum status st = command_commit_next_read(&reader, &pieces[i].span);
+        ASSERT(st == STATUS_OK);
+    }
+    command_spans_trim(pieces, reader.read_count);
+    return pieces;
+}
+
 // Below the frontier, the delete that stands against a read may be gone.
 static void check_reads(struct evaluation *self, struct command_commit_reader *reader) {
     struct apply__verdict *verdict = self->verdict;
     const struct hlc_ts gc = self->shard->held.gc;
+    struct command_piece *pieces = trim_reads(*reader);
     for (uint32_t i = 0; i < reader->read_count; i++) {
         struct command_span read;
         const enum status st = command_commit_next_read(reader, &read);
         ASSERT(st == STATUS_OK);  // the payload was verified
         if (verdict->status != STATUS_OK || MUTANT(READ_NOT_VALIDATED)) { continue; }
+        if (pieces != NULL && pieces[i].is_redundant) { continue; }
+        const struct command_span *rest = pieces != NULL ? &pieces[i].span : &read;
         struct hlc_ts newer = gc;
         const bool too_old = hlc_before(reader->snapshot, gc) && !MUTANT(VALIDATED_BELOW);
         if (too_old) { MARK("apply.read_too_old"); }
         const bool stale =
             too_old ||
-            (read.end.size > 0 ? has_newer(self, &read, reader->snapshot, &newer)
+            (read.end.size > 0 ? has_newer(self, rest, reader->snapshot, &newer)
                                : key_has_newer(self, read.start, reader->snapshot, &newer));
         if (!stale) { continue; }
         verdict->status = STATUS_ABORTED_RETRY;
         verdict->key = read.start;
         verdict->newer = newer;
     }
+    mem_free(pieces);
 }
 
 static void check_conditions(struct evaluation *self, struct command_commit_reader *reader) {

@@ -7,6 +7,9 @@
 // the square of nothing but memory moves. Rejected: a tree (a node per key, pointer chasing) and a
 // hash (a read of a span must find the locks inside it).
 //
+// The array of spans doubles as an interval tree, whose root is its middle item. Together with the
+// trimming of large commits, that keeps a conflict check from comparing every pair of locks.
+//
 // Everything points into the holder's own copy of its prepare.
 #include "txn/lock/lock_table.h"
 
@@ -18,6 +21,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/base/tables.h"
 #include "txn/command/command_merge.h"
+#include "txn/command/command_spans.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +44,10 @@ struct lock_item {
     struct slice end;  // empty = the key `start` alone
     enum lock_mode mode;
     uint32_t rewrite_size;  // this key's part of the holder's
-    struct slice merge;     // LOCK_MERGE: the encoded operation
+    union {
+        struct slice merge;  // a key with LOCK_MERGE: the encoded operation
+        struct slice reach;  // a span: the highest end in its subtree
+    };
     struct lock_entry *entry;
 };
 
@@ -66,16 +73,14 @@ static bool modes_conflict(enum lock_mode a, enum lock_mode b) {
 
 // --- The locks that a commit wants, one after the other ---
 
+enum { UNTRIMMED_OPS_MAX = 16 };  // so few cannot repeat enough to pay for the sort
+
 struct wishes {
     struct command_commit_reader reader;
-    uint32_t set_count;  // of the mutations so far
+    uint32_t set_count;            // of the mutations so far
+    struct command_piece *pieces;  // one for each operation; NULL for a small commit
+    uint32_t position;
 };
-
-static void wishes_init(struct wishes *self, struct slice commit) {
-    const enum status st = command_commit_open(&self->reader, commit);
-    ASSERT(st == STATUS_OK);  // it was verified
-    self->set_count = 0;
-}
 
 static enum lock_mode mode_of(const struct command_mutation *mutation) {
     struct command_merge merge;
@@ -99,7 +104,7 @@ static enum lock_mode mode_of(const struct command_mutation *mutation) {
     return LOCK_WRITE;
 }
 
-static bool wishes_next(struct wishes *self, struct lock_item *out) {
+static bool decode_wish(struct wishes *self, struct lock_item *out) {
     struct command_commit_reader *r = &self->reader;
     enum status st = STATUS_OK;
     *out = (struct lock_item){.mode = LOCK_READ};
@@ -125,6 +130,36 @@ static bool wishes_next(struct wishes *self, struct lock_item *out) {
     }
     ASSERT(st == STATUS_OK);
     return true;
+}
+
+static void wishes_init(struct wishes *self, struct slice commit) {
+    *self = (struct wishes){0};
+    const enum status st = command_commit_open(&self->reader, commit);
+    ASSERT(st == STATUS_OK);  // it was verified
+    const struct command_commit_reader *r = &self->reader;
+    const uint32_t count = r->read_count + r->condition_count + r->mutation_count;
+    if (count <= UNTRIMMED_OPS_MAX) { return; }
+    struct wishes ahead = *self;
+    struct lock_item item;
+    self->pieces = mem_alloc_array(count, sizeof(*self->pieces));
+    for (uint32_t i = 0; decode_wish(&ahead, &item); i++) {
+        self->pieces[i] = (struct command_piece){{item.start, item.end}, .group = item.mode};
+    }
+    command_spans_trim(self->pieces, count);
+}
+
+static void wishes_deinit(struct wishes *self) {
+    mem_free(self->pieces);
+}
+
+static bool wishes_next(struct wishes *self, struct lock_item *out) {
+    while (decode_wish(self, out)) {
+        if (self->pieces == NULL) { return true; }
+        const struct command_piece *piece = &self->pieces[self->position++];
+        out->start = piece->span.start;
+        if (!piece->is_redundant) { return true; }
+    }
+    return false;
 }
 
 // --- Items ---
@@ -196,6 +231,18 @@ static uint32_t items_lower(const struct lock_items *self, struct slice key) {
     return at;
 }
 
+// Sets the reach of each span, and returns the highest.
+static struct slice index_spans(struct lock_item *spans, uint32_t count) {
+    if (count == 0) { return SLICE_EMPTY; }
+    const uint32_t middle = count / 2;
+    struct lock_item *root = &spans[middle];
+    const struct slice left = index_spans(spans, middle);
+    const struct slice right = index_spans(root + 1, count - middle - 1);
+    root->reach = slice_compare(left, right) > 0 ? left : right;
+    if (slice_compare(root->end, root->reach) > 0) { root->reach = root->end; }
+    return root->reach;
+}
+
 // --- Conflicts ---
 
 // An item of the table and the one that is asked for. An empty end of the one asked for is its
@@ -237,6 +284,19 @@ static void meet(struct search *self, const struct lock_item *held) {
     self->found = true;
 }
 
+static void search_spans(struct search *self, const struct lock_item *spans, uint32_t count) {
+    if (count == 0) { return; }
+    const struct lock_item *asked = self->asked;
+    const uint32_t middle = count / 2;
+    const struct lock_item *root = &spans[middle];
+    if (slice_compare(root->reach, asked->start) <= 0) { return; }
+    search_spans(self, spans, middle);
+    const struct slice high = asked->end.size > 0 ? asked->end : asked->start;
+    if (!self->unbounded && slice_compare(root->start, high) > 0) { return; }
+    meet(self, root);
+    search_spans(self, root + 1, count - middle - 1);
+}
+
 static void search(const struct lock_table *table, struct search *self) {
     const struct lock_items *keys = &table->keys;
     for (uint32_t i = items_lower(keys, self->asked->start); i < keys->count; i++) {
@@ -244,9 +304,7 @@ static void search(const struct lock_table *table, struct search *self) {
         if (!overlaps(held, self->asked, self->unbounded)) { break; }
         meet(self, held);
     }
-    for (uint32_t i = 0; i < table->spans.count; i++) {
-        meet(self, &table->spans.items[i]);
-    }
+    search_spans(self, table->spans.items, table->spans.count);
 }
 
 bool lock_table_conflicts(const struct lock_table *self, struct txn_id self_id, struct slice commit,
@@ -259,6 +317,7 @@ bool lock_table_conflicts(const struct lock_table *self, struct txn_id self_id, 
     while (wishes_next(&wishes, &asked)) {
         search(self, &s);
     }
+    wishes_deinit(&wishes);
     return s.found;
 }
 
@@ -351,8 +410,10 @@ static void take_items(struct lock_table *self, struct lock_entry *entry, struct
         items->items[items->count++] = item;
         *(item.end.size > 0 ? &spans : &keys) += 1;
     }
+    wishes_deinit(&wishes);
     items_merge(&self->keys, keys);
     items_merge(&self->spans, spans);
+    if (spans > 0) { (void)index_spans(self->spans.items, self->spans.count); }
     entry->item_count = keys + spans;
     entry->holder.set_count = wishes.set_count;
     // The list of participants is left out, so that the largest transaction fits the smallest pool.
@@ -382,7 +443,9 @@ bool lock_table_remove(struct lock_table *self, struct txn_id txn) {
     struct lock_entry *entry = find(self, txn);
     if (entry == NULL) { return false; }
     items_drop(&self->keys, entry);
+    const uint32_t spans = self->spans.count;
     items_drop(&self->spans, entry);
+    if (self->spans.count != spans) { (void)index_spans(self->spans.items, self->spans.count); }
     unlink_entry(self, entry);
     HASH_DEL(self->by_id, entry);
     free_entry(self, entry);

@@ -208,6 +208,31 @@ static void test_read_validation_finds_a_write_behind_garbage(void **state) {
     assert_int_equal(apply_by_job(buf_slice(&message)), STATUS_ABORTED_RETRY);
 }
 
+// Regression: each range was walked in full, so these took a hundred passes.
+static void test_overlapping_reads_take_one_pass(void **state) {
+    (void)state;
+    enum { KEYS = 100 };
+    uint8_t keys[KEYS][6];
+    struct command_span reads[KEYS];
+    for (int i = 0; i < KEYS; i++) {
+        const char name[] = {'k', (char)(KEYS - i), '\0'};
+        (void)fixture_run(&f, 1, OPS(PUT(name, "1")));
+        reads[i] =
+            (struct command_span){shard_full_key(1, slice_from_string(name), keys[i]), KEY("y")};
+    }
+    struct command_commit all = {fixture_id(9998), f.clock, KEYS, .reads = reads};
+    for (int round = 0; round < 2; round++) {
+        next_turn();
+        apply_begin_turn(f.apply, 10 * KEYS);
+        struct codec_writer w = codec_rewrite(&message);
+        command_commit_encode(&w, &all);
+        assert_int_equal(fixture_apply(&f, 1, buf_slice(&message)).status,
+                         round == 0 ? STATUS_OK : STATUS_ABORTED_RETRY);
+        (void)fixture_run(&f, 1, OPS(PUT("x", "1")));
+        all.txn = fixture_id(9999);
+    }
+}
+
 static void test_point_read_over_collected_versions_waits_for_a_job(void **state) {
     (void)state;
     struct engine_batch *batch = engine_batch_create(store);
@@ -666,8 +691,10 @@ int main(void) {
         CASE(test_range_delete_behind_garbage_waits_for_a_job),
         CASE(test_other_shards_apply_while_a_rejected_job_is_retried),
         CASE(test_read_validation_finds_a_write_behind_garbage),
+        CASE(test_overlapping_reads_take_one_pass),
         CASE(test_point_read_over_collected_versions_waits_for_a_job),
         CASE(test_overwriting_large_records_waits_for_a_job),
+        CASE(test_a_large_delete_needs_records_and_a_new_leader),
         CASE(test_prepare_and_commit_each_wait_for_their_walk),
         CASE(test_late_merge_reaches_all_newer_versions),
         CASE(test_walk_sees_a_merge_of_the_same_turn),

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-enum { OPS_MAX = 4, HOLDERS_MAX = 24, KEY_SIZE = 5 };
+enum { OPS_MAX = 40, HOLDERS_MAX = 24, KEY_SIZE = 5 };
 
 // A transaction over keys "a" to "p", as few letters as make conflicts likely.
 struct sketch {
@@ -243,12 +243,15 @@ static bool naive_conflict(const struct plain *a, const struct plain *b) {
 }
 
 static void draw(struct prng *prng, struct sketch *sketch, struct plain *plain) {
-    const uint64_t count = prng_between(prng, 1, OPS_MAX);
+    // Large commits are trimmed. They mostly read, or they would always conflict.
+    const bool is_large = prng_chance(prng, 1, 4);
+    const uint64_t count = prng_between(prng, 1, is_large ? OPS_MAX : 4);
+    const uint64_t letters = is_large ? prng_between(prng, 1, 14) : 14;
     *plain = (struct plain){0};
     for (uint64_t i = 0; i < count; i++) {
-        const char from = (char)('a' + prng_below(prng, 14));
+        const char from = (char)('a' + prng_below(prng, letters));
         const char to = prng_chance(prng, 1, 3) ? (char)(from + 1 + (char)prng_below(prng, 3)) : 0;
-        const bool writes = prng_chance(prng, 1, 2);
+        const bool writes = prng_chance(prng, 1, is_large ? 30 : 2);
         plain->from[plain->count] = from;
         plain->to[plain->count] = to;
         plain->writes[plain->count++] = writes;
