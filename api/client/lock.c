@@ -224,12 +224,16 @@ static enum status take_once(struct taking *self) {
                    units_format(lock->ttl_ms, UNITS_MS, ttl));
 }
 
-// Returns OK once the key has been seen free, or if the node is to wait for that.
+// Returns OK once the key has been seen free or with another owner, or if the node is to wait for
+// that. Reads are cheaper while one owner keeps the lock, but can miss every handoff.
 static enum status await_free(struct taking *self) {
     const struct lc_holder *holder = &self->observer->holder;
-    for (;;) {
+    for (char previous[LC_OWNER_DIGITS] = "";; memcpy(previous, holder->owner, sizeof(previous))) {
         const enum status st = lc__observer_read(self->observer, request_ms(self), &self->err);
         if (st != STATUS_OK || !holder->found) { return st; }
+        if (previous[0] != '\0' && memcmp(previous, holder->owner, sizeof(previous)) != 0) {
+            self->waits_in_node = true;
+        }
         for (bool due = false; !due;) {
             if (!goes_on(self)) {
                 return err_set(&self->err, STATUS_CONDITION_FAILED, "the lock is held by %s%s%s",
@@ -248,7 +252,7 @@ static enum status take(struct taking *self) {
         enum status st = take_once(self);
         if (st == STATUS_OK || self->given_up) { return st; }
         if (st == STATUS_CONDITION_FAILED) { st = await_free(self); }
-        self->waits_in_node = has_waited;
+        self->waits_in_node |= has_waited;
         if (st != STATUS_OK && !outlasts(self, st)) { return st; }
     }
 }
