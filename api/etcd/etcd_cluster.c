@@ -58,7 +58,7 @@ struct member {
     char *urls[2];
 };
 
-void etcd__member_list(struct etcd *etcd, struct etcd_call *call) {
+static void reply_members(struct etcd_call *call) {
     struct etcd_job *job = etcd__job_of(call);
     const struct catalog *catalog = catalog_of(job);
     const char *scheme = job->server->tls != NULL ? "https" : "http";
@@ -66,7 +66,6 @@ void etcd__member_list(struct etcd *etcd, struct etcd_call *call) {
     struct member *members = mem_alloc_array(count + 1, sizeof(*members));
     Etcdpb__MemberListResponse response = ETCDPB__MEMBER_LIST_RESPONSE__INIT;
     response.members = mem_alloc_array(count + 1, sizeof(void *));
-    (void)etcd;
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_node *node = catalog_node_at(catalog, i);
         const char *address = member_address(job, node);
@@ -108,7 +107,7 @@ static uint64_t leader_of(struct etcd_job *job) {
     return leader != 0 ? leader : job->server->etcd->config.self.v;
 }
 
-// --- Status and health: one round trip to the first shard ---
+// --- Status, health and linearizable members: one round trip to the first shard ---
 
 static void probe_destroy(struct etcd_op *op) {
     etcd_op_deinit(op);
@@ -120,13 +119,35 @@ static void probe_cancel(struct etcd_call *call) {
     call->done(call, NULL, &etcd_error_canceled);
 }
 
-static void probe(struct etcd *etcd, struct etcd_call *call, etcd_op_fn done) {
+static void probe(struct etcd *etcd, struct etcd_call *call, bool needs_quorum, etcd_op_fn done) {
     struct etcd_op *op = mem_alloc(sizeof(*op));
     etcd_op_init(op, etcd, &call->caller, call);
     op->deadline_ns = min_u64(call->deadline_ns, etcd_now(etcd) + PROBE_TIMEOUT_NS);
+    op->trusts_lease = !needs_quorum;
     call->state = op;
     call->cancel = probe_cancel;
     etcd_op_floor(op, done);
+}
+
+static void on_members(struct etcd_op *op) {
+    struct etcd_call *call = op->ctx;
+    if (op->status == STATUS_OK) {
+        reply_members(call);
+    } else {
+        const struct etcd_error error = etcd_op_error(op);
+        call->done(call, NULL, &error);
+    }
+    probe_destroy(op);
+}
+
+// Clients replace their endpoints with a linearizable list, so an isolated node must not give one.
+void etcd__member_list(struct etcd *etcd, struct etcd_call *call) {
+    const Etcdpb__MemberListRequest *request = (const void *)call->request;
+    if (request->linearizable && call->caller.keyspace != 0) {
+        probe(etcd, call, true, on_members);
+    } else {
+        reply_members(call);
+    }
 }
 
 // Like etcd, it answers without a quorum too.
@@ -154,7 +175,7 @@ static void on_status(struct etcd_op *op) {
 }
 
 void etcd__status(struct etcd *etcd, struct etcd_call *call) {
-    probe(etcd, call, on_status);
+    probe(etcd, call, false, on_status);
 }
 
 // A node with a quarantined clock still gets floors, but refuses every write.
@@ -174,7 +195,7 @@ static void on_health(struct etcd_op *op) {
 }
 
 void etcd__health(struct etcd *etcd, struct etcd_call *call) {
-    probe(etcd, call, on_health);
+    probe(etcd, call, true, on_health);
 }
 
 // --- Maintenance ---

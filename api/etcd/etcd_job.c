@@ -323,7 +323,7 @@ struct rpc_method etcd__rpc_method(struct etcd_route *route) {
         .kind = kinds[kind],
         .may_be_recalled = kind >= ETCD_WAIT,
         .ignores_age = kind == ETCD_WAIT,
-        // A large delete must learn that its client has left, so that it spares later writes.
+        // A delete that still waits for its snapshot must not commit after its client has left.
         .watch_cancel = route->method->call == etcd_kv_delete_range,
         .state_size = sizeof(struct etcd_job),
         .handler = kind == ETCD_BIDI_STREAM ? &bidi : &single,

@@ -126,7 +126,9 @@ enum cluster_version {
     CLUSTER_VERSION_EPOCHS = CLUSTER_VERSION_13,    // each catalog leader adds a random epoch
     CLUSTER_VERSION_MANUAL_COMPACTION = CLUSTER_VERSION_13,  // etcd history outlasts the retention
 
-    CLUSTER_VERSION_REQUEST_IDS = CLUSTER_VERSION_14,   // a transaction ID names one request
-    CLUSTER_VERSION_RECEIPT_KEYS = CLUSTER_VERSION_14,  // receipts keep more of their keys
-    CLUSTER_VERSION_HOST_DOMAINS = CLUSTER_VERSION_14,  // a host is a failure domain
+    CLUSTER_VERSION_REQUEST_IDS = CLUSTER_VERSION_14,    // a transaction ID names one request
+    CLUSTER_VERSION_RECEIPT_KEYS = CLUSTER_VERSION_14,   // receipts keep more of their keys
+    CLUSTER_VERSION_HOST_DOMAINS = CLUSTER_VERSION_14,   // a host is a failure domain
+    CLUSTER_VERSION_LARGE_DELETES = CLUSTER_VERSION_14,  // of ranges, in record keyspaces
+    CLUSTER_VERSION_MOD_REVISIONS = CLUSTER_VERSION_14,  // a record can keep an imported one
 };

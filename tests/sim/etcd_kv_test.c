@@ -624,110 +624,45 @@ static void test_a_long_sort_yields(void **state) {
     }
 }
 
-static void test_a_large_delete_runs_in_batches(void **state) {
+static void test_a_large_delete_has_one_revision(void **state) {
     (void)state;
     fill('a', 10500);
     fill('q', 500);
     put(1, "z", "", 0);
     Etcdpb__RequestOp *op = op_delete("a", "z");
-    expect_refusal(etcd_kv_txn, txn_of(NULL, OPS(op), NULL), "outside a transaction");
     op->request_delete_range->prev_kv = true;
     const Etcdpb__DeleteRangeResponse *response =
         request_succeeds(2, etcd_kv_delete_range, &op->request_delete_range->base);
     assert_int_equal(response->deleted, 11000);
     assert_int_equal(response->n_prev_kvs, 11000);
-    assert_int_equal(list(3, op_range("a", "zz")->request_range)->count, 1);
-}
-
-static int64_t count_keys(const char *key, const char *end) {
-    Etcdpb__RangeRequest *range = op_range(key, end)->request_range;
+    Etcdpb__RangeRequest *range = op_range("a", "z")->request_range;
     range->count_only = true;
-    return list(1, range)->count;
+    range->revision = response->header->revision;
+    assert_int_equal(list(3, range)->count, 0);
+    range->revision--;
+    assert_int_equal(list(3, range)->count, 11000);
 }
 
-// Returns once node 2 has sent the first batch of a delete. Its messages are slow.
-static void begin_large_delete(struct request *request) {
-    fill('a', 15500);
-    fleet->nodes[2].delay_ms = 100;
-    const struct gateway *gateway = etcds[2]->config.gateway;
-    const uint64_t commits = gateway_stats(gateway).one_phase;
-    request_start(request, 2, etcd_kv_delete_range,
-                  &op_delete("a", "b")->request_delete_range->base);
-    AWAIT(gateway_stats(gateway).one_phase == commits + 2)
-}
-
-static void test_a_canceled_delete_finishes_and_spares_later_writes(void **state) {
+// Node 1 leads the first shard, and its lease outlasts the start of the partition. After a pause of
+// its machine, it would be wrong about that.
+static void test_only_serializable_reads_trust_a_lease(void **state) {
     (void)state;
-    struct request request;
-    begin_large_delete(&request);
-    request.call.cancel(&request.call);
-    assert_int_equal(request.code, ETCD_CODE_CANCELLED);
-    put(1, "az", "", 0);
-    // Some of these fall between the scan and the commit of their page.
-    int64_t rewritten = 0;
-    for (; etcds[2]->remainders != NULL; rewritten++) {
-        char key[12];
-        assert_true(rewritten < 2000);
-        (void)snprintf(key, sizeof(key), "a%05d", 5000 + (int)rewritten * 1009 % 10500);
-        put(1, key, "", 0);
-        fleet_run(fleet, rewritten < 40 ? 20 : SECOND);
-    }
-    assert_int_equal(count_keys("a", "b"), rewritten + 1);
-    assert_int_equal(etcds[2]->memory.used, 0);
-}
-
-static void test_a_late_delete_spares_writes_after_its_repeat(void **state) {
-    (void)state;
-    struct request request;
-    begin_large_delete(&request);
+    struct request linearizable;
+    struct request txn;
+    struct request serializable;
+    put(1, "a", "", 0);
+    assert_non_null(get(1, "a"));
+    Etcdpb__RequestOp *op = op_range("a", "");
+    fleet->nodes[1].side = 1;
+    request_start(&linearizable, 1, etcd_kv_range, &op->request_range->base);
+    request_start(&txn, 1, etcd_kv_txn, txn_of(NULL, OPS(op), NULL));
+    op->request_range->serializable = true;
+    request_start(&serializable, 1, etcd_kv_range, &op->request_range->base);
     fleet_run(fleet, 50);
-    fleet->nodes[2].side = 1;
-    erase("a", "b");
-    put(1, "a15000", "", 0);
-    fill('a', 500);
-    assert_null(request_wait(&request));
-    assert_non_null(etcds[2]->remainders);
-    fleet->nodes[2].side = 0;
-    AWAIT(etcds[2]->remainders == NULL)
-    assert_int_equal(count_keys("a", "b"), 501);
-}
-
-static void test_a_delete_without_progress_is_given_up(void **state) {
-    (void)state;
-    struct request request;
-    begin_large_delete(&request);
-    fleet->nodes[2].side = 1;
-    assert_null(request_wait(&request));
-    fleet_run(fleet, 55 * SECOND);
-    assert_non_null(etcds[2]->remainders);
-    AWAIT(etcds[2]->remainders == NULL)
-    assert_int_equal(etcds[2]->memory.used, 0);
-}
-
-static void test_a_restore_stops_an_abandoned_delete(void **state) {
-    (void)state;
-    struct request request;
-    begin_large_delete(&request);
-    request.call.cancel(&request.call);
-    uint8_t key[16];
-    struct codec_writer w = fleet_writer(fleet);
-    command_fence_order_encode(
-        &w, &(struct command_fence_order){COMMAND_FENCE_RAISE, .restore = {.id = 99, .run = 1}});
-    assert_int_equal(
-        fleet_call(fleet, 1, COMMAND_RETAIN, shard_full_key(keyspace, SLICE_EMPTY, key)),
-        STATUS_OK);
-    AWAIT(etcds[2]->remainders == NULL)
-}
-
-static void test_a_delete_finishes_without_its_old_values(void **state) {
-    (void)state;
-    fill('a', 15500);
-    etcds[1]->memory.capacity = 600 << 10;
-    Etcdpb__DeleteRangeRequest *message = op_delete("a", "b")->request_delete_range;
-    message->prev_kv = true;
-    expect_refusal(etcd_kv_delete_range, &message->base, "are being deleted");
-    AWAIT(etcds[1]->remainders == NULL)
-    assert_int_equal(count_keys("a", "b"), 0);
+    assert_non_null(serializable.response);
+    assert_null(request_wait(&linearizable));
+    assert_null(request_wait(&txn));
+    fleet->nodes[1].side = 0;
 }
 
 static void test_responses_fit_in_memory(void **state) {
@@ -835,12 +770,8 @@ int main(void) {
         CASE(test_pages_are_counted_once),
         CASE(test_a_long_scan_yields),
         CASE(test_a_long_sort_yields),
-        CASE(test_a_large_delete_runs_in_batches),
-        CASE(test_a_canceled_delete_finishes_and_spares_later_writes),
-        CASE(test_a_late_delete_spares_writes_after_its_repeat),
-        CASE(test_a_delete_without_progress_is_given_up),
-        CASE(test_a_restore_stops_an_abandoned_delete),
-        CASE(test_a_delete_finishes_without_its_old_values),
+        CASE(test_a_large_delete_has_one_revision),
+        CASE(test_only_serializable_reads_trust_a_lease),
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),
         CASE(test_large_lists_take_turns),

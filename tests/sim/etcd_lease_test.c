@@ -177,7 +177,8 @@ static void test_renewals_follow_each_other_without_a_pause(void **state) {
         const uint64_t start_ns = fleet->now_ns;
         assert_int_equal(keep_alive(3, id), 60);
         if (id == 1) { first_ns = fleet->now_ns - start_ns; }
-        assert_true(fleet->now_ns - start_ns <= first_ns + FLEET_STEP_MS * MS);
+        // The first can be a round trip faster. That is far less than any useful pause.
+        assert_true(fleet->now_ns - start_ns <= first_ns + 2 * MS * FLEET_STEP_MS);
     }
 }
 

@@ -46,7 +46,8 @@ static const struct apply_walk *keys_of(struct apply *self, const struct command
 
 static void delete_keys(struct apply *self, const struct apply_walk *keys, struct hlc_ts ts,
                         struct hlc_ts prepared) {
-    ASSERT(keys->count <= COMMAND_OPS_MAX);
+    ASSERT(apply_delete_fits(keys->count, keys->rows.size, true));
+    self->merged.size += keys->rows.size + (size_t)keys->count * DELETE_COST;
     struct mvcc_version version = {
         .ts = ts, .prepared = prepared, .kind = MVCC_DELETE, .writers = self->writer};
     struct codec_reader r;
@@ -190,14 +191,18 @@ static void check_conditions(struct evaluation *self, struct command_commit_read
 // Counts what the range deletes would delete. The reader's copy is walked: the mutations are taken
 // again afterwards.
 static void check_ranges(struct evaluation *self, struct command_commit_reader reader) {
+    const bool has_large = self->apply->entry_version >= CLUSTER_VERSION_LARGE_DELETES;
     uint32_t count = 0;
+    size_t size = 0;
     for (uint32_t i = 0; i < reader.mutation_count; i++) {
         struct command_mutation mutation;
         const enum status st = command_commit_next_mutation(&reader, &mutation);
         ASSERT(st == STATUS_OK);
         if (mutation.kind != COMMAND_DELETE_RANGE) { continue; }
-        count += keys_of(self->apply, &mutation, self->now)->count;
-        if (count > COMMAND_OPS_MAX) {
+        const struct apply_walk *keys = keys_of(self->apply, &mutation, self->now);
+        count += keys->count;
+        size += keys->rows.size;
+        if (!apply_delete_fits(count, size, has_large && shard_key_has_record(mutation.key))) {
             self->verdict->status = STATUS_RESOURCE_EXHAUSTED;
             return;
         }

@@ -27,7 +27,7 @@ enum apply_walk_kind {
     APPLY_WALK_BASE,     // as VERSION, but only what a write builds on; `end`: its join, if any
     APPLY_WALK_VERSION,  // ts, rows: the newest version of `start` at or below the timestamp
     APPLY_WALK_CHANGE,   // ts: of the first version in the range above the timestamp
-    APPLY_WALK_KEYS,     // rows: the live keys of the range, up to COMMAND_OPS_MAX + 1
+    APPLY_WALK_KEYS,     // rows: the live keys of the range, up to one more than a delete takes
     APPLY_WALK_NEWER,    // rows: the versions of `start` above the timestamp, newest first
     APPLY_WALK_JOURNAL,  // rows: key and value of the first later journal entry for record `start`
     APPLY_WALK_META,     // rows: the metadata of the version that VERSION finds, if it is live
@@ -52,6 +52,9 @@ struct apply_walk {
     struct buf rows;
 };
 
+// Returns whether the range deletes of one commit may remove so many keys of a shard. `size` is
+// that of their rows. Record keyspaces allow large deletes, since etcd's clients cannot divide one.
+bool apply_delete_fits(uint32_t count, size_t size, bool allows_large);
 // Replaces the result. `reader` reads `store`. STATUS_NOT_CACHED if either gives up.
 NODISCARD enum status apply_walk_run(struct apply_walk *self, struct engine *store,
                                      struct mvcc_reader *reader);

@@ -5,6 +5,9 @@
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_reads.h"
 
+// An entry is applied in one batch, and the shard loop does nothing else meanwhile.
+enum { LARGE_DELETE_KEYS_MAX = 100000, LARGE_DELETE_SIZE_MAX = 16 << 20 };
+
 struct visitor {
     struct apply_walk *walk;
     struct codec_writer rows;
@@ -43,11 +46,16 @@ static bool visit_change(void *ctx, const struct mvcc_version *version) {
     return false;
 }
 
+bool apply_delete_fits(uint32_t count, size_t size, bool allows_large) {
+    return count <= COMMAND_OPS_MAX ||
+           (allows_large && count <= LARGE_DELETE_KEYS_MAX && size <= LARGE_DELETE_SIZE_MAX);
+}
+
 static bool visit_key(void *ctx, struct slice key, const struct mvcc_version *version) {
     struct visitor *self = ctx;
     ASSERT(version->kind != MVCC_DELETE);
     codec_put_slice(&self->rows, key);
-    return ++self->walk->count <= COMMAND_OPS_MAX;
+    return apply_delete_fits(++self->walk->count, self->walk->rows.size, shard_key_has_record(key));
 }
 
 static bool visit_newer(void *ctx, const struct mvcc_version *version) {

@@ -22,7 +22,6 @@ void etcd_destroy(struct etcd *self) {
     if (self->destroy_contenders != NULL) { self->destroy_contenders(self); }
     etcd__keep_alives_destroy(self);
     etcd__history_destroy(self);
-    etcd__remainders_destroy(self);
     etcd__keeper_destroy(self);
     etcd_counts_clear(self);
     ASSERT(self->memory.used == 0);

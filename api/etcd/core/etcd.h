@@ -181,7 +181,6 @@ struct etcd {
     uint64_t isolated_until_ns;    // and until then they assume that there is no quorum
     uint64_t waiting_size;         // of the plans of reads that wait for memory
     struct etcd_count *counts;
-    struct etcd_remainder *remainders;
     struct etcd_watches *watch_state;
     struct etcd_leases *leases;
     struct etcd_keeper *keeper;
@@ -303,7 +302,7 @@ struct etcd_op {
     bool is_unordered;    // commits take no floor, and are not published
     bool holds_claims;    // as in router_call
     bool is_required;     // a read waits for memory instead of failing
-    bool fails_at_fence;  // as in router_call
+    bool trusts_lease;    // a floor needs no quorum, so a paused leader may give a stale one
     struct hlc_ts begin;  // as in router_call
     struct hlc_ts floor;  // spares a commit its own; zero = none
     // The result.
@@ -339,7 +338,7 @@ struct etcd_error etcd_op_error(const struct etcd_op *self);
 
 // Calls `done` in a later turn of the loop.
 void etcd_op_yield(struct etcd_op *self, etcd_op_fn done);
-// Gets a published timestamp that covers every call that has ended.
+// Gets a published timestamp that covers every call that has ended. A quorum confirms it.
 void etcd_op_floor(struct etcd_op *self, etcd_op_fn done);
 // The same, and it is at least `ts`.
 void etcd_op_publish(struct etcd_op *self, struct hlc_ts ts, etcd_op_fn done);

@@ -116,7 +116,6 @@ struct etcd_run {
     bool is_blind;              // this attempt commits conditions instead of reading
     bool reads_few_keys;        // because their values are large
     struct etcd_claims *claims;
-    struct etcd_batches *batches;
     struct buf rows;  // of the latest point read
     struct buf *older_rows;
     uint32_t older_count;
@@ -178,12 +177,6 @@ void etcd__retry(struct etcd_run *run);
 // Notes a key that the next attempt may have to claim.
 void etcd__note_read(struct etcd_run *run, struct slice key);
 void etcd__drop_claims(struct etcd_run *run);
-
-// etcd_batches.c: runs a DeleteRange that is too large for one commit.
-void etcd__delete_in_batches(struct etcd_run *run);
-// Takes a run that has failed. If it may have deleted keys, deletes the rest in the background.
-void etcd__delete_remainder(const struct etcd_run *run);
-void etcd__remainders_destroy(struct etcd *etcd);
 
 // etcd_list.c
 // Sets state.found of the current step. Returns true, or later calls etcd__advance.
@@ -423,7 +416,7 @@ enum { ETCD_LEASE_BATCH_MAX = (COMMAND_READ_KEYS_MAX - 1) / 2 };
 
 // etcd_lease_store.c
 
-// Prepares an op that may use the reserves of full pools.
+// Prepares an op for background work. It may use the reserves of full pools, and trusts leases.
 void etcd__system_op_init(struct etcd_op *op, struct etcd *etcd, uint32_t keyspace, void *ctx);
 // As etcd_op_error, but never "compacted": these calls name no revision, and a retry will succeed.
 struct etcd_error etcd__lease_error(const struct etcd_op *op);

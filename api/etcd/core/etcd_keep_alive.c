@@ -199,6 +199,7 @@ static void begin_batch(void *ctx) {
     // Overload must not stop renewals while the keeper continues.
     etcd__system_op_init(&self->op, self->etcd, keyspace, self);
     self->op.is_required = true;
+    self->op.trusts_lease = false;  // a keep-alive may be answered from the read alone
     self->op.deadline_ns = etcd_now(self->etcd) + ETCD_ATTEMPT_NS;
     etcd_op_floor(&self->op, on_floor);
 }

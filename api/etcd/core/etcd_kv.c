@@ -25,10 +25,6 @@ enum {
 static const struct etcd_error too_much_data = {
     ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: the response is too large for this node's memory "
                                   "(limits.memory_mb); read the range in pages, with a limit"};
-static const struct etcd_error partly_deleted = {
-    ETCD_CODE_UNKNOWN,
-    "lightcone: the keys are being deleted, but their values are too large for this node's memory; "
-    "repeat the call without prev_kv to wait for the end"};
 static const struct etcd_error applied_without_response = {
     ETCD_CODE_UNKNOWN,
     "lightcone: the write was applied, but its response is too large for this node's memory; "
@@ -60,7 +56,6 @@ static void stop_waiting(struct etcd_run *run) {
 
 static void finish(struct etcd_run *run, ProtobufCMessage *response,
                    const struct etcd_error *error) {
-    if (error != NULL && run->batches != NULL) { etcd__delete_remainder(run); }
     etcd__drop_claims(run);
     timer_stop(run->op.etcd->config.timers, &run->quorum_timer);
     stop_waiting(run);
@@ -70,7 +65,6 @@ static void finish(struct etcd_run *run, ProtobufCMessage *response,
     etcd_op_deinit(&run->op);
     free_rows(run);
     mem_free(run->older_rows);
-    mem_free(run->batches);
     mem_free(run);
 }
 
@@ -82,9 +76,7 @@ void etcd__succeed(struct etcd_run *run) {
 
 bool etcd__fail(struct etcd_run *run, const struct etcd_error *error) {
     if (run->commit.v != 0) {
-        const struct etcd_error *applied =
-            run->batches != NULL ? &partly_deleted : &applied_without_response;
-        error = error == &too_much_data ? applied : &etcd_error_timeout;
+        error = error == &too_much_data ? &applied_without_response : &etcd_error_timeout;
     }
     finish(run, NULL, error);
     return false;
@@ -280,6 +272,7 @@ static void start_serializable(struct etcd_run *run) {
     const struct hlc_ts mark = gateway_mark(etcd->config.gateway, run->op.keyspace);
     const bool is_covered = mark.v != 0 && named_revision(run) <= etcd_revision(mark);
     const uint64_t wait_until_ns = now_ns + min_u64(QUORUM_WAIT_NS, left_ns / 2);
+    run->op.trusts_lease = true;
     run->quorum_timer = (struct timer){.fire = check_quorum, .ctx = run};
     timer_by(etcd->config.timers, &run->quorum_timer, wait_until_ns);
     if (now_ns < etcd->isolated_until_ns) {
@@ -303,7 +296,7 @@ bool etcd__check(struct etcd_run *run) {
     }
     // A floor that is taken during a restore becomes unreadable when the restore ends.
     if (op->status == STATUS_SNAPSHOT_TOO_OLD && !run->has_second_floor && !op->is_local &&
-        run->commit.v == 0 && run->batches == NULL) {
+        run->commit.v == 0) {
         run->has_second_floor = true;
         etcd_op_floor(op, etcd__on_snapshot);
         return false;

@@ -6,6 +6,7 @@
 void etcd__system_op_init(struct etcd_op *op, struct etcd *etcd, uint32_t keyspace, void *ctx) {
     const struct etcd_caller system = {keyspace, FAIR_OWNER_SYSTEM, .privileged = true};
     etcd_op_init(op, etcd, &system, ctx);
+    op->trusts_lease = true;
 }
 
 struct etcd_error etcd__lease_error(const struct etcd_op *op) {

@@ -112,6 +112,7 @@ static void on_tick(struct gateway_tick *tick, const struct router_result *resul
 static struct gateway_tick *begin_tick(struct etcd_op *self, etcd_op_fn done) {
     begin(self, done);
     self->tick = (struct gateway_tick){.keyspace = self->keyspace,
+                                       .read_index = !self->trusts_lease,
                                        .privileged = self->privileged,
                                        .deadline_ns = self->deadline_ns,
                                        .done = on_tick,
@@ -213,8 +214,7 @@ static void send_call(void *ctx) {
 // etcd's clients do not retry after an overload, as native ones do.
 static bool retry(struct etcd_op *self, enum status st, const struct router_result *result) {
     const bool is_busy = st == STATUS_OVERLOADED && (result->status == st || self->is_required);
-    const bool is_fenced = self->fails_at_fence && result->barrier != COMMAND_BARRIER_NONE;
-    if ((st != STATUS_UNKNOWN_OUTCOME && !is_busy) || is_fenced) { return false; }
+    if (st != STATUS_UNKNOWN_OUTCOME && !is_busy) { return false; }
     self->is_in_doubt = st == STATUS_UNKNOWN_OUTCOME;
     const uint64_t backoff_ns =
         router_route_backoff_ns(self->attempts, env_random(self->etcd->config.env));
@@ -270,7 +270,6 @@ static void start(struct etcd_op *self, struct codec_writer *w, etcd_op_fn done)
     call->key_high.data = call->key.data + call->key.size;
     call->deadline_ns = self->deadline_ns;
     call->privileged = self->privileged;
-    call->fails_at_fence = self->fails_at_fence;
     call->done = on_result;
     if (call->kind == COMMAND_COMMIT) {
         const enum status st = command_commit_span(call->payload, &call->key, &call->key_high);
@@ -295,7 +294,8 @@ static bool is_closed_here(const struct etcd_op *self, struct hlc_ts at) {
     return replica != NULL && replica_read_closed(replica, &read) == STATUS_OK;
 }
 
-// Asking the leader is faster than waiting for a follower to close a recent timestamp.
+// Asking the leader is faster than waiting for a follower to close a recent timestamp. The read
+// needs no quorum: even a deposed leader has every commit up to a timestamp that it serves.
 static struct command_snapshot choose_snapshot(struct etcd_op *self, struct hlc_ts at) {
     ASSERT(at.v != 0 || self->is_local);
     if (at.v == 0) { return (struct command_snapshot){.consistency = COMMAND_ANY}; }

@@ -3,16 +3,27 @@
 // hold and the leases exist, and commits that as conditions. Other attempts commit their reads.
 #include "api/etcd/core/etcd_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 
 #include <stdlib.h>
 
 enum { MUTATIONS_PER_STEP = 2, CONDITIONS_PER_STEP = 2 };
 
+#define DELETE_REMEDY                                                                          \
+    ", so nothing was changed; delete smaller ranges, or use `lightcone kv delete --prefix`, " \
+    "which is not atomic"
+
 static const struct etcd_error delete_too_large = {
+    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: one revision can delete at most 100,000 keys or 16 "
+                                  "MiB of keys in each shard" DELETE_REMEDY};
+static const struct etcd_error delete_needs_upgrade = {
     ETCD_CODE_RESOURCE_EXHAUSTED,
-    "lightcone: a transaction can delete at most 10,000 keys of a shard; "
-    "delete the range outside a transaction"};
+    "lightcone: until `lightcone cluster upgrade`, one revision can delete at most 10,000 keys in "
+    "each shard" DELETE_REMEDY};
+static const struct etcd_error delete_too_wide = {
+    ETCD_CODE_RESOURCE_EXHAUSTED,
+    "lightcone: one revision can delete a range of at most 256 shards" DELETE_REMEDY};
 
 struct draft {
     struct command_commit commit;
@@ -166,8 +177,6 @@ static bool deletes_range(const struct etcd_run *run) {
 
 static void on_committed(struct etcd_op *op) {
     struct etcd_run *run = op->ctx;
-    const bool is_too_large =
-        op->status == STATUS_RESOURCE_EXHAUSTED || op->status == STATUS_INVALID_ARGUMENT;
     if (op->status == STATUS_CONDITION_FAILED) {
         // That outcome is final for its id. Its timestamp is published, and above the floor.
         run->is_blind = false;
@@ -176,10 +185,12 @@ static void on_committed(struct etcd_op *op) {
         etcd__on_snapshot(op);
     } else if (op->status == STATUS_ABORTED_RETRY) {
         etcd__retry(run);
-    } else if (is_too_large && run->steps[0].shape == ETCD_MANY_KEYS) {
-        etcd__delete_in_batches(run);
+    } else if (op->status == STATUS_INVALID_ARGUMENT && run->steps[0].shape == ETCD_MANY_KEYS) {
+        (void)etcd__fail(run, &delete_too_wide);
     } else if (op->status == STATUS_RESOURCE_EXHAUSTED && deletes_range(run)) {
-        (void)etcd__fail(run, &delete_too_large);
+        const bool is_upgraded =
+            env_has_version(op->etcd->config.env, CLUSTER_VERSION_LARGE_DELETES);
+        (void)etcd__fail(run, is_upgraded ? &delete_too_large : &delete_needs_upgrade);
     } else if (etcd__check(run)) {
         run->commit = op->ts;
         op->is_required = true;

@@ -49,7 +49,7 @@ cluster_suite(
             "NodeTest.test_a_node_with_a_wrong_clock_is_unhealthy",
             "NodeTest.test_an_unsafe_recovery_ends_watches_and_repairs_leases",
             "NodeTest.test_members_quorum_loss_and_shutdown",
-            "RequestTest.test_a_large_delete_outlives_its_client_and_spares_later_writes",
+            "RequestTest.test_a_large_delete_has_one_revision_or_is_refused",
         ],
         "watch_test": [
             "WatchTest.test_a_watch_ends_as_compacted_when_its_data_is_replaced",

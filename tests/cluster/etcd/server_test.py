@@ -3,7 +3,6 @@
 """The etcd ports of a node: settings, startup and shutdown, members, limits and bad requests."""
 import re
 import socket
-import time
 import unittest
 from typing import Any
 
@@ -75,23 +74,18 @@ class RequestTest(unittest.TestCase):
             self.assertRegex(send(self.client, "KV/Txn", request), expected)
         self.assertRegex(send(self.client, "Watch/Watch", b"\xff"), "^INVALID_ARGUMENT")
 
-    def test_a_large_delete_outlives_its_client_and_spares_later_writes(self) -> None:
-        def count(**keys: bytes) -> int:
-            return int(self.client.Range(**keys, count_only=True).count)
-        for cancels in False, True:
-            for first in range(0, 100_000, 125):
-                self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=b"old/%05d" % n)) for n in range(first, first + 125)])
-            timeout = 0.02
-            while count(key=b"old/00000"):
-                call = self.client.future("DeleteRange", **prefix(b"old/"), timeout=DEADLINE if cancels else timeout)
-                while not call.done() and not (cancels and count(key=b"old/00000") == 0):
-                    time.sleep(0.005)
-                call.cancel()
-                timeout *= 1.5
-            for _ in range(10):  # until the node has noticed
-                self.client.Put(key=b"old/new")
-            wait(lambda: count(key=b"old/00000", range_end=b"old/a") == 0, 60, "the rest of the delete")
-            self.assertEqual(count(**prefix(b"old/")), 1)
+    def test_a_large_delete_has_one_revision_or_is_refused(self) -> None:
+        def count(stem: bytes, revision: int = 0) -> int:
+            return int(self.client.Range(**prefix(stem), count_only=True, revision=revision).count)
+        for stem, total in (b"many/", 100_000), (b"long/" + bytes(1600), 10_000):
+            for first in range(0, total, 125):
+                self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=stem + b"%05d" % n)) for n in range(first, first + 125)])
+            self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=stem + b"x%d" % n + bytes(2000))) for n in range(128)])
+            self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=stem + b"y%d" % n + bytes(2000))) for n in range(128)])
+            self.assertRegex(outcome(self.client.future("DeleteRange", **prefix(stem))), "^RESOURCE_EXHAUSTED.*nothing was changed.*smaller ranges")
+            self.assertEqual(count(stem), total + 256)
+            done = self.client.DeleteRange(key=stem, range_end=stem + b"x")
+            self.assertEqual((done.deleted, count(stem, done.header.revision - 1), count(stem, done.header.revision)), (total, total + 256, 256))
 
     def test_a_slow_reader_gets_separate_messages_in_order(self) -> None:
         create = epb.WatchRequest(create_request={"key": b"s"}).SerializeToString()
@@ -200,7 +194,7 @@ class NodeTest(unittest.TestCase):
         client = cluster.clients[0]
         http, watcher = (self.enterContext(JsonClient(cluster.http_endpoints[0])) for _ in range(2))
         wait(lambda: client.serves() and len(client.MemberList().members) >= 2, DEADLINE)
-        members = {member.ID: member.clientURLs[0] for member in client.MemberList().members}
+        members = {member.ID: member.clientURLs[0] for member in client.MemberList(linearizable=True).members}
         self.assertCountEqual(members.values(), [f"http://{address}" for address in cluster.endpoints[:2]])
         self.assertCountEqual([member["clientURLs"] for member in http.call("cluster/member/list")["members"]],
                               [[f"http://{address}"] for address in cluster.http_endpoints[:2]])
@@ -218,6 +212,7 @@ class NodeTest(unittest.TestCase):
         reader = client.future("Range", **prefix(b"a"))
         http.send("kv/range", {"key": b64(b"a"), "range_end": b64(b"b")})
         client.MemberList()
+        self.assertRegex(outcome(client.future("MemberList", linearizable=True)), "^UNAVAILABLE")
         self.assertEqual(cluster.nodes[0].stop(), 0)
         for call in (waiter, stream.call, reader):
             self.assertRegex(outcome(call), "^UNAVAILABLE")

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Entries and scans behind more garbage than a turn may walk, on RocksDB with a write buffer.
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/shard/shard_range.h"
 #include "storage/engine/engine_view.h"
@@ -18,6 +19,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -277,6 +279,47 @@ static void test_overwriting_large_records_waits_for_a_job(void **state) {
     struct mvcc_version version;
     assert_int_equal(apply_try_read(f.apply, RECORD("b"), HLC_MAX, &version), STATUS_OK);
     assert_int_equal(command_meta_of(version.meta).version, 4);
+}
+
+// Writes one key more than any commit could delete before cluster version 14.
+static struct slice fill_and_delete(uint64_t txn, struct slice start, struct slice end) {
+    struct engine_batch *batch = engine_batch_create(store);
+    for (uint32_t i = 0; i <= COMMAND_OPS_MAX; i++) {
+        uint8_t key[8];
+        memcpy(key, start.data, 4);
+        codec_store_u32(key + 4, __builtin_bswap32(i));
+        mvcc_put_version(batch, slice_make(key, sizeof(key)),
+                         &(struct mvcc_version){SLICE_EMPTY, {1}, {1}, .kind = MVCC_PUT});
+    }
+    write_batch(store, batch);
+    apply_set_range(f.apply, ONE, start, end);
+    next_turn();
+    const struct command_mutation erase = {COMMAND_DELETE_RANGE, start, .value = end};
+    struct codec_writer w = codec_rewrite(&f.payload);
+    command_commit_encode(
+        &w,
+        &(struct command_commit){.txn = fixture_id(txn), .mutation_count = 1, .mutations = &erase});
+    return buf_slice(&f.payload);
+}
+
+static void test_a_large_delete_needs_records_and_a_new_leader(void **state) {
+    (void)state;
+    const uint8_t newest = fixture_version;
+    fixture_version = CLUSTER_VERSION_14;
+    assert_int_equal(apply_by_job(fill_and_delete(1, KEY(""), KEY("y"))),
+                     STATUS_RESOURCE_EXHAUSTED);
+    fixture_version = CLUSTER_VERSION_13;
+    assert_int_equal(apply_by_job(fill_and_delete(2, RECORD(""), RECORD("y"))),
+                     STATUS_RESOURCE_EXHAUSTED);
+    fixture_version = CLUSTER_VERSION_14;
+    assert_int_equal(apply_by_job(prepare_part(fill_and_delete(9999, RECORD(""), RECORD("y")))),
+                     STATUS_OK);
+    fixture_version = CLUSTER_VERSION_13;  // the next leader has yet to hear of the upgrade
+    assert_int_equal(apply_by_job(resolve(f.clock)), STATUS_OK);
+    fixture_version = newest;
+    struct mvcc_version version;
+    assert_int_equal(mvcc_read(apply_reader(f.apply), RECORD("\0\0\x27\x10"), f.clock, &version),
+                     STATUS_NOT_FOUND);
 }
 
 static void test_prepare_and_commit_each_wait_for_their_walk(void **state) {
