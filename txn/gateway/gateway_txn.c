@@ -464,7 +464,6 @@ static bool is_refusal(enum status st) {
 // A fence ends the attempt, and another one follows.
 static bool waits_at_fence(const struct gateway_txn *txn, enum command_barrier barrier) {
     const struct gateway *self = txn->gateway;
-    if (txn->call != NULL && txn->call->fails_at_fence) { return false; }
     return barrier != COMMAND_BARRIER_NONE && self->txn_pool.used <= self->config.txns_max / 2 &&
            router_route_waits_at(barrier, txn->waits, gateway__now(self), txn->deadline_ns);
 }

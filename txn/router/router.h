@@ -93,11 +93,10 @@ struct router_call {
     // Takes back a call whose keys lie in several shards now. NULL: it ends STALE_SHARD_MAP.
     void (*recut)(void *ctx, struct router_call *self);
     void *recut_ctx;
-    bool maybe_applied;   // by an attempt from before it was taken back
-    bool holds_claims;    // COMMIT: its transaction has locked keys with for_update
-    bool is_only_copy;    // COMMIT: no other call can carry the same commit
-    bool privileged;      // it is root's, and may use the reserves of full pools
-    bool fails_at_fence;  // COMMIT, SCAN: with UNAVAILABLE, instead of waiting for a restore
+    bool maybe_applied;  // by an attempt from before it was taken back
+    bool holds_claims;   // COMMIT: its transaction has locked keys with for_update
+    bool is_only_copy;   // COMMIT: no other call can carry the same commit
+    bool privileged;     // it is root's, and may use the reserves of full pools
     // CATALOG: applying it twice may be refused. After an unanswered attempt, the response sets
     // `maybe_applied`, and FAILED_PRECONDITION becomes UNKNOWN_OUTCOME with the refusal's payload.
     bool is_once_only;

@@ -366,7 +366,7 @@ static void on_fenced(struct router_slot *slot, const struct command_response *r
     const bool prepares = call->kind == COMMAND_PREPARE || call->kind == COMMAND_PREPARE_ALONE;
     const struct router *self = slot->router;
     // Half of the slots stay free for other keyspaces, and for the restore itself.
-    if (!prepares && !call->fails_at_fence && self->stats.in_flight <= self->config.calls_max / 2 &&
+    if (!prepares && self->stats.in_flight <= self->config.calls_max / 2 &&
         router_route_waits_at(barrier, slot->waits, router__now(self), call->deadline_ns)) {
         participant_finish(&slot->exec);
         slot->last_status = response->status;
