@@ -149,7 +149,7 @@ static void start_random(struct call *call, struct prng *prng) {
         *write = (struct command_mutation){COMMAND_PUT, keys[first + i],
                                            .meta.lease = (int64_t)prng_below(prng, 3) - 1};
         const uint64_t kind = prng_below(prng, 10);
-        if (kind == 0) { write->meta = (struct command_meta){7, 70, 700}; }
+        if (kind == 0) { write->meta = (struct command_meta){7, 70, .lease = 700}; }
         if (kind == 1) { write->kind = COMMAND_DELETE; }
         if (kind == 2 && first + i == KEYS - 1) {
             *write = (struct command_mutation){COMMAND_DELETE_RANGE, write->key, .value = HIGH};

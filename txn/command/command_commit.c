@@ -175,7 +175,8 @@ bool command_mutation_equal(const struct command_mutation *a, const struct comma
     return a->kind == b->kind && slice_equal(a->key, b->key) && slice_equal(a->value, b->value) &&
            a->expiry.kind == b->expiry.kind && a->expiry.ttl_ms == b->expiry.ttl_ms &&
            a->meta.create_revision == b->meta.create_revision &&
-           a->meta.version == b->meta.version && a->meta.lease == b->meta.lease;
+           a->meta.version == b->meta.version && a->meta.lease == b->meta.lease &&
+           a->meta.mod_revision == b->meta.mod_revision;
 }
 
 static bool is_addition(const struct command_mutation *mutation) {

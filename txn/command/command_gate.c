@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds what versions 5, 10 and 11 of the cluster have added to entries of the log.
+// Finds what versions 5, 10, 11 and 14 of the cluster have added to entries of the log.
 #include "txn/command/command.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_fence.h"
@@ -82,6 +82,10 @@ static bool is_increment(const struct command_mutation *mutation) {
     return command_merge_of(mutation, &merge) && command_merge_is_increment(&merge);
 }
 
+static bool keeps_mod_revision(const struct command_mutation *mutation) {
+    return mutation->meta.mod_revision != 0;
+}
+
 // Returns the verified commit in a request, or an empty slice.
 static struct slice commit_in(enum command_kind kind, struct slice payload) {
     if (kind == COMMAND_PREPARE || kind == COMMAND_PREPARE_ALONE) {
@@ -143,6 +147,10 @@ const char *command_too_new(enum command_kind kind, struct slice payload, uint32
     if (version < CLUSTER_VERSION_INCREMENT && any_mutation(kind, payload, is_increment)) {
         return "a counter's TTL, returning its value, or resetting it and adding to it at once "
                "requires cluster version 11: run `lightcone cluster upgrade`";
+    }
+    if (version < CLUSTER_VERSION_MOD_REVISIONS &&
+        any_mutation(kind, payload, keeps_mod_revision)) {
+        return "imported etcd keys require cluster version 14: run `lightcone cluster upgrade`";
     }
     const char *why =
         version < CLUSTER_VERSION_TYPED_VALUES ? needs_version_5(kind, payload) : NULL;

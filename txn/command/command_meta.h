@@ -13,7 +13,7 @@
 
 enum {
     COMMAND_RECORD_VALUE_SIZE_MAX = 3 << 19,
-    COMMAND_META_SIZE_MAX = 30,  // encoded
+    COMMAND_META_SIZE_MAX = 40,  // encoded
     COMMAND_REVISION_SHIFT = 9,
     COMMAND_RESERVED_SIZE = SHARD_KEYSPACE_PREFIX_SIZE + 2,
 };
@@ -36,10 +36,13 @@ struct command_meta {
     int64_t create_revision;
     int64_t version;  // 1 for a new key
     int64_t lease;    // opaque here; 0 = none
+    // Only a raw put can set it, to keep the revision that the key had in its source. Otherwise it
+    // is zero, and the mod revision is that of the commit.
+    int64_t mod_revision;
 };
 
 static inline bool command_meta_is_zero(const struct command_meta *self) {
-    return (self->create_revision | self->version | self->lease) == 0;
+    return (self->create_revision | self->version | self->lease | self->mod_revision) == 0;
 }
 
 // Returns whether a put may carry it.

@@ -54,7 +54,8 @@ static enum status write_reserved(struct etcd_copy *self, struct slice key, stru
 }
 
 static struct pipeline_row row_of(struct etcd_copy *self, const Etcdpb__KeyValue *kv) {
-    const struct command_meta meta = {kv->create_revision, kv->version, kv->lease};
+    const struct command_meta meta = {kv->create_revision, kv->version, kv->lease,
+                                      kv->mod_revision};
     uint8_t room[COMMAND_META_SIZE_MAX];
     buf_reset(&self->record);
     text_add(&self->record, command_meta_store(&meta, room));

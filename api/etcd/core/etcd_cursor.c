@@ -30,7 +30,6 @@ static struct etcd_row copy_row(struct slice key, const struct command_row *row,
     copy.key = key;
     copy.writers = SLICE_EMPTY;
     copy.value = copy_to(out, row->value);
-    copy.mod_revision = etcd_revision(row->version);  // a deletion has one too
     return copy;
 }
 
@@ -44,6 +43,7 @@ static struct etcd_event *create_event(struct etcd_watches *hub,
     event->refs = 1;
     event->size = size;
     event->now = copy_row(key, &change->now, event->data + key.size);
+    event->now.mod_revision = etcd_revision(change->now.version);  // a deletion has one too
     if (has_old) { event->old = copy_row(key, &change->old, event->data + old_offset); }
     charge(hub, shard_keyspace_of(change->key), size);
     return event;

@@ -363,7 +363,8 @@ struct etcd_row etcd_row_of(const struct command_row *row) {
                              .value = row->value,
                              .ts = row->version,
                              .create_revision = meta.create_revision,
-                             .mod_revision = etcd_revision(row->version),
+                             .mod_revision = meta.mod_revision != 0 ? meta.mod_revision
+                                                                    : etcd_revision(row->version),
                              .version = meta.version,
                              .lease = meta.lease,
                              .writers = row->writers};

@@ -25,7 +25,7 @@ STAGING = "restoring-etcd-etcdcopy"
 
 
 def contents(client):
-    return [(kv.key, hash(kv.value), kv.create_revision, kv.version, kv.lease) for kv in client.Range(**EVERYTHING).kvs]
+    return [(kv.key, hash(kv.value), kv.create_revision, kv.mod_revision, kv.version, kv.lease) for kv in client.Range(**EVERYTHING).kvs]
 
 
 class Proxy(grpc.GenericRpcHandler):
@@ -119,6 +119,20 @@ class ImportTest(unittest.TestCase):
         self.assertEqual([(kv.create_revision, kv.version) for kv in self.target.Range(key=b"k00001").kvs], [(2, 3)])
         self.run_import(error="has had an import")
         self.assertTrue(self.target.serves())
+
+    def test_a_queue_keeps_its_order_and_its_revisions_can_be_compared(self):
+        revisions = {key: self.source.Put(key=key).header.revision for key in (b"q/c", b"q/a", b"q/d", b"q/b")}
+        self.run_import()
+        self.assert_copied()
+        queue = self.target.Range(key=b"q/", range_end=b"q0", sort_target="MOD", sort_order="ASCEND")
+        self.assertEqual([kv.key for kv in queue.kvs], list(revisions))
+        swap = {"compare": [{"key": b"q/c", "target": "MOD", "mod_revision": revisions[b"q/c"]}], "success": [{"request_put": {"key": b"q/c"}}]}
+        won, lost = self.target.Txn(**swap), self.target.Txn(**swap)
+        self.assertEqual((won.succeeded, lost.succeeded), (True, False))
+        with self.target.watch(key=b"q/c", start_revision=won.header.revision, prev_kv=True) as stream:
+            stream.receive()
+            event, = stream.receive().events
+        self.assertEqual((event.prev_kv.mod_revision, event.kv.mod_revision), (revisions[b"q/c"], won.header.revision))
 
     def test_leases_keep_their_keys_and_expire(self):
         for lease in (-7, 8, 9):
