@@ -230,6 +230,7 @@ static void create_gateway(struct node_core *self) {
         .env = self->config.env,
         .hlc = &self->hlc,
         .router = self->router,
+        .participant = self->participant,
         .map = catalog_shard_map(self->catalog),
         .txns_max = self->config.txns_max,
         .recoveries_max = self->config.recoveries_max,

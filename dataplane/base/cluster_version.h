@@ -131,4 +131,6 @@ enum cluster_version {
     CLUSTER_VERSION_HOST_DOMAINS = CLUSTER_VERSION_14,   // a host is a failure domain
     CLUSTER_VERSION_LARGE_DELETES = CLUSTER_VERSION_14,  // of ranges, in record keyspaces
     CLUSTER_VERSION_MOD_REVISIONS = CLUSTER_VERSION_14,  // a record can keep an imported one
+    CLUSTER_VERSION_LEADER_ORDER = CLUSTER_VERSION_14,   // leaders take floors and publish
+    CLUSTER_VERSION_EXPIRY_BOUNDS = CLUSTER_VERSION_14,  // follower scans learn of expiry times
 };

@@ -124,7 +124,11 @@ struct replica_read {
     uint64_t term;            // out
     uint64_t index;           // out: applied index of the snapshot
     struct hlc_ts closed;     // out
-    bool by_lease;            // out of confirm: lease, or a read round
+    // Out of a strong read: no write can still get a timestamp up to `settled`, and only tracked
+    // proposals have one up to `tracked_until`.
+    struct hlc_ts settled;
+    struct hlc_ts tracked_until;
+    bool by_lease;  // out of confirm: lease, or a read round
     void (*confirmed)(struct replica_read *self,
                       enum status status);  // for reads that confirm() left pending
     uint64_t token;                         // private

@@ -48,3 +48,7 @@ bool replica_age_renew(struct replica *self, uint64_t idle_ns);
 // but waits for no write. Call replica_read_confirm next.
 NODISCARD enum status replica_tick(struct replica *self, struct replica_read *read,
                                    struct hlc_ts oldest);
+// Raises the watermark to a timestamp that the clock has reached, if the committed ceiling covers
+// it. Returns the watermark, or zero unless the replica is a leader that is ready. The result is
+// published even if the leader has been deposed, but is a floor only once leadership is confirmed.
+struct hlc_ts replica_publish(struct replica *self, struct hlc_ts timestamp);

@@ -42,8 +42,10 @@ enum status replica_read_begin(struct replica *self, struct replica_read *read) 
     struct hlc_ts now = hlc_now(self->table->config.hlc, wall_us);
     struct hlc_ts in_flight = replica__min_in_flight(self);
     struct hlc_ts r = hlc_equal(in_flight, HLC_MAX) ? now : (struct hlc_ts){in_flight.v - 1};
-    if (read->passes_tracked &&
-        (hlc_before(self->untracked, in_flight) || MUTANT(READ_PASSES_UNTRACKED))) {
+    const bool is_tracked = hlc_before(self->untracked, in_flight) || MUTANT(READ_PASSES_UNTRACKED);
+    read->settled = hlc_smaller(r, self->ceiling_committed);
+    read->tracked_until = hlc_smaller(is_tracked ? now : r, self->ceiling_committed);
+    if (read->passes_tracked && is_tracked) {
         // Only for a given snapshot: those that the leader chooses must never decrease.
         r = hlc_larger(r, MUTANT(READ_PASSES_UNASKED) ? now : hlc_smaller(now, read->at));
     }
@@ -83,6 +85,14 @@ enum status replica_tick(struct replica *self, struct replica_read *read, struct
     read->index = self->applied;
     read->closed = self->closed;
     return STATUS_OK;
+}
+
+struct hlc_ts replica_publish(struct replica *self, struct hlc_ts timestamp) {
+    if (!raft_is_leader(self->raft) || !replica__ready(self)) { return HLC_ZERO; }
+    if (!hlc_before(self->ceiling_committed, timestamp)) {
+        self->published = hlc_larger(self->published, timestamp);
+    }
+    return self->published;
 }
 
 enum status replica_read_closed(struct replica *self, struct replica_read *read) {

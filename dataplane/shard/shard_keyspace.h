@@ -51,6 +51,15 @@ static inline bool shard_key_has_record(struct slice key) {
     return key.size >= SHARD_KEYSPACE_PREFIX_SIZE && key.data[0] == SHARD_RECORD_TAG;
 }
 
+static inline bool shard_descriptor_is_first(const struct shard_descriptor *shard) {
+    return bytes_slice(shard->start).size == SHARD_KEYSPACE_PREFIX_SIZE;
+}
+
+static inline bool shard_descriptor_is_whole_keyspace(const struct shard_descriptor *shard) {
+    return shard_descriptor_is_first(shard) &&
+           bytes_slice(shard->end).size <= SHARD_KEYSPACE_PREFIX_SIZE;
+}
+
 // --- Options ---
 // The provenance setting and the limits of a keyspace.
 // Invariants: all are zero below CLUSTER_VERSION_LIMITS. Homes have the same values, and each has

@@ -874,6 +874,26 @@ lightcone_cc_library(
     ],
 )
 
+[lightcone_cc_test(
+    name = name,
+    srcs = [
+        "merge_fixture.c",
+        "merge_fixture.h",
+        name + ".c",
+    ],
+    deps = [
+        ":fleet",
+        "//controlplane/node:node_core",
+        "//dataplane/obs",
+        "//txn/command",
+        "//txn/gateway",
+        "//txn/router",
+    ],
+) for name in [
+    "follower_expiry_test",
+    "strict_cost_test",
+]]
+
 lightcone_cc_test(
     name = "strict_test",
     srcs = [

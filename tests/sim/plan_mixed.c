@@ -228,8 +228,10 @@ static void draw_resharding(struct sim_plan *self) {
 
 static void draw_scenarios(struct sim_plan *self) {
     self->real_schedule = self->buffer_table_size != 0 && chance(self, "real schedule", 60);
-    // The keyspace is created before any upgrade. Runs with all features come in both modes.
-    self->strict = self->old_version == 0 && chance(self, "strict", 40);
+    // The keyspace is created before any upgrade. Runs with all features come in both modes, and
+    // most have the default one.
+    self->strict = (self->old_version == 0 || self->old_version >= CLUSTER_VERSION_STRICT) &&
+                   chance(self, "strict", 70);
     self->stamps = feature(self, "stamps", 50);
     self->partial_reads = feature(self, "partial reads", 30);
     self->backup_log = feature(self, "backup log", 30);

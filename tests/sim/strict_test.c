@@ -98,6 +98,11 @@ static void on_answer(struct router_call *ended, const struct router_result *res
                    result->detail.size > 0 ? (const char *)result->detail.data : "");
 }
 
+static void ignore_answer(struct router_call *ended, const struct router_result *result) {
+    (void)ended;
+    (void)result;
+}
+
 static void prepare(enum command_kind kind) {
     call =
         (struct router_call){kind, HIGH, .payload = buf_slice(&fleet->payload), .done = on_answer};
@@ -205,6 +210,60 @@ static void test_strong_calls_take_a_floor(void **state) {
     command_versions_encode(&w, &(struct command_versions){.key = HIGH, .limit = 1});
     prepare(COMMAND_VERSIONS);
     expect_floor();
+}
+
+// Returns a watermark above a write of HIGH that node 2 cannot commit yet.
+static uint64_t publish_above_write_in_flight(void) {
+    static struct router_call write;
+    static uint8_t payload[128];
+    renew_ceiling();
+    assert_int_equal(fleet_put(fleet, 2, HIGH, 1), STATUS_OK);
+    fleet->nodes[1].deaf_to_shard = fleet->nodes[3].deaf_to_shard = RIGHT;
+    prepare_write(COMMAND_PUT);
+    assert_in_range(call.payload.size, 1, sizeof(payload));
+    memcpy(payload, call.payload.data, call.payload.size);
+    write = (struct router_call){COMMAND_COMMIT, HIGH,
+                                 .payload = slice_make(payload, call.payload.size),
+                                 .deadline_ns = fleet->now_ns + CALL_NS, .done = ignore_answer};
+    gateway_start(gateway(2), &write);
+    fleet_run(fleet, 40);
+    const uint64_t mark = floor_at(1);
+    assert_true(mark > frontiers(2, RIGHT).closed.v);
+    return mark;
+}
+
+static void test_a_read_passes_only_writes_of_other_keys(void **state) {
+    (void)state;
+    const uint64_t mark = publish_above_write_in_flight();
+    const struct slice other = KEY("\xf1");
+    struct codec_writer w = fleet_writer(fleet);
+    command_read_encode(&w, &(struct command_read){.key_count = 1, .keys = &other});
+    prepare(COMMAND_READ);
+    call.key = other;
+    assert_int_equal(expect(3, STATUS_OK), mark);
+    prepare_get(COMMAND_STRONG);
+    start(3);
+    fleet_run(fleet, 100);
+    assert_false(answer.has_ended);
+    fleet->nodes[1].deaf_to_shard = fleet->nodes[3].deaf_to_shard = 0;
+    AWAIT(answer.has_ended)
+    assert_true(answer.timestamp.v >= mark);
+}
+
+// The first shard's own leader gives the floor, also for another shard that its node leads.
+static void test_floors_without_a_tick(void **state) {
+    (void)state;
+    lead(RIGHT, 1);
+    const struct slice keys[] = {LOW, HIGH};
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        renew_ceiling();
+        const uint64_t mark = publish_ahead();
+        struct codec_writer w = fleet_writer(fleet);
+        command_read_encode(&w, &(struct command_read){.key_count = 1, .keys = &keys[i]});
+        prepare(COMMAND_READ);
+        call.key = keys[i];
+        assert_true(expect(3, STATUS_OK) >= mark);
+    }
 }
 
 static void test_export_keeps_its_own_time(void **state) {
@@ -403,14 +462,14 @@ static void test_calls_without_the_first_shard(void **state) {
     assert_true(mark_of(&patient) >= floor.v);
 }
 
-static void test_cancellation_at_every_step(void **state) {
-    (void)state;
+// A remote leader goes on with a commit whose gateway has given up.
+static void cancel_commit_at_every_step(uint32_t through) {
     uint32_t unknown = 0;
     for (uint32_t ms = 0; ms < 60; ms += FLEET_STEP_MS) {
         prepare_write(COMMAND_PUT);
-        start(3);
+        start(through);
         fleet_run(fleet, ms);
-        if (!answer.has_ended) { gateway_cancel(gateway(3), &call); }
+        if (!answer.has_ended) { gateway_cancel(gateway(through), &call); }
         assert_true(answer.has_ended);
         const enum status told = answer.status;
         unknown += told == STATUS_UNKNOWN_OUTCOME;
@@ -420,9 +479,26 @@ static void test_cancellation_at_every_step(void **state) {
         (void)expect(3, told == STATUS_CANCELLED ? STATUS_NOT_FOUND : STATUS_OK);
     }
     assert_true(unknown > 0);
+}
+
+static void test_cancellation_at_every_step(void **state) {
+    (void)state;
+    cancel_commit_at_every_step(2);
+    cancel_commit_at_every_step(3);
+    for (uint32_t ms = 0; ms < 60; ms += FLEET_STEP_MS) {
+        fleet->nodes[1].delay_ms = 20;
+        (void)publish_ahead();
+        prepare_get(COMMAND_STRONG);
+        start(3);
+        fleet_run(fleet, ms);
+        if (!answer.has_ended) { gateway_cancel(gateway(3), &call); }
+        assert_true(answer.has_ended);
+        fleet->nodes[1].delay_ms = 0;
+        renew_ceiling();
+    }
     prepare_write(COMMAND_PUT);
-    start(3);
-    fleet_stop(fleet, 3);
+    start(2);
+    fleet_stop(fleet, 2);
     assert_int_equal(answer.status, STATUS_CANCELLED);
 }
 
@@ -582,6 +658,8 @@ static int setup_strict(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_strong_calls_take_a_floor),
+        CASE(test_a_read_passes_only_writes_of_other_keys),
+        CASE(test_floors_without_a_tick),
         CASE(test_export_keeps_its_own_time),
         CASE(test_floor_ignores_an_earlier_tick),
         CASE(test_waits_of_a_turn_share_a_tick),

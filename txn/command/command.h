@@ -319,6 +319,22 @@ void command_certificate_encode(struct codec_writer *w, const struct command_cer
 NODISCARD enum status command_certificate_decode(struct codec_reader *r,
                                                  struct command_certificate *out);
 
+// What a request asks of a leader in a strict keyspace; needs CLUSTER_VERSION_LEADER_ORDER
+// (docs/internals/protocols/strict-keyspaces.md).
+struct command_order {
+    bool takes_floor;  // the gateway has taken none for this commit, prepare or strong read
+    bool publishes;    // publish what the response reveals, and report the watermark
+};
+
+// What a response says about the timestamps around its own. Each is zero if it is not known.
+struct command_bounds {
+    struct hlc_ts watermark;  // with `publishes`: this timestamp is published
+    // With `publishes`, for a strong read of keys: the rows are the same at every snapshot up to
+    // this one.
+    struct hlc_ts unchanged_until;
+    struct hlc_ts expiry;  // for a follower read of a range: no key of the shard expires later
+};
+
 struct command_request {
     uint64_t id;        // of the gateway, echoed
     uint64_t boot;      // random name of the gateway's boot, not zero
@@ -330,6 +346,7 @@ struct command_request {
     uint64_t budget_us;  // what is left until the caller's deadline
     struct slice payload;
     bool privileged;  // as in router_call; needs CLUSTER_VERSION_PRIVILEGE
+    struct command_order order;
 };
 void command_request_encode(struct codec_writer *w, const struct command_request *self);
 NODISCARD enum status command_request_decode(struct slice encoded, struct command_request *out);
@@ -349,6 +366,7 @@ struct command_response {
     // and payload is empty.
     struct hlc_ts contact;
     struct hlc_ts uncertain;
+    struct command_bounds bounds;
     struct command_waits waits;  // at the replica, if that was long; from cluster version 5 on
 };
 void command_response_encode(struct codec_writer *w, const struct command_response *self);

@@ -29,7 +29,7 @@ enum status command_certificate_decode(struct codec_reader *r, struct command_ce
     return r->status;
 }
 
-enum { REQUEST_PRIVILEGED = 1 };
+enum { REQUEST_PRIVILEGED = 1, REQUEST_TAKES_FLOOR = 2, REQUEST_PUBLISHES = 4, REQUEST_FLAGS = 7 };
 
 void command_request_encode(struct codec_writer *w, const struct command_request *self) {
     ASSERT(self->boot != 0 && self->sequence != 0);
@@ -44,7 +44,10 @@ void command_request_encode(struct codec_writer *w, const struct command_request
     codec_put_u64(w, self->hlc.v);
     codec_put_varint(w, self->budget_us);
     codec_put_slice(w, self->payload);
-    if (self->privileged) { codec_put_u8(w, REQUEST_PRIVILEGED); }
+    const uint8_t flags = (uint8_t)((self->privileged ? REQUEST_PRIVILEGED : 0) |
+                                    (self->order.takes_floor ? REQUEST_TAKES_FLOOR : 0) |
+                                    (self->order.publishes ? REQUEST_PUBLISHES : 0));
+    if (flags != 0) { codec_put_u8(w, flags); }
 }
 
 enum status command_request_decode(struct slice encoded, struct command_request *out) {
@@ -60,8 +63,13 @@ enum status command_request_decode(struct slice encoded, struct command_request 
     request.hlc.v = codec_get_u64(&r);
     request.budget_us = codec_get_varint(&r);
     request.payload = codec_get_slice(&r, COMMAND_PAYLOAD_SIZE_MAX);
-    request.privileged = codec_remaining(&r) > 0;
-    if (request.privileged && codec_get_u8(&r) != REQUEST_PRIVILEGED) { codec_fail(&r); }
+    if (codec_remaining(&r) > 0) {
+        const uint8_t flags = codec_get_u8(&r);
+        if (flags == 0 || flags > REQUEST_FLAGS) { codec_fail(&r); }
+        request.privileged = (flags & REQUEST_PRIVILEGED) != 0;
+        request.order.takes_floor = (flags & REQUEST_TAKES_FLOOR) != 0;
+        request.order.publishes = (flags & REQUEST_PUBLISHES) != 0;
+    }
     const bool catalog_kind = request.kind == COMMAND_CATALOG;
     if (request.boot == 0 || request.sequence == 0 || request.shard.v == 0 ||
         catalog_kind != shard_id_equal(request.shard, SHARD_CATALOG)) {
@@ -72,8 +80,30 @@ enum status command_request_decode(struct slice encoded, struct command_request 
     return st;
 }
 
+static bool has_bounds(const struct command_bounds *bounds) {
+    return (bounds->watermark.v | bounds->unchanged_until.v | bounds->expiry.v) != 0;
+}
+
+// Bounds begin with a zero byte, which waits never do.
+static void put_bounds(struct codec_writer *w, const struct command_bounds *bounds) {
+    codec_put_u8(w, 0);
+    codec_put_u64(w, bounds->watermark.v);
+    codec_put_u64(w, bounds->unchanged_until.v);
+    codec_put_varint(w, bounds->expiry.v);
+}
+
+static void get_bounds(struct codec_reader *r, struct command_bounds *out) {
+    struct codec_reader ahead = *r;
+    if (codec_remaining(r) == 0 || codec_get_u8(&ahead) != 0) { return; }
+    *r = ahead;
+    out->watermark.v = codec_get_u64(r);
+    out->unchanged_until.v = codec_get_u64(r);
+    out->expiry.v = codec_get_varint(r);
+    if (!has_bounds(out)) { codec_fail(r); }
+}
+
 // What only reads over several shards say comes last, and is left out of all other responses.
-// Behind it stand the waits of a request that took long.
+// Behind it stand any bounds, and then the waits of a request that took long.
 void command_response_encode(struct codec_writer *w, const struct command_response *self) {
     ASSERT_IF(self->uncertain.v != 0, self->contact.v != 0 && self->payload.size == 0);
     codec_put_u64(w, self->id);
@@ -86,9 +116,10 @@ void command_response_encode(struct codec_writer *w, const struct command_respon
     codec_put_slice(w, self->detail);
     codec_put_slice(w, self->payload);
     const bool waited = command_waits_us(&self->waits) > 0;
-    if (self->contact.v == 0 && !waited) { return; }
+    if (self->contact.v == 0 && !waited && !has_bounds(&self->bounds)) { return; }
     codec_put_u64(w, self->contact.v);
     codec_put_varint(w, self->uncertain.v);
+    if (has_bounds(&self->bounds)) { put_bounds(w, &self->bounds); }
     if (waited) { command_waits_encode(w, &self->waits); }
 }
 
@@ -112,10 +143,12 @@ enum status command_response_decode(struct slice encoded, struct command_respons
     if (r.status == STATUS_OK && codec_remaining(&r) > 0) {
         response.contact.v = codec_get_u64(&r);
         response.uncertain.v = codec_get_varint(&r);
+        get_bounds(&r, &response.bounds);
         const bool rows = response.uncertain.v != 0 && response.payload.size > 0;
         const bool waited = r.status == STATUS_OK && codec_remaining(&r) > 0;
         if (waited) { command_waits_decode(&r, &response.waits); }
-        const bool idle = response.contact.v == 0 && (!waited || response.uncertain.v != 0);
+        const bool has_more = waited || has_bounds(&response.bounds);
+        const bool idle = response.contact.v == 0 && (!has_more || response.uncertain.v != 0);
         if (idle || rows) { codec_fail(&r); }
     }
     const enum status st = codec_finish(&r);

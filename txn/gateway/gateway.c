@@ -15,7 +15,8 @@
 //   gateway_forget.c records that never got their FORGET
 //   gateway_home.c   what an active-active keyspace refuses
 //   gateway_stock.c  commits that may have to borrow stock rights
-//   gateway_strict.c calls in strict keyspaces, with gateway_tick.c
+//   gateway_strict.c calls in strict keyspaces, with gateway_tick.c and gateway_revealed.c
+//   gateway_leader_ticks.c  the ticks that this node's leaders need
 #include "txn/gateway/gateway.h"
 
 #include "dataplane/base/assert.h"
@@ -111,8 +112,7 @@ void gateway__end_call(struct router_call *call, enum status st, const char *tex
     call->done(call, &result);
 }
 
-// False for certain when all keys lie on one shard that the map knows.
-static bool may_be_many(const struct gateway *self, const struct router_call *call) {
+bool gateway__may_be_many(const struct gateway *self, const struct router_call *call) {
     const enum command_reach reach = command_traits(call->kind).reach;
     if (reach != COMMAND_KEY_SHARDS) { return reach == COMMAND_RANGE_SHARDS; }
     if (call->partial_ms != 0) { return true; }
@@ -167,7 +167,7 @@ static const char *why_too_new(const struct gateway *self, const struct router_c
 }
 
 static void dispatch(struct gateway *self, struct router_call *call) {
-    const bool is_one_shard = !may_be_many(self, call);
+    const bool is_one_shard = !gateway__may_be_many(self, call);
     // Blind writes to one shard never abort each other, and share a Raft round.
     if (call->kind == COMMAND_COMMIT &&
         (!is_one_shard || command_commit_has_reads(call->payload)) &&
@@ -177,6 +177,8 @@ static void dispatch(struct gateway *self, struct router_call *call) {
     if (is_one_shard) {
         self->stats.one_phase += call->kind == COMMAND_COMMIT ? 1 : 0;
         router_start(self->config.router, call);
+    } else if (command_only_reads(call->kind) && call->order.takes_floor) {
+        gateway__strict_take_floor(call->strict);  // its shard has split
     } else if (command_only_reads(call->kind)) {
         gateway__read_start(self, call);
     } else {
@@ -194,6 +196,7 @@ void gateway_start(struct gateway *self, struct router_call *call) {
     call->maybe_applied = false;
     call->ticket = NULL;
     call->strict = NULL;
+    call->order = (struct command_order){0};
     if (call->kind == COMMAND_COMMIT && shard_key_is_in_home(call->key)) {
         gateway__home_start(self, call);
     } else {
@@ -309,6 +312,14 @@ bool gateway_turn(struct gateway *self) {
     if (gateway_deadline_ns(self) > gateway__now(self)) { return released; }
     gateway_on_time(self);
     return true;
+}
+
+const struct shard_descriptor *gateway_shard_by_id(const struct gateway *self, struct shard_id id) {
+    return shard_map_by_id(self->config.map, id);
+}
+
+const struct shard_descriptor *gateway_shard_of(const struct gateway *self, struct slice key) {
+    return shard_map_find(self->config.map, key);
 }
 
 uint64_t gateway__backoff_ns(struct gateway *self, uint32_t waits) {

@@ -42,6 +42,7 @@ struct gateway_config {
     const struct env *env;
     struct hlc_clock *hlc;
     struct router *router;
+    struct participant *participant;  // its leaders share this gateway's ticks (may be NULL)
     struct shard_map *map;
     uint32_t txns_max;        // coordinated at once, and as many reads; beyond: OVERLOADED
     uint32_t recoveries_max;  // at once; beyond: asked again later
@@ -85,6 +86,9 @@ void gateway_forget(struct gateway *self, struct shard_id shard, struct txn_id t
 // Tells all shards of this shard's keyspace up to which timestamp every commit is resolved.
 void gateway_raise_watermark(struct gateway *self, struct shard_id shard);
 
+// Return a shard in this node's map, or NULL.
+const struct shard_descriptor *gateway_shard_by_id(const struct gateway *self, struct shard_id id);
+const struct shard_descriptor *gateway_shard_of(const struct gateway *self, struct slice key);
 // Returns whether this node hears no quorum of the shard.
 bool gateway_is_partitioned(const struct gateway *self, struct shard_id shard);
 

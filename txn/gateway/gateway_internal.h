@@ -94,6 +94,7 @@ struct gateway_txn {
     uint32_t retry_after_ms;          // of that refusal
     char text[GATEWAY_TEXT_SIZE];     // and this detail
     uint64_t owner;                   // in the pools
+    struct command_order order;       // of the call, for its prepares
 };
 
 // Takes over the call, which touches several shards, or of which the map knows too little.
@@ -207,6 +208,7 @@ struct gateway_read_part {
     struct codec_reader rows_left;  // while rows are put together
     struct hlc_ts contact;
     struct command_certificate certificate;
+    struct command_bounds bounds;
     uint32_t failure;  // its place in the read's failures, plus 1; 0 = none
     uint32_t lock_us;  // of its story, when the request began
 };
@@ -224,6 +226,8 @@ struct gateway_read_shape {
     enum status (*take)(struct gateway_read_part *part, struct slice payload);
     // Writes the answer to the whole read.
     enum status (*join)(struct gateway_read *read, struct codec_writer *w);
+    // Returns whether a row that the part shows at the read's snapshot may expire by that time.
+    bool (*may_expire_by)(const struct gateway_read_part *part, struct hlc_ts time);
     // Writes the gap of a part that has failed.
     void (*put_gap)(const struct gateway_read_part *part, struct codec_writer *w);
 };
@@ -246,6 +250,7 @@ struct gateway_read {
     bool stale;           // a shard has been split: the read is cut anew after this round
     struct hlc_ts floor;  // for shards that can still close it; see keep_within_retention
     bool made_strong;     // a shard did not have the snapshot that this gateway chose
+    bool skips_expired;   // it began again, because its snapshot would have shown expired keys
     bool starting;        // the round is not complete until all have been asked
     uint32_t rounds;
     uint32_t waits;
@@ -396,5 +401,7 @@ static inline struct hlc_ts gateway__clock(struct gateway *self) {
 uint64_t gateway__backoff_ns(struct gateway *self, uint32_t waits);
 // Starts a call that may have been with the router before.
 void gateway__start(struct gateway *self, struct router_call *call);
+// False for certain when all keys lie on one shard that the map knows.
+bool gateway__may_be_many(const struct gateway *self, const struct router_call *call);
 void gateway__end_call(struct router_call *call, enum status st, const char *text);
 void gateway__buf_trim(struct buf *buf);

@@ -60,6 +60,7 @@ static struct gateway_read *take_read(struct gateway *self, uint64_t owner) {
     read->waits = 0;
     read->failure_count = 0;
     read->made_strong = false;
+    read->skips_expired = false;
     read->due_ns = UINT64_MAX;
     read->starting = false;
     return read;
@@ -176,6 +177,12 @@ struct gateway_read_part *gateway__read_add_part(struct gateway_read *read,
     return part;
 }
 
+static void forget_rows(struct gateway_read *read) {
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        read->parts[i].has_rows = read->parts[i].failure != 0;
+    }
+}
+
 // --- The end, with rows ---
 
 // Returns NULL if all have failed.
@@ -198,7 +205,41 @@ static struct command_certificate joint_certificate(const struct gateway_read *r
     return certificate;
 }
 
+static struct command_bounds joint_bounds(const struct gateway_read *read) {
+    struct command_bounds bounds = {.unchanged_until = HLC_MAX};
+    for (uint32_t i = 0; i < read->part_count; i++) {
+        const struct command_bounds *part = &read->parts[i].bounds;
+        bounds.watermark = hlc_larger(bounds.watermark, part->watermark);
+        bounds.unchanged_until = hlc_smaller(bounds.unchanged_until, part->unchanged_until);
+    }
+    return bounds;
+}
+
+// An idle shard or an old token may lead a follower read to a snapshot from long before a key has
+// expired. The read then begins again, once, with a floor that is recent. Returns whether it does.
+static bool skips_expired(struct gateway_read *read) {
+    if (command_consistency_is_strong(read->snapshot.consistency) || read->snapshot.at.v != 0 ||
+        read->skips_expired) {
+        return false;
+    }
+    const uint64_t wall_us = env_wall_us(read->gateway->config.env);
+    const uint64_t grace_us = participant_expiry_grace_us(&read->snapshot);
+    const struct hlc_ts oldest = hlc_from_wall(wall_us > grace_us ? wall_us - grace_us : 0);
+    if (!hlc_before(read->r, oldest)) { return false; }
+    for (uint32_t i = 0; i < read->part_count && !read->skips_expired; i++) {
+        const struct gateway_read_part *part = &read->parts[i];
+        read->skips_expired = part->failure == 0 && read->shape->may_expire_by(part, oldest);
+    }
+    if (!read->skips_expired) { return false; }
+    MARK("gateway.read_skips_expired");
+    read->floor = hlc_larger(read->floor, oldest);
+    forget_rows(read);
+    begin_round(read, GATEWAY_READ_CLOSED);
+    return true;
+}
+
 static void finish(struct gateway_read *read) {
+    if (read->call->kind != COMMAND_COUNT_ROWS && skips_expired(read)) { return; }
     struct codec_writer w;
     gateway__buf_trim(&read->gateway->told);
     codec_writer_init(&w, &read->gateway->told);
@@ -220,6 +261,7 @@ static void finish(struct gateway_read *read) {
     const struct router_result result = {
         .status = STATUS_OK,
         .certificate = joint_certificate(read),
+        .bounds = joint_bounds(read),
         .payload = slice_make(told.data + gaps_size, told.size - gaps_size),
         .gaps = slice_make(told.data, gaps_size)};
     end(read, &result);
@@ -243,12 +285,6 @@ static bool another_round(struct gateway_read *read) {
     end_text(read, STATUS_ABORTED_RETRY,
              "the data is changing too quickly to read at a single snapshot");
     return false;
-}
-
-static void forget_rows(struct gateway_read *read) {
-    for (uint32_t i = 0; i < read->part_count; i++) {
-        read->parts[i].has_rows = read->parts[i].failure != 0;
-    }
 }
 
 static void forget_contacts(struct gateway_read *read) {
@@ -289,6 +325,7 @@ static void pinned(struct gateway_read *read) {
         finish(read);
         return;
     }
+    if (skips_expired(read)) { return; }
     forget_rows(read);
     begin_round(read, GATEWAY_READ_ROWS);
 }
@@ -386,6 +423,7 @@ static enum status take_rows(struct gateway_read_part *part, const struct router
         if (part->contact.v == 0) { part->contact = result->contact; }
         read->raise = hlc_larger(read->raise, result->uncertain);
         part->certificate = result->certificate;
+        part->bounds = result->bounds;
     }
     return read->shape->take(part, result->payload);
 }
@@ -480,6 +518,7 @@ static void ask_part(struct gateway_read_part *part) {
     struct codec_writer w = codec_rewrite(&part->request);
     part->call = (struct router_call){.deadline_ns = read->call->deadline_ns, .done = part_done};
     part->call.privileged = read->call->privileged;
+    if (!read->shape->pins) { part->call.order = read->call->order; }
     part->call.story = story_fork(read->call->story, &part->story);
     if (read->call->partial_ms != 0) {
         part->call.deadline_ns = partial_deadline_ns(read);
@@ -550,11 +589,18 @@ static void keep_within_retention(struct gateway_read *read) {
 static bool reads_at_token(const struct gateway_read *read) {
     const struct gateway_config *config = &read->gateway->config;
     if (read->snapshot.at_least.v == 0) { return false; }
+    // A count cannot begin again, so it must learn of expiry times first.
+    if (read->call->kind == COMMAND_COUNT_ROWS) { return false; }
     const bool is_old = hlc_before(read->snapshot.at_least, read->floor);
     for (uint32_t i = 0; is_old && i < read->part_count; i++) {
         if (gateway_is_partitioned(read->gateway, read->parts[i].shard)) { return false; }
     }
     return config->read_age == NULL || config->read_age(config->ctx, some_key(read)).max_us == 0;
+}
+
+// In a strict keyspace, the floor in `at_least` covers all that was acknowledged.
+static bool counts_above_floor(const struct gateway_read *read) {
+    return read->call->kind == COMMAND_COUNT_ROWS && read->call->strict != NULL;
 }
 
 static void begin(struct gateway_read *read) {
@@ -575,7 +621,7 @@ static void begin(struct gateway_read *read) {
         read->r = hlc_larger(read->r, read->snapshot.at_least);
         if (read->snapshot.at.v != 0) { read->r = read->snapshot.at; }
         read->round = GATEWAY_READ_ROWS;
-        if (read->shape->pins && !is_given(read)) {
+        if (read->shape->pins && !is_given(read) && !counts_above_floor(read)) {
             read->round = MUTANT(PIN_UNSETTLED) ? GATEWAY_READ_CLOCKS : GATEWAY_READ_SETTLE;
         }
         break;

@@ -140,6 +140,16 @@ static void encode(struct gateway_read_part *part, const struct command_snapshot
     part->call.key = request.keys[0];
 }
 
+static bool may_expire_by(const struct gateway_read_part *part, struct hlc_ts time) {
+    struct codec_reader r;
+    struct command_row row;
+    codec_reader_init(&r, buf_slice(&part->rows));
+    while (codec_remaining(&r) > 0 && command_read_row_decode(&r, &row) == STATUS_OK) {
+        if (row.expires.v != 0 && !hlc_before(time, row.expires)) { return true; }
+    }
+    return false;
+}
+
 // Spans only the requested keys: the caller may have no grant for the shard's boundaries.
 static void put_gap(const struct gateway_read_part *part, struct codec_writer *w) {
     const struct slice *keys = &part->read->keys[part->key_at];
@@ -155,5 +165,9 @@ static void put_gap(const struct gateway_read_part *part, struct codec_writer *w
     gateway__part_put_gap(part, low, slice_make(end, high.size + 1), w);
 }
 
-const struct gateway_read_shape gateway__read_keys = {
-    .split = split, .encode = encode, .take = take, .join = join_rows, .put_gap = put_gap};
+const struct gateway_read_shape gateway__read_keys = {.split = split,
+                                                      .encode = encode,
+                                                      .take = take,
+                                                      .join = join_rows,
+                                                      .may_expire_by = may_expire_by,
+                                                      .put_gap = put_gap};

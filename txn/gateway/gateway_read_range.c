@@ -87,10 +87,25 @@ static enum status join(struct gateway_read *read, struct codec_writer *w) {
     return w->status;
 }
 
+// The rows are not known while the snapshot is being chosen. After a restart or a snapshot, neither
+// are a replica's expiry times. Most shards have none, so that rarely sends a read to the leader.
+static bool may_expire_by(const struct gateway_read_part *part, struct hlc_ts time) {
+    enum { UNKNOWN_GRACE_US = 60000000 };
+    const struct hlc_ts r = part->read->r;
+    return hlc_equal(part->bounds.expiry, HLC_MAX)
+               ? hlc_before(hlc_add_us(r, UNKNOWN_GRACE_US), time)
+               : hlc_before(r, hlc_smaller(part->bounds.expiry, time));
+}
+
 static void put_gap(const struct gateway_read_part *part, struct codec_writer *w) {
     const struct command_scan piece = piece_of(&part->rows);
     gateway__part_put_gap(part, piece.start, piece.end, w);
 }
 
-const struct gateway_read_shape gateway__read_range = {
-    .pins = true, .split = split, .encode = encode, .take = take, .join = join, .put_gap = put_gap};
+const struct gateway_read_shape gateway__read_range = {.pins = true,
+                                                       .split = split,
+                                                       .encode = encode,
+                                                       .take = take,
+                                                       .join = join,
+                                                       .may_expire_by = may_expire_by,
+                                                       .put_gap = put_gap};

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // A call in a strict keyspace (docs/internals/protocols/strict-keyspaces.md):
 //
-//   wait for a floor --> run a copy of the call above it --> hold the answer until it is published
+//   take a floor --> run a copy of the call above it --> hold the answer until it is published
 //
-// Either wait is skipped if the call does not need it. The copy takes the ordinary path, so its
-// turn in the commit queue covers neither wait.
+// Most calls wait for neither. Their leader takes the floor, or a read runs beside the tick and is
+// checked afterward; and the response reports that the leader has published what it reveals.
 #include "txn/gateway/gateway_strict.h"
 
 #include "dataplane/base/assert.h"
@@ -15,12 +15,28 @@
 #include "txn/command/command_tick.h"
 #include "txn/gateway/gateway_internal.h"
 
+// From here, a round trip costs more than a longer turn in the commit queue.
+#define FAR_NS UINT64_C(10000000)
+
+enum floor_source {
+    FLOOR_GIVEN,      // by the caller, or the call needs none
+    FLOOR_BEFORE,     // from a tick, before the copy starts
+    FLOOR_BESIDE,     // from a tick, while the copy runs
+    FLOOR_AT_LEADER,  // by each leader that executes the copy
+};
+
 struct gateway_strict_call {
     struct gateway *gateway;
     struct router_call *call;
     struct router_call copy;
     struct gateway_tick tick;
-    struct buf memory;  // the payload of a read's copy, and then the views of `answer`
+    struct timer rerun;  // after a read has ended below its floor
+    enum floor_source source;
+    struct hlc_ts floor;                        // zero = not known here
+    bool is_running;                            // the copy
+    const struct router_result *floor_failure;  // while that cancels the copy
+    struct buf payload;                         // of a read's copy
+    struct buf memory;                          // the views of `answer`
     struct router_result answer;
     struct hlc_ts revealed;  // by `answer`; zero = there is none yet
     bool is_cancelled;
@@ -30,93 +46,20 @@ struct gateway_strict_call {
     struct gateway_strict_call *next;
 };
 
-// --- What a result reveals ---
-// The newest timestamp that a result reveals must be published first. Zero = none.
-
-// An ID that was settled as aborted says nothing about the data.
-static struct hlc_ts of_outcome(const struct command_outcome *outcome) {
-    const bool skipped = outcome->status != STATUS_OK && MUTANT(REFUSAL_UNPUBLISHED);
-    return outcome->status == STATUS_CANCELLED || skipped ? HLC_ZERO : outcome->timestamp;
-}
-
-static struct hlc_ts of_encoded_outcome(struct slice payload) {
-    struct codec_reader r;
-    struct command_outcome outcome;
-    codec_reader_init(&r, payload);
-    return command_outcome_decode(&r, &outcome) == STATUS_OK ? of_outcome(&outcome) : HLC_ZERO;
-}
-
-static struct hlc_ts of_commit(const struct router_result *result) {
-    if (result->status == STATUS_ABORTED_RETRY) { return HLC_ZERO; }
-    if (MUTANT(COMMIT_UNPUBLISHED) && result->status == STATUS_OK) { return HLC_ZERO; }
-    if (MUTANT(PUBLISHES_FIRST_PREPARE)) { return result->certificate.timestamp; }
-    return of_encoded_outcome(result->payload);
-}
-
-static struct hlc_ts of_settlement(struct slice payload) {
-    struct codec_reader r;
-    struct command_txn_answer answer;
-    codec_reader_init(&r, payload);
-    const bool has_outcome =
-        command_txn_answer_decode(&r, &answer) == STATUS_OK && answer.has_outcome;
-    return has_outcome ? of_outcome(&answer.outcome) : HLC_ZERO;
-}
-
-// A key that is absent has the version of its deletion or expiry.
-static struct hlc_ts of_rows(const struct router_result *result) {
-    struct hlc_ts newest = HLC_ZERO;
-    struct codec_reader r;
-    codec_reader_init(&r, result->payload);
-    while (codec_remaining(&r) > 0) {
-        struct command_row row;
-        if (command_read_row_decode(&r, &row) != STATUS_OK) {
-            return result->certificate.timestamp;
-        }
-        if (row.found || !MUTANT(ABSENCE_UNPUBLISHED)) { newest = hlc_larger(newest, row.version); }
-    }
-    return newest;
-}
-
-static struct hlc_ts revealed_ts(enum command_kind kind, const struct router_result *result) {
-    if (result->certificate.method == COMMAND_METHOD_NONE) { return HLC_ZERO; }
-    if (kind == COMMAND_COMMIT) { return of_commit(result); }
-    if (result->status != STATUS_OK) { return HLC_ZERO; }
-    if (kind == COMMAND_TXN_STATUS || kind == COMMAND_RESOLVE) {
-        if (MUTANT(REPEAT_UNPUBLISHED)) { return HLC_ZERO; }
-        return kind == COMMAND_RESOLVE ? of_settlement(result->payload)
-                                       : of_encoded_outcome(result->payload);
-    }
-    if (MUTANT(READ_UNPUBLISHED)) { return HLC_ZERO; }
-    // A range does not list the deletions that it has met.
-    return kind == COMMAND_READ && result->gaps.size == 0 ? of_rows(result)
-                                                          : result->certificate.timestamp;
-}
-
-// Returns the version that has made a commit's read stale.
-static struct hlc_ts conflict_ts(enum command_kind kind, const struct router_result *result) {
-    struct codec_reader r;
-    struct command_txn_answer answer;
-    codec_reader_init(&r, result->payload);
-    if (kind != COMMAND_COMMIT || result->status != STATUS_ABORTED_RETRY ||
-        command_txn_answer_decode(&r, &answer) != STATUS_OK ||
-        answer.reason != COMMAND_REASON_READ) {
-        return HLC_ZERO;
-    }
-    return answer.timestamp.v != 0 ? answer.timestamp : result->certificate.timestamp;
-}
-
 // --- Calls ---
 
 static void finish(struct gateway_strict_call *self, const struct router_result *result) {
     struct gateway *gateway = self->gateway;
     struct router_call *call = self->call;
     ASSERT(!gateway_tick_is_waiting(&self->tick));
+    timer_stop(&gateway->strict.timers, &self->rerun);
     DL_DELETE(gateway->strict.calls, self);
     fair_pool_release(&gateway->strict.pool, self->owner, 1);
     fair_pool_release(gateway->row_pool, self->owner, self->charged);
     call->id = 0;
     call->strict = NULL;
     call->done(call, result);
+    buf_deinit(&self->payload);
     buf_deinit(&self->memory);
     mem_free(self);
 }
@@ -149,6 +92,7 @@ static void on_published(struct gateway_tick *tick, const struct router_result *
 
 // Returns false if there is no memory for the answer.
 static bool keep_answer(struct gateway_strict_call *self, const struct router_result *result) {
+    if (result == &self->answer) { return true; }
     const size_t size = result->payload.size + result->detail.size + result->gaps.size;
     struct slice *views[] = {&self->answer.payload, &self->answer.detail, &self->answer.gaps};
     buf_deinit(&self->memory);
@@ -157,7 +101,7 @@ static bool keep_answer(struct gateway_strict_call *self, const struct router_re
         buf_reserve(&self->memory, size + 1) != STATUS_OK) {
         return false;
     }
-    self->charged = size;
+    self->charged += size;
     fair_pool_charge(self->gateway->row_pool, self->owner, size);
     self->answer = *result;
     self->answer.rows = NULL;
@@ -184,14 +128,22 @@ static void publish(struct gateway_strict_call *self) {
     note_wait(self);
 }
 
-static void on_answer(struct router_call *copy, const struct router_result *result) {
-    struct gateway_strict_call *self = copy->strict;
+static void fail_to_keep(struct gateway_strict_call *self) {
+    gateway_tick_cancel(&self->tick);
+    fail(self, STATUS_OVERLOADED,
+         SLICE_LITERAL("responses that wait for the keyspace's first shard are using too much "
+                       "memory (limits.memory_mb); retry later"));
+}
+
+// Takes a result that is ordered after the floor.
+static void conclude(struct gateway_strict_call *self, const struct router_result *result) {
+    const enum command_kind kind = self->call->kind;
     // Otherwise a retry that reads at the floor could lose to the same abandoned commit forever.
-    const struct hlc_ts conflict = conflict_ts(copy->kind, result);
+    const struct hlc_ts conflict = gateway__conflict(kind, result);
     if (conflict.v != 0 && !MUTANT(CONFLICT_UNPUBLISHED)) {
         (void)gateway__publish_later(self->gateway, self->tick.keyspace, conflict);
     }
-    if (!copy->skips_publication) { self->revealed = revealed_ts(copy->kind, result); }
+    if (!self->call->skips_publication) { self->revealed = gateway__revealed(kind, result); }
     if (!hlc_before(gateway_mark(self->gateway, self->tick.keyspace), self->revealed)) {
         finish(self, result);
     } else if (self->is_cancelled) {
@@ -199,13 +151,71 @@ static void on_answer(struct router_call *copy, const struct router_result *resu
     } else if (keep_answer(self, result)) {
         publish(self);
     } else {
-        fail(self, STATUS_OVERLOADED,
-             SLICE_LITERAL("responses that wait for the keyspace's first shard are using too much "
-                           "memory (limits.memory_mb); retry later"));
+        fail_to_keep(self);
     }
 }
 
 // --- The floor ---
+
+// Takes the rows of a read that has run beside its floor.
+static void check_floor(struct gateway_strict_call *self, const struct router_result *result) {
+    if (!hlc_before(result->certificate.timestamp, self->floor)) {
+        conclude(self, result);
+    } else if (hlc_before(result->bounds.unchanged_until, self->floor)) {
+        MARK("gateway.strict.read_below_floor");
+        timer_by(&self->gateway->strict.timers, &self->rerun, TIMER_AT_ONCE);
+    } else {
+        MARK("gateway.strict.read_raised");
+        struct router_result raised = *result;
+        raised.certificate.timestamp = self->floor;
+        if (result == &self->answer) { self->answer = raised; }
+        conclude(self, result == &self->answer ? result : &raised);
+    }
+}
+
+static bool is_available(const struct gateway *gateway, const struct shard_descriptor *shard) {
+    return shard != NULL && shard->leader.v != 0 && !gateway_is_partitioned(gateway, shard->id);
+}
+
+// The router blames the shard that it has asked, although that may have waited for its floor.
+static void conclude_delegated(struct gateway_strict_call *self,
+                               const struct router_result *result) {
+    const struct gateway *gateway = self->gateway;
+    const bool timed_out =
+        result->status == STATUS_DEADLINE_EXCEEDED || result->status == STATUS_UNKNOWN_OUTCOME;
+    const struct shard_descriptor *first =
+        timed_out ? shard_map_next_of(gateway->config.map, self->tick.keyspace, NULL) : NULL;
+    if (first == NULL || is_available(gateway, first) ||
+        shard_descriptor_contains(first, self->call->key)) {
+        conclude(self, result);
+        return;
+    }
+    char text[GATEWAY_TEXT_SIZE];
+    gateway__blame_first_shard(first->id, "no leader responded in time", text);
+    fail(self, result->status, slice_from_string(text));
+}
+
+static void on_answer(struct router_call *copy, const struct router_result *result) {
+    struct gateway_strict_call *self = copy->strict;
+    self->is_running = false;
+    gateway__note_watermark(self->gateway, self->tick.keyspace, result);
+    if (self->source == FLOOR_AT_LEADER) {
+        conclude_delegated(self, result);
+    } else if (self->source != FLOOR_BESIDE) {
+        conclude(self, result);
+    } else if (self->floor_failure != NULL) {
+        fail(self, self->floor_failure->status, self->floor_failure->detail);
+    } else if (result->status != STATUS_OK) {
+        gateway_tick_cancel(&self->tick);
+        finish(self, result);
+    } else if (self->floor.v != 0) {
+        check_floor(self, result);
+    } else if (keep_answer(self, result)) {
+        note_wait(self);
+    } else {
+        fail_to_keep(self);
+    }
+}
 
 // An export names its time outside the snapshot.
 static bool reads_present(const struct router_call *call, struct command_snapshot *out) {
@@ -215,34 +225,94 @@ static bool reads_present(const struct router_call *call, struct command_snapsho
 }
 
 // A write needs only the clock: each request carries it, and a leader follows it or refuses.
-static void run(struct gateway_strict_call *self, struct hlc_ts floor) {
+static void run(struct gateway_strict_call *self) {
+    struct gateway *gateway = self->gateway;
     struct command_snapshot snapshot;
-    hlc_adopt(self->gateway->config.hlc, floor);
+    hlc_adopt(gateway->config.hlc, self->floor);
     self->copy = *self->call;
     self->copy.id = 0;
     self->copy.done = on_answer;
-    if (reads_present(self->call, &snapshot)) {
-        snapshot.at_least = hlc_larger(snapshot.at_least, floor);
+    self->copy.order = (struct command_order){
+        .takes_floor = self->source == FLOOR_AT_LEADER,
+        .publishes = !self->call->skips_publication &&
+                     env_has_version(gateway->config.env, CLUSTER_VERSION_LEADER_ORDER)};
+    if (reads_present(self->call, &snapshot) &&
+        (self->floor.v != 0 || snapshot.consistency == COMMAND_STRICT)) {
+        snapshot.at_least = hlc_larger(snapshot.at_least, self->floor);
         if (snapshot.consistency == COMMAND_STRICT) { snapshot.consistency = COMMAND_STRONG; }
-        struct codec_writer w = codec_rewrite(&self->memory);
+        struct codec_writer w = codec_rewrite(&self->payload);
         command_snapshot_replace(&w, self->call->payload, &snapshot);
         if (w.status != STATUS_OK) {
+            gateway_tick_cancel(&self->tick);
             fail(self, w.status, SLICE_LITERAL("out of memory for the read"));
             return;
         }
-        self->copy.payload = buf_slice(&self->memory);
+        self->copy.payload = buf_slice(&self->payload);
     }
-    gateway__start(self->gateway, &self->copy);
+    self->is_running = true;
+    gateway__start(gateway, &self->copy);
+}
+
+static void rerun(void *ctx) {
+    struct gateway_strict_call *self = ctx;
+    self->source = FLOOR_BEFORE;
+    run(self);
 }
 
 static void on_floor(struct gateway_tick *tick, const struct router_result *result) {
     struct gateway_strict_call *self = tick->ctx;
-    if (result->status == STATUS_OK) {
-        story_turn(self->call->story, gateway__now(self->gateway), COMMAND_WAIT_NODE);
-        run(self, tick->mark);
-    } else {
+    self->floor = tick->mark;
+    if (self->is_running) {
+        if (result->status == STATUS_OK) { return; }
+        self->floor_failure = result;
+        gateway_cancel(self->gateway, &self->copy);
+    } else if (result->status != STATUS_OK) {
         fail(self, result->status, result->detail);
+    } else {
+        story_turn(self->call->story, gateway__now(self->gateway), COMMAND_WAIT_NODE);
+        if (self->source == FLOOR_BESIDE) {
+            check_floor(self, &self->answer);
+        } else {
+            run(self);
+        }
     }
+}
+
+void gateway__strict_take_floor(struct gateway_strict_call *self) {
+    self->is_running = false;
+    self->source = FLOOR_BEFORE;
+    gateway_floor(self->gateway, &self->tick);
+    note_wait(self);
+}
+
+// Returns the shard of a call that needs only one, or NULL.
+static const struct shard_descriptor *only_shard(const struct gateway *gateway,
+                                                 const struct router_call *call) {
+    return gateway__may_be_many(gateway, call) ? NULL : gateway_shard_of(gateway, call->key);
+}
+
+// A floor is free on the node that leads the first shard. Elsewhere it takes a round trip from the
+// leader or from here, which a read of keys can overlap.
+static enum floor_source choose_source(const struct gateway *gateway,
+                                       const struct router_call *call, uint32_t keyspace) {
+    const bool reads_keys = call->kind == COMMAND_READ && call->partial_ms == 0;
+    const enum floor_source own = reads_keys ? FLOOR_BESIDE : FLOOR_BEFORE;
+    if ((!reads_keys && call->kind != COMMAND_COMMIT && call->kind != COMMAND_SCAN) ||
+        !env_has_version(gateway->config.env, CLUSTER_VERSION_LEADER_ORDER)) {
+        return own;
+    }
+    const struct shard_descriptor *shard = only_shard(gateway, call);
+    if (shard != NULL && shard_descriptor_is_first(shard)) { return FLOOR_AT_LEADER; }
+    const struct shard_descriptor *first = shard_map_next_of(gateway->config.map, keyspace, NULL);
+    // A call that waits here for an unavailable first shard has certainly not been applied.
+    if (!is_available(gateway, first)) { return own; }
+    if (shard != NULL && node_id_equal(shard->leader, first->leader)) { return FLOOR_AT_LEADER; }
+    if (reads_keys) { return own; }
+    const bool may_queue =
+        call->kind == COMMAND_COMMIT && (shard == NULL || command_commit_has_reads(call->payload));
+    return may_queue && router_distance_ns(gateway->config.router, first->leader) < FAR_NS
+               ? own
+               : FLOOR_AT_LEADER;
 }
 
 // --- Entry points ---
@@ -300,26 +370,30 @@ bool gateway__strict_start(struct gateway *gateway, struct router_call *call) {
                               .deadline_ns = call->deadline_ns,
                               .done = on_floor,
                               .ctx = self};
-    buf_init(&self->memory, COMMAND_PAYLOAD_SIZE_MAX);
+    self->rerun = (struct timer){.fire = rerun, .ctx = self};
+    self->floor = call->floor;
+    self->source =
+        needs_floor && lacks_floor(call) ? choose_source(gateway, call, keyspace) : FLOOR_GIVEN;
+    buf_init(&self->payload, COMMAND_PAYLOAD_SIZE_MAX);
     DL_APPEND(gateway->strict.calls, self);
     call->id = GATEWAY_ID_STRICT;
     call->strict = self;
-    if (needs_floor && lacks_floor(call)) {
-        gateway_floor(gateway, &self->tick);
-        note_wait(self);
-    } else {
-        run(self, call->floor);
+    if (self->source == FLOOR_BEFORE) {
+        gateway__strict_take_floor(self);
+        return true;
     }
+    if (self->source == FLOOR_BESIDE) { gateway_floor(gateway, &self->tick); }
+    run(self);
     return true;
 }
 
 void gateway__strict_cancel(struct gateway_strict_call *self) {
     self->is_cancelled = true;
-    if (gateway_tick_is_waiting(&self->tick)) {
+    if (self->is_running) {
+        gateway_cancel(self->gateway, &self->copy);
+    } else {
         gateway_tick_cancel(&self->tick);
         fail(self, STATUS_CANCELLED, SLICE_EMPTY);
-    } else {
-        gateway_cancel(self->gateway, &self->copy);
     }
 }
 

@@ -45,6 +45,7 @@ struct gateway_ticker {
     uint32_t request_count;
     bool read_index;
     bool privileged;    // the next request is
+    bool has_news;      // a timestamp is to be published, though nobody may wait for that
     uint64_t sent;      // the sequence of the latest request
     uint64_t answered;  // the highest that has returned a watermark
     uint64_t failed;    // the highest that has not
@@ -95,16 +96,19 @@ static void end_wait(struct gateway_tick *tick, enum status status, const char *
     tick->done(tick, &(struct router_result){.status = status, .detail = slice_from_string(text)});
 }
 
+void gateway__blame_first_shard(struct shard_id shard, const char *cause,
+                                char out[GATEWAY_TEXT_SIZE]) {
+    (void)snprintf(out, GATEWAY_TEXT_SIZE,
+                   "a strict keyspace needs its first shard, shard %" PRIu64
+                   ": %s; see `lightcone shard show %" PRIu64 "`",
+                   shard.v, cause, shard.v);
+}
+
 static void fail_wait(struct gateway_tick *tick, enum status status, const char *cause) {
     char text[GATEWAY_TEXT_SIZE] = "the first shard of the strict keyspace is unknown; the "
                                    "keyspace may have been deleted";
-    const uint64_t shard = gateway__tick_place(tick).shard.v;
-    if (shard != 0) {
-        (void)snprintf(text, sizeof(text),
-                       "a strict keyspace needs its first shard, shard %" PRIu64
-                       ": %s; see `lightcone shard show %" PRIu64 "`",
-                       shard, cause, shard);
-    }
+    const struct shard_id shard = gateway__tick_place(tick).shard;
+    if (shard.v != 0) { gateway__blame_first_shard(shard, cause, text); }
     end_wait(tick, status, text);
 }
 
@@ -199,6 +203,7 @@ static void send_request(struct gateway_ticker *ticker, uint64_t now_ns) {
     request->ticker = ticker;
     request->sequence = ++ticker->sent;
     ticker->privileged = false;
+    ticker->has_news = false;
     ticker->request_count++;
     DL_APPEND(ticker->requests, request);
     router_start(ticker->gateway->config.router, &request->call);
@@ -222,7 +227,9 @@ static void report_refusal(struct gateway_ticker *ticker) {
 
 static bool needs_request(const struct gateway_ticker *ticker) {
     const uint32_t count_max = ticker->gateway->config.txns_max / TXNS_PER_REQUEST + 1;
-    return ticker->waiters != NULL && ticker->request_count < min_u64(count_max, REQUESTS_MAX) &&
+    if (ticker->request_count >= min_u64(count_max, REQUESTS_MAX)) { return false; }
+    if (ticker->has_news && ticker->failure_count == 0) { return true; }
+    return ticker->waiters != NULL &&
            (ticker->waiters->prev->sequence > ticker->sent || ticker->failed == ticker->sent);
 }
 
@@ -327,6 +334,22 @@ bool gateway__publish_later(struct gateway *self, uint32_t id, struct hlc_ts tim
     return true;
 }
 
+void gateway__publish_soon(struct gateway *self, uint32_t id, struct hlc_ts timestamp) {
+    if (!gateway__publish_later(self, id, timestamp)) { return; }
+    struct gateway_ticker *ticker = &find(self, id)->by_lease;
+    ticker->has_news = true;
+    wake(ticker, TIMER_AT_ONCE);
+}
+
+// A watermark beyond this node's clock comes from a leader whose clock the router has refused.
+void gateway__note_watermark(struct gateway *self, uint32_t id,
+                             const struct router_result *result) {
+    const struct hlc_ts mark = result->bounds.watermark;
+    if (mark.v == 0 || !shard_is_strict(id) || hlc_before(self->config.hlc->last, mark)) { return; }
+    struct gateway_keyspace *keyspace = find_or_add(self, id);
+    keyspace->mark = hlc_larger(keyspace->mark, mark);
+}
+
 void gateway_publish(struct gateway *self, struct gateway_tick *tick, struct hlc_ts timestamp) {
     begin_wait(self, tick, false);
     if (!gateway__publish_later(self, tick->keyspace, timestamp)) { tick->ahead = timestamp; }
@@ -340,9 +363,11 @@ struct hlc_ts gateway_mark(const struct gateway *self, uint32_t keyspace) {
 void gateway__ticks_init(struct gateway *self) {
     heap_init(&self->strict.timers);
     self->strict.sweep = (struct timer){.fire = forget_deleted, .ctx = self};
+    gateway__serve_leaders(self);
 }
 
 void gateway__ticks_close(struct gateway *self) {
+    gateway__leave_leaders(self);
     while (self->strict.keyspaces != NULL) {
         struct gateway_keyspace *keyspace = self->strict.keyspaces;
         struct gateway_ticker *ticker =

@@ -389,6 +389,7 @@ void gateway__txn_start(struct gateway *self, struct router_call *call) {
     txn->begin = gateway__queue_begin(call);
     txn->started_ns = gateway__now(self);
     txn->deadline_ns = call->deadline_ns;
+    txn->order = call->order;
     call->id = GATEWAY_ID_TXN | txn->place;
     begin_by_split(txn, st, &err);
 }
@@ -507,6 +508,7 @@ static void prepare_done(struct router_call *call, const struct router_result *r
     ASSERT(member->calling && txn->state == GATEWAY_TXN_RUNNING);
     member->calling = false;
     story_join(story_of(txn), &member->story);
+    gateway__note_watermark(txn->gateway, shard_keyspace_of(call->key), result);
     struct codec_reader r;
     struct command_txn_answer answer;
     codec_reader_init(&r, result->payload);
@@ -562,6 +564,7 @@ static void send_prepare(struct gateway_txn *txn, uint32_t i) {
         .deadline_ns = txn->deadline_ns,
         .done = prepare_done,
         .privileged = fair_owner_is_privileged(txn->owner),
+        .order = txn->order,
         .epoch = MUTANT(REROUTE_PREPARE) ? 0 : member->epoch,
         .story = story_fork(story_of(txn), &member->story),
     };

@@ -124,9 +124,28 @@ static inline uint64_t participant_owner(enum command_kind kind, struct slice ke
 
 struct participant_exec;
 struct participant_job;
+struct gateway_floor_wait;
 struct participant_proposed;
 typedef void (*participant_exec_done_fn)(struct participant_exec *exec,
                                          const struct command_response *response);
+
+// How a leader reaches the first shard of a strict keyspace through this node's gateway.
+struct participant_ticks {
+    // Starts a wait for a floor, which ends with participant_on_floor, never before this returns.
+    struct gateway_floor_wait *(*await_floor)(void *ctx, struct participant_exec *exec,
+                                              uint32_t keyspace, bool read_index);
+    void (*cancel_floor)(struct gateway_floor_wait *wait);
+    // Has the timestamp published soon, without waiting and without retries.
+    void (*publish)(void *ctx, uint32_t keyspace, struct hlc_ts timestamp);
+    // Returns the highest watermark that the node has seen.
+    struct hlc_ts (*watermark)(void *ctx, uint32_t keyspace);
+    void *ctx;  // NULL = the gateway is gone
+};
+// Must be called before the first request that has a command_order.
+void participant_set_ticks(struct participant *self, const struct participant_ticks *ticks);
+// Continues an execution that has waited for a floor. `detail` explains any other status than OK.
+void participant_on_floor(struct participant_exec *self, enum status status, struct hlc_ts floor,
+                          struct slice detail);
 
 // What a commit does with a client's lock.
 struct participant_lock_use {
@@ -145,7 +164,7 @@ struct participant_lock_use participant_lock_use_of(struct command_commit_reader
 
 // One request executed on this node's replica. It ends at once, or the table of replicas holds it
 // (pending), or it waits for its turn (waiter.room) and is then executed again from the beginning,
-// or a job reads its rows.
+// or waits for a floor in the same way, or a job reads its rows.
 // The caller sets the first five fields.
 struct participant_exec {
     struct participant *participant;
@@ -171,6 +190,10 @@ struct participant_exec {
     uint32_t sized_count;  // the mutations whose sets have been measured
     uint64_t sized_size;   // of those sets
     struct waitroom_waiter waiter;
+    struct command_order order;
+    struct hlc_ts floor;                    // that this leader has taken; zero = none
+    struct gateway_floor_wait *floor_wait;  // NULL = it waits for none
+    struct hlc_ts unchanged_until;          // see command_bounds
     bool pending;                           // the table of replicas holds proposal or read
     struct participant_proposed *proposed;  // its writes while it is pending; may be NULL
     struct replica_proposal proposal;
@@ -203,6 +226,12 @@ void participant_recycle(struct participant *self, struct buf *rows);
 // Returns how long a question for an outcome waits for one: time is left to say that there is none.
 static inline uint64_t participant_outcome_patience(uint64_t budget) {
     return budget - budget / 4;
+}
+
+// Returns for how long after its expiry a follower read may still return a key.
+static inline uint64_t participant_expiry_grace_us(const struct command_snapshot *snapshot) {
+    enum { GRACE_US = 1000000 };
+    return snapshot->staleness_us > GRACE_US ? snapshot->staleness_us : GRACE_US;
 }
 
 // Serves a PEER_REQUEST. STATUS_CORRUPT for what does not decode.

@@ -150,6 +150,8 @@ bool participant__exec_again(struct participant_exec *self, struct command_respo
     }
     if (self->kind == COMMAND_CEDE) { return participant__exec_cede(self, replica, out); }
     if (self->kind == COMMAND_TICK) { return participant__exec_tick(self, replica, out); }
+    bool ended = false;
+    if (participant__awaits_floor(self, replica, out, &ended)) { return ended; }
     if (awaits_first_entry(self, replica)) { return false; }
     if (self->kind == COMMAND_COMMIT || self->kind == COMMAND_PREPARE ||
         self->kind == COMMAND_RESOLVE) {
@@ -235,6 +237,8 @@ bool participant_execute(struct participant_exec *self, const struct command_req
     self->deadline_ns = request->budget_us < (UINT64_MAX - self->arrived_ns) / 1000
                             ? self->arrived_ns + request->budget_us * 1000
                             : UINT64_MAX;
+    self->order = request->order;
+    self->floor = HLC_ZERO;
     self->hasty = false;
     self->sized_count = 0;
     self->sized_size = 0;

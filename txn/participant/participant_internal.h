@@ -188,6 +188,7 @@ struct participant {
     char store_text[160];                   // detail of the latest failed read of the store
     char sets_text[128];                    // detail of the latest refusal of large sets
     struct participant_peers peers;
+    struct participant_ticks ticks;
     struct participant_served *served;
     struct participant_served *served_free;
     uint32_t served_count;  // slots that were ever used; the rest is untouched memory
@@ -245,6 +246,19 @@ static inline bool participant__has_lease(const struct replica *replica) {
     replica_frontiers(replica, &frontiers);
     return frontiers.lease_remaining_us > 0;
 }
+
+// --- participant_order.c ---
+
+// Takes a floor if the request asks for one. Returns whether that holds the request up: it then
+// waits, or *out_ended says that `out` is its response.
+bool participant__awaits_floor(struct participant_exec *self, struct replica *replica,
+                               struct command_response *out, bool *out_ended);
+void participant__floor_end(struct participant_exec *self);
+// Begins to publish the timestamp of the commit or prepare that has just been proposed.
+void participant__publish_proposal(const struct participant_exec *self, struct replica *replica);
+// Publishes the timestamp if that takes no message. Returns the watermark for the response.
+struct hlc_ts participant__publish(const struct participant_exec *self,
+                                   const struct replica *replica, struct hlc_ts timestamp);
 
 // --- participant_exec.c ---
 

@@ -93,6 +93,7 @@ void participant__unkeep(struct participant_exec *self) {
 
 void participant__park_end(struct participant_exec *self) {
     waitroom_leave(&self->waiter);
+    participant__floor_end(self);
     participant__job_end(self);
     if (!self->pending) { participant__unkeep(self); }
 }

@@ -59,6 +59,7 @@ static void answer_applied(const struct participant_exec *self,
         .timestamp = commit_timestamp(self, result),
         .closed = frontiers.closed,
     };
+    out->bounds.watermark = participant__publish(self, replica, result->timestamp);
     if (self->kind == COMMAND_COMMIT) {
         out->detail = slice_from_string(command_outcome_text(result->applied.status));
     }
@@ -293,6 +294,7 @@ static bool propose_writes(struct participant_exec *self, struct replica *replic
     const struct trace_event event = {.what = prepare != NULL ? TRACE_PREPARE : TRACE_ONE_PHASE,
                                       .attempt = prepare != NULL ? prepare->attempt.tag : 0};
     if (propose_of(self, replica, stamping, event, out)) { return true; }
+    participant__publish_proposal(self, replica);
     if (stamping.is_tracked && !MUTANT(MERGE_IGNORES_INFLIGHT)) {
         self->proposed = participant_inflight_add(&self->participant->inflight, commit, prepare);
     }

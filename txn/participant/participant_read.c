@@ -149,6 +149,31 @@ static enum status check_frontier(struct participant_exec *self, const char **ou
     return STATUS_SNAPSHOT_TOO_OLD;
 }
 
+// The gateway publishes the newest version among keys, which their writers have nearly always done.
+// Publishing the snapshot instead would make reads on other shards miss their floors.
+static struct hlc_ts to_publish(const struct participant_exec *self,
+                                const struct shard_descriptor *shard) {
+    return self->kind != COMMAND_READ || shard_descriptor_is_whole_keyspace(shard)
+               ? self->read.timestamp
+               : HLC_ZERO;
+}
+
+static struct command_bounds bounds_of(const struct participant_exec *self,
+                                       const struct replica *replica) {
+    const struct participant_config *config = &self->participant->config;
+    struct command_bounds bounds = {0};
+    if (self->order.publishes) {
+        bounds.watermark =
+            participant__publish(self, replica, to_publish(self, replica_descriptor(replica)));
+        bounds.unchanged_until = self->unchanged_until;
+    }
+    if (self->kind == COMMAND_SCAN && !command_consistency_is_strong(self->snapshot.consistency) &&
+        env_has_version(config->env, CLUSTER_VERSION_EXPIRY_BOUNDS)) {
+        bounds.expiry = apply_expiry_bound(config->apply, self->shard);
+    }
+    return bounds;
+}
+
 static void answer_read(const struct participant_exec *self, struct command_response *out) {
     const struct replica *replica = participant__replica(self);
     ASSERT(replica != NULL);
@@ -157,6 +182,7 @@ static void answer_read(const struct participant_exec *self, struct command_resp
     out->payload = buf_slice(&self->rows);
     out->contact = self->contact;
     out->uncertain = self->uncertain;
+    out->bounds = bounds_of(self, replica);
     out->certificate = (struct command_certificate){
         .method = self->method != COMMAND_METHOD_NONE ? self->method
                   : by_lease                          ? COMMAND_METHOD_LEASE
@@ -254,10 +280,23 @@ static bool shows_expired(const struct participant_exec *self, struct hlc_ts soo
            !hlc_before(self->begin, soonest) && !MUTANT(IDLE_PAST_EXPIRY);
 }
 
+// An idle shard's closed timestamp stands still, so only a strong read can pass an expiry. A
+// replica without a leader cannot do better, and serves what it has.
+static bool shows_long_expired(const struct participant_exec *self, const struct replica *replica,
+                               struct hlc_ts soonest) {
+    uint64_t term = 0;
+    return self->method != COMMAND_METHOD_NONE && self->read.at.v == 0 && soonest.v != 0 &&
+           hlc_before(hlc_add_us(soonest, participant_expiry_grace_us(&self->snapshot)),
+                      self->begin) &&
+           replica_leader(replica, &term).v != 0;
+}
+
 static bool walk_ended(struct participant_exec *self, struct replica *replica,
                        struct participant_walk *walk, struct command_response *out) {
     if (take_walk(self, walk, out)) { return true; }
-    if (!shows_expired(self, walk->soonest)) { return read_ended(self, replica, out); }
+    if (!shows_expired(self, walk->soonest) && !shows_long_expired(self, replica, walk->soonest)) {
+        return read_ended(self, replica, out);
+    }
     MARK("participant.met_expired");
     self->met_expired = true;
     participant_recycle(self->participant, &self->rows);
@@ -412,6 +451,19 @@ static bool avoids_writes_in_flight(const struct participant_exec *self) {
     return true;
 }
 
+// Returns the latest snapshot at which a read that has just begun finds the same rows. Beyond its
+// first contact, it neither waits for locks nor looks for uncertain versions.
+static struct hlc_ts unchanged_until(const struct participant_exec *self) {
+    if (self->kind != COMMAND_READ || (self->read.at.v != 0 && self->contact.v == 0)) {
+        return self->read.timestamp;
+    }
+    const struct replica_read *read = &self->read;
+    const bool passes =
+        hlc_before(read->settled, read->tracked_until) && avoids_writes_in_flight(self);
+    const struct hlc_ts until = passes ? read->tracked_until : read->settled;
+    return self->contact.v != 0 ? hlc_smaller(until, self->contact) : until;
+}
+
 static bool exec_strong(struct participant_exec *self, struct replica *replica,
                         struct command_response *out) {
     struct participant *participant = self->participant;
@@ -429,6 +481,15 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
         const struct hlc_ts given = self->snapshot.contact;
         self->contact =
             given.v != 0 ? given : hlc_now(participant->config.hlc, participant__wall(participant));
+    }
+    if (self->order.publishes || self->order.takes_floor) {
+        self->unchanged_until = unchanged_until(self);
+    }
+    if (hlc_before(self->read.timestamp, self->floor)) {
+        if (hlc_before(self->unchanged_until, self->floor)) {
+            return wait_or_refuse(self, replica, STATUS_UNAVAILABLE, out);
+        }
+        self->read.timestamp = self->floor;
     }
     struct txn_id holder;
     if (is_blocked(self, replica, &holder)) { return participant__park(self, holder, out); }
@@ -568,7 +629,8 @@ static bool exec_within_age(struct participant_exec *self, struct replica *repli
 bool participant__exec_read(struct participant_exec *self, struct replica *replica,
                             struct command_response *out) {
     self->read = (struct replica_read){.confirmed = on_confirmed};
-    const bool strong = self->kind == COMMAND_TXN_STATUS;
+    self->unchanged_until = HLC_ZERO;
+    const bool strong = self->kind == COMMAND_TXN_STATUS || self->met_expired;
     if (take_snapshot(self, out)) { return true; }
     if (strong || command_consistency_is_strong(self->snapshot.consistency)) {
         if (replica_is_leader(replica)) { return exec_strong(self, replica, out); }

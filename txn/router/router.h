@@ -56,6 +56,7 @@ struct router_result {
     struct hlc_ts contact;  // as in command_response
     // As in command_response: there are no rows, so the status is ABORTED_RETRY.
     struct hlc_ts uncertain;
+    struct command_bounds bounds;
     uint32_t retry_after_ms;  // OVERLOADED: as the leader said; 0 = it named no time
     // The memory of `payload`, or NULL. The callee may take it, and leaves an empty buf then.
     struct buf *rows;
@@ -107,7 +108,8 @@ struct router_call {
     bool skips_publication;  // the answer does not wait for the mark to cover it
     bool publishes;          // a read that is not strong also publishes what it reveals
     struct hlc_ts floor;     // at least a floor that was taken for this request; zero = take one
-    uint64_t id;             // private
+    struct command_order order;          // set by the gateway
+    uint64_t id;                         // private
     struct gateway_strict_call *strict;  // private to the gateway
     // Private to the gateway: the call's place in the commit queue, or NULL.
     struct gateway_ticket *ticket;

@@ -345,6 +345,7 @@ static void finish_with(struct router_slot *slot, enum status status,
                                          .detail = response->detail,
                                          .contact = response->contact,
                                          .uncertain = response->uncertain,
+                                         .bounds = response->bounds,
                                          .retry_after_ms = retry_after_ms(response)};
     if (slot->call->is_once_only) { slot->call->maybe_applied = slot->maybe_applied; }
     router__finish(slot, &result);
@@ -435,6 +436,7 @@ static struct command_request make_request(struct router_slot *slot, uint64_t no
         .payload = slot->call->payload,
         .privileged =
             slot->call->privileged && env_has_version(self->config.env, CLUSTER_VERSION_PRIVILEGE),
+        .order = slot->call->order,
     };
 }
 
