@@ -102,24 +102,6 @@ void admin__remarks(struct admin_call *call, Lightcone__V1__ClusterStatusRespons
     }
 }
 
-static bool may_lead_in_several_regions(const struct catalog *catalog,
-                                        const struct catalog_policy *policy) {
-    if (policy->leaders[0] != '\0') { return false; }  // they gather in the first that works
-    const char *first = NULL;
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct catalog_node *node = catalog_node_at(catalog, i);
-        const uint32_t place =
-            catalog_region_place(policy->allowed, slice_from_string(node->region));
-        if (catalog_node_departs(node) ||
-            (policy->allowed[0] != '\0' && place == CATALOG_REGIONS_MAX)) {
-            continue;
-        }
-        if (first == NULL) { first = node->region; }
-        if (strcmp(first, node->region) != 0) { return true; }
-    }
-    return false;
-}
-
 char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_keyspace *keyspace,
                                 bool with_policy, size_t *out_count) {
     const struct operations *operations = node_core_operations(admin__core(call));
@@ -133,13 +115,6 @@ char **admin__keyspace_warnings(struct admin_call *call, const struct catalog_ke
         if (!call->keeps_goal) {
             operations_check_goal(operations, keyspace, call->previous_goal, &listener);
         }
-    }
-    if (shard_is_strict(keyspace->id) &&
-        may_lead_in_several_regions(node_core_catalog(admin__core(call)), &keyspace->policy)) {
-        listener.fact(listener.ctx,
-                      "the leaders may be in several regions, and every strong call of a strict "
-                      "keyspace also waits for its first shard; keep them together with "
-                      "`keyspace alter --leaders REGION`");
     }
     *out_count = answer->facts.count;
     return answer->facts.items;

@@ -107,6 +107,10 @@ uint32_t catalog_cluster_version(const struct catalog *self) {
     return self->cluster_version;
 }
 
+const struct shard_descriptor *catalog_first_shard(const struct catalog *self, uint32_t keyspace) {
+    return shard_map_next_of(self->map, keyspace, NULL);
+}
+
 struct shard_map *catalog_shard_map(struct catalog *self) {
     return self->map;
 }

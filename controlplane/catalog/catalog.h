@@ -179,6 +179,8 @@ uint32_t catalog_cluster_version(const struct catalog *self);
 // The shard map for routing. It follows the catalogue, and carries leader hints besides: router
 // and routing may note leaders in it without changing what is replicated.
 struct shard_map *catalog_shard_map(struct catalog *self);
+// Returns the keyspace's first shard in that map, with its leader hint; NULL if there is none.
+const struct shard_descriptor *catalog_first_shard(const struct catalog *self, uint32_t keyspace);
 const struct catalog_node *catalog_node(const struct catalog *self, struct node_id id);
 // In the order of ids; position counts from 0.
 const struct catalog_node *catalog_node_at(const struct catalog *self, uint32_t position);

@@ -60,6 +60,11 @@ static struct node_id leader_of(void *ctx, struct shard_id shard, uint64_t *out_
     return replica != NULL ? replica_leader(replica, out_term) : (struct node_id){0};
 }
 
+static uint64_t round_trip_ns(void *ctx, struct node_id node) {
+    const struct node_core *self = ctx;
+    return support_steady_distance_ns(&self->support, node);
+}
+
 static bool hand_over(void *ctx, struct shard_id shard, struct node_id to) {
     const struct node_core *core = ctx;
     struct replica *replica = replica_table_find(core->table, shard);
@@ -70,8 +75,8 @@ void node_core__operations_init(struct node_core *self) {
     struct node_operations *made = mem_alloc(sizeof(*made));
     made->core = self;
     made->operations = operations_create(self->config.self.id, self->catalog, self->started_ns);
-    made->replicas =
-        (struct operations_replicas){self, leader_of, hand_over, node_core__is_link_broken};
+    made->replicas = (struct operations_replicas){self, leader_of, hand_over,
+                                                  node_core__is_link_broken, round_trip_ns};
     made->free_percent = PERCENT_MAX;
     buf_init(&made->payload, PAYLOAD_SIZE_MAX);
     self->operations = made;

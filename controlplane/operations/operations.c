@@ -13,6 +13,7 @@
 #define MS          INT64_C(1000000)
 #define SILENT_NS   (5 * OPERATIONS_SECOND)
 #define SUSPECT_NS  (30 * OPERATIONS_SECOND)
+#define FAR_NS      UINT64_C(10000000)
 #define ASLEEP_NS   (3 * OPERATIONS_SECOND)
 #define STARTING_NS (10 * OPERATIONS_SECOND)
 
@@ -313,6 +314,8 @@ void operations_look(struct operations *self, const struct operations_replicas *
         if (!operations__is_alive(self, node->id)) { known->broken_ns = self->now_ns; }
         if (!operations__may_lead(self, node)) { known->unfit_ns = self->now_ns; }
         find_bypass(self, replicas, node, known->bypasses);
+        known->is_far = replicas->round_trip_ns != NULL &&
+                        replicas->round_trip_ns(replicas->ctx, node->id) >= FAR_NS;
     }
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         const struct shard_descriptor *shard = catalog_shard_at(self->catalog, i);

@@ -36,6 +36,8 @@ struct operations_replicas {
     bool (*hand_over)(void *ctx, struct shard_id shard, struct node_id to);
     // Returns whether the direct link between two nodes is known to be broken (may be NULL).
     bool (*is_link_broken)(void *ctx, struct node_id a, struct node_id b);
+    // Returns the usual round trip to a node (may be NULL: all are near).
+    uint64_t (*round_trip_ns)(void *ctx, struct node_id node);
 };
 
 // Notes what has changed. Every node calls it at least once a second, and before each of the rest.

@@ -21,6 +21,7 @@ struct operations_node {
     struct operations_health health;  // boot 0 = it has reported nothing
     bool was_heard;                   // by this node or by a voter of the catalog
     bool hears_us;
+    bool is_far;          // from this node, by the measured round trip
     int64_t heard_ns;     // else since when it is known here
     int64_t reported_ns;  // of its latest heartbeat
     int64_t broken_ns;    // when it was last seen silent, or restarted

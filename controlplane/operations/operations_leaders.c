@@ -9,6 +9,9 @@
 #include "controlplane/operations/operations_load.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_keyspace.h"
+
+#include <string.h>
 
 #define STEADY_NS (10 * OPERATIONS_SECOND)
 #define NOTICE_NS (2 * OPERATIONS_SECOND)
@@ -58,8 +61,32 @@ bool operations_avoids_leading(const struct operations *self) {
     return false;
 }
 
-static uint32_t rank_of(const struct catalog_keyspace *keyspace, const struct catalog_node *node) {
+// Returns the leader of the first shard, if the keyspace's other leaders depend on it; or NULL.
+static const struct catalog_node *first_leader(const struct operations *self,
+                                               const struct catalog_keyspace *keyspace) {
+    const struct shard_descriptor *first =
+        shard_is_strict(keyspace->id) ? catalog_first_shard(self->catalog, keyspace->id) : NULL;
+    return first != NULL && !shard_descriptor_is_whole_keyspace(first)
+               ? catalog_node(self->catalog, first->leader)
+               : NULL;
+}
+
+// This node knows only its own round trips.
+static bool are_near(const struct operations *self, const struct catalog_node *a,
+                     const struct catalog_node *b) {
+    return strcmp(a->region, b->region) == 0 ||
+           (!operations__node(self, a->id)->is_far && !operations__node(self, b->id)->is_far);
+}
+
+// A lower rank is better. Without leader regions, the leaders of a strict keyspace stay near that
+// of its first shard, from which they take their floors.
+static uint32_t rank_of(const struct operations *self, const struct catalog_keyspace *keyspace,
+                        const struct catalog_node *node) {
     if (keyspace == NULL) { return 0; }
+    if (keyspace->policy.leaders[0] == '\0') {
+        const struct catalog_node *first = first_leader(self, keyspace);
+        return first != NULL && !are_near(self, first, node) ? 1 : 0;
+    }
     return catalog_region_place(keyspace->policy.leaders, slice_from_string(node->region));
 }
 
@@ -94,7 +121,7 @@ static struct successor successor_of(const struct operations *self,
         const struct operations_node *known = operations__node(self, id);
         if (node == NULL || node_id_equal(id, self->self) || (refused >> i & 1) != 0) { continue; }
         const uint32_t weight = by == BY_LOAD ? known->load.led_rate : known->health.leads;
-        const struct successor next = {id, rank_of(keyspace, node), weight, 1U << i};
+        const struct successor next = {id, rank_of(self, keyspace, node), weight, 1U << i};
         if (best.node.v == 0 || next.rank < best.rank ||
             (next.rank == best.rank && next.weight < best.weight)) {
             best = next;
@@ -158,7 +185,8 @@ static bool is_pinned(const struct operations *self, const struct shard_descript
                       const struct operations_shard *known, uint32_t rank) {
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     const struct catalog_node *previous = catalog_node(self->catalog, known->previous);
-    return rests(self, shard, known) && previous != NULL && rank_of(keyspace, previous) < rank &&
+    return rests(self, shard, known) && previous != NULL &&
+           rank_of(self, keyspace, previous) < rank &&
            keyspace->policy.version <= known->led_version;
 }
 
@@ -168,7 +196,7 @@ static bool is_movable(const struct operations *self, const struct shard_descrip
     const struct catalog_keyspace *keyspace = operations__keyspace(self, shard);
     const struct catalog_node *own = catalog_node(self->catalog, self->self);
     if (keyspace == NULL || own == NULL || shard->target_count > 0) { return false; }
-    *out_rank = rank_of(keyspace, own);
+    *out_rank = rank_of(self, keyspace, own);
     return catalog_merge_of(self->catalog, shard) == NULL;
 }
 
@@ -208,9 +236,9 @@ uint64_t operations__best_leaders(const struct operations *self,
     uint32_t best = UINT32_MAX;
     for (uint32_t i = 0; i < shard->replica_count; i++) {
         const struct catalog_node *node = fit_voter(self, &shard->replicas[i], steady_ns(self));
-        if (node == NULL || rank_of(keyspace, node) > best) { continue; }
-        if (rank_of(keyspace, node) < best) { nodes = 0; }
-        best = rank_of(keyspace, node);
+        if (node == NULL || rank_of(self, keyspace, node) > best) { continue; }
+        if (rank_of(self, keyspace, node) < best) { nodes = 0; }
+        best = rank_of(self, keyspace, node);
         nodes |= operations__bit(operations__node_position(self, node->id));
     }
     return nodes;

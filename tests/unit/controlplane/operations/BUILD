@@ -28,4 +28,5 @@ lightcone_cc_library(
     "operations_merge_test",
     "operations_placement_test",
     "operations_readers_test",
+    "operations_strict_test",
 ]]

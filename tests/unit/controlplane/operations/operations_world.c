@@ -231,6 +231,16 @@ static bool hand_over(void *ctx, struct shard_id shard, struct node_id to) {
     return true;
 }
 
+static uint64_t round_trip_ns(void *ctx, struct node_id to) {
+    const struct world_node *node = ctx;
+    const struct world *self = node->world;
+    const struct node_id from = {(uint32_t)(node - self->nodes)};
+    const struct catalog_node *own = catalog_node(self->catalog, from);
+    return own == NULL || strcmp(own->region, catalog_node(self->catalog, to)->region) == 0
+               ? 0
+               : self->region_trip_ms * MS;
+}
+
 static void measure(struct world *self, uint32_t id) {
     struct operations_second second = {.start_ns = self->now_ns - SECOND};
     for (uint32_t i = 0; i < WORLD_SHARDS_MAX; i++) {
@@ -331,6 +341,9 @@ static void second(struct world *self) {
     for (uint32_t i = 0; i < catalog_shard_count(self->catalog); i++) {
         carry_out(self, catalog_shard_at(self->catalog, i));
         elect(self, catalog_shard_at(self->catalog, i));
+        const struct shard_id id = catalog_shard_at(self->catalog, i)->id;
+        shard_map_note_leader(catalog_shard_map(self->catalog), id,
+                              (struct node_id){self->shards[id.v].leader}, self->shards[id.v].term);
     }
     for (uint32_t id = 1; id <= WORLD_NODES_MAX; id++) {
         if (is_up(self, id)) { self->nodes[id].heard_ns = self->now_ns; }
@@ -339,7 +352,8 @@ static void second(struct world *self) {
         if (is_up(self, id)) { beat(self, id); }
     }
     for (uint32_t id = 1; id <= WORLD_NODES_MAX; id++) {
-        const struct operations_replicas replicas = {&self->nodes[id], leader_of, hand_over, NULL};
+        const struct operations_replicas replicas = {&self->nodes[id], leader_of, hand_over, NULL,
+                                                     round_trip_ns};
         if (!is_up(self, id)) { continue; }
         operations_look(self->nodes[id].operations, &replicas, self->now_ns);
         measure(self, id);

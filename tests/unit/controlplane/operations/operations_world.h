@@ -43,6 +43,7 @@ struct world {
     struct operations_orders orders;
     uint32_t moves;  // replicas of keyspaces that were added
     uint32_t handovers;
+    uint32_t region_trip_ms;  // the round trip between two regions
     char text[WORLD_TEXT_SIZE];
 };
 

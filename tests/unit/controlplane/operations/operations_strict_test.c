@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where the leaders of a strict keyspace go if it names no leader regions.
+#include "tests/unit/controlplane/operations/operations_world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+enum { FIRST = CATALOG_FIRST_DATA_SHARD, SHARDS = 12, HOUR = 3600, FAR_MS = 80 };
+
+static struct world *world;
+
+static void start(uint8_t mode, uint32_t region_trip_ms) {
+    world = world_create_at("aabbcc", CLUSTER_VERSION_MAX);
+    world->region_trip_ms = region_trip_ms;
+    struct catalog_create_keyspace command = kit_keyspace("k", SHARDS);
+    command.mode = mode;
+    assert_int_equal(kit_create(world->catalog, &command).status, STATUS_OK);
+    world_run(world, HOUR);
+}
+
+// Returns how many shards are led in the region of the first one.
+static uint32_t led_near_first(void) {
+    const uint32_t neighbor = ((world->shards[FIRST].leader - 1) ^ 1U) + 1;
+    return world_leads(world, world->shards[FIRST].leader) + world_leads(world, neighbor);
+}
+
+static int teardown(void **state) {
+    (void)state;
+    world_destroy(world);
+    return 0;
+}
+
+static void test_leaders_follow_the_first_shard_and_stay(void **state) {
+    (void)state;
+    start(SHARD_STRICT_TAG, FAR_MS);
+    assert_int_equal(led_near_first(), SHARDS);
+    const uint32_t former = world->shards[FIRST].leader;
+    world->nodes[former].down = true;
+    world_run(world, 20);
+    world->nodes[former].down = false;
+    world_run(world, HOUR);
+    assert_int_not_equal(world->shards[FIRST].leader, former);
+    assert_int_equal(led_near_first(), SHARDS);
+    world->handovers = 0;
+    world_run(world, HOUR);
+    assert_int_equal(world->handovers, 0);
+}
+
+static void test_leaders_spread_over_regions_that_are_near(void **state) {
+    (void)state;
+    start(SHARD_STRICT_TAG, 2);
+    assert_in_range(led_near_first(), 1, SHARDS / 2);
+}
+
+static void test_leaders_of_an_ordinary_keyspace_spread(void **state) {
+    (void)state;
+    start(0, FAR_MS);
+    assert_in_range(led_near_first(), 1, SHARDS / 2);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_leaders_follow_the_first_shard_and_stay, teardown),
+        cmocka_unit_test_teardown(test_leaders_spread_over_regions_that_are_near, teardown),
+        cmocka_unit_test_teardown(test_leaders_of_an_ordinary_keyspace_spread, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
