@@ -11,15 +11,14 @@
 // and the scratch memory, first the poller, then the loop; the ends of the stream (half-close,
 // cancellation, drain) touch neither.
 //
-// The first read is strong, and not below this node's clock: what was acknowledged through this
-// node, or is older than the client's hlc, is in the snapshot on every shard. All that follows is
-// read at that snapshot. An error is the last answer: the transaction is over, and as nothing was
+// The first read chooses the snapshot (transact_snapshot.c). An error is the last answer: the transaction is over, and as nothing was
 // locked but by hints that run out, nothing has to be undone.
 #include "api/data/transact_internal.h"
 #include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/shard/shard_keyspace.h"
 #include "txn/gateway/gateway_rate.h"
 
 #include <stddef.h>
@@ -119,7 +118,7 @@ void data__transact_fail(struct data_transact *state, const struct rpc_error *er
     struct rpc_error with_token = *error;
     if (error->status == STATUS_ABORTED_RETRY && state->keyspace != 0) {
         const struct interactive_conflict conflict = {state->keyspace, error->key,
-                                                      state->elapsed_ns};
+                                                      state->elapsed_ns, state->recency.has_failed};
         interactive_retry_note(&state->retry, &state->buffer, &conflict);
         with_token.retry = data_transact_token(state);
     }
@@ -182,26 +181,6 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     gateway_admit(state->data->config.gateway, &state->call, rate_mode(state));
 }
 
-struct command_snapshot data__transact_snapshot(const struct data_transact *state) {
-    const struct data *data = state->data;
-    if (state->snapshot.v != 0) {
-        return (struct command_snapshot){.consistency = COMMAND_AT, .at = state->snapshot};
-    }
-    return (struct command_snapshot){.consistency = COMMAND_STRONG,
-                                     .at_least =
-                                         hlc_now(data->config.hlc, env_wall_us(data->config.env))};
-}
-
-static void data_transact_take_snapshot(struct data_transact *state,
-                                        const struct router_result *result) {
-    // In a strict keyspace, the first read has taken the floor of the whole transaction.
-    if (state->snapshot.v == 0) {
-        state->snapshot = state->call.floor = result->certificate.timestamp;
-    }
-    if (state->first_read_ns == 0) { state->first_read_ns = data__now(state->data); }
-    state->buffer.now = hlc_larger(state->begin, state->snapshot);
-}
-
 static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool, uint64_t *charged,
                                  uint64_t size) {
     if (rpc_pool_try_resize(rpc_call_of(state), pool, charged, size)) { return true; }
@@ -236,6 +215,7 @@ static void data_transact_begin(struct data_transact *state) {
     // A client that chooses the snapshot can replay the commit of an earlier stream.
     state->call.is_only_copy = request->snapshot.v == 0;
     state->call.publishes = request->snapshot.v == 0;
+    state->recency.is_certain = request->snapshot.v != 0 || shard_is_strict(request->keyspace);
     state->begin = request->begin;
     if (state->begin.v == 0) {
         state->begin = hlc_now(data->config.hlc, env_wall_us(data->config.env));
@@ -378,7 +358,7 @@ static void data_transact_done(struct router_call *call, const struct router_res
         data__transact_caught_up(state, result);
         return;
     }
-    if (!data__is_success(&answer) &&
+    if (!data__is_success(&answer) && result->uncertain.v == 0 &&
         !(call->kind == COMMAND_SCAN && result->status == STATUS_OK)) {
         data_transact_answer_error(state, call->kind, result);
         return;
@@ -387,11 +367,8 @@ static void data_transact_done(struct router_call *call, const struct router_res
         data_transact_put_committed(state, result);
         return;
     }
-    data_transact_take_snapshot(state, result);
-    if (state->snapshot.v == 0) {
-        data__transact_fail_status(state, STATUS_CORRUPT,
-                                   "the shard did not return a snapshot timestamp");
-    } else if (call->kind == COMMAND_READ) {
+    if (!data__transact_take_snapshot(state, result)) { return; }
+    if (call->kind == COMMAND_READ) {
         data__transact_put_rows(state, result->payload, &result->certificate);
     } else {
         data__transact_scanned(state, result);

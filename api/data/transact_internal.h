@@ -15,6 +15,7 @@
 enum {
     DATA_TRANSACT_KEPT_MAX = RPC_SMALL_SIZE,
     DATA_TRANSACT_HINT = 100,
+    DATA_TRANSACT_CONTACTS_MAX = 8,
     DATA_TRANSACT_ERROR = 1,  // fields of TransactResponse
     DATA_TRANSACT_BEGUN = 2,
     DATA_TRANSACT_ROWS = 3,
@@ -38,6 +39,25 @@ struct data_transact_end_task {
     enum data_transact_end end;
 };
 
+// A shard's range, and a reading of its leader's clock from after the transaction began.
+struct data_transact_contact {
+    struct shard_id shard;  // zero = none
+    uint64_t epoch;
+    struct hlc_ts clock;
+};
+
+// What shows that the snapshot has every commit that was acknowledged before the transaction began.
+struct data_transact_recency {
+    bool is_certain;  // for all shards
+    bool was_pinned;  // or that has been tried
+    bool has_failed;
+    uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];  // the key of the pin
+    struct data_transact_contact
+        asked;       // by the read under way; its clock is zero on first contact
+    uint32_t count;  // the oldest contacts are overwritten
+    struct data_transact_contact contacts[DATA_TRANSACT_CONTACTS_MAX];
+};
+
 // State of a call.
 struct data_transact {
     struct data *data;
@@ -52,6 +72,7 @@ struct data_transact {
     struct txn_id txn;
     struct hlc_ts begin;
     struct hlc_ts snapshot;  // zero = not chosen yet
+    struct data_transact_recency recency;
     struct interactive buffer;
     uint64_t charged;  // in RPC_POOL_TRANSACTIONS
     struct gateway_claim hold;
@@ -104,11 +125,19 @@ void data__transact_refused(struct data_refusal *out, enum status st, const char
 // Charges the buffer and the reply so far. Sets state->refusal if it returns false.
 bool data__transact_charge(struct data_transact *state);
 uint64_t data__transact_deadline(const struct data_transact *state);
-// The snapshot, or what chooses it.
-struct command_snapshot data__transact_snapshot(const struct data_transact *state);
 // Starts what scratch->encoded holds.
 void data__transact_start(struct data_transact *state, enum command_kind kind, struct slice key,
                           struct slice key_high);
+
+// --- transact_snapshot.c ---
+
+// Returns the snapshot, or what chooses it, for a read of the keys from `low` to `high`.
+struct command_snapshot data__transact_snapshot(struct data_transact *state, struct slice low,
+                                                struct slice high);
+// Takes the result of that read. Returns false if it has failed the transaction instead.
+bool data__transact_take_snapshot(struct data_transact *state, const struct router_result *result);
+// Begins to catch up with every shard, if earlier attempts were stale. Returns whether it does.
+bool data__transact_pin(struct data_transact *state);
 
 // --- transact_locks.c ---
 

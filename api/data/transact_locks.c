@@ -71,9 +71,7 @@ void data__transact_lock(struct data_transact *state) {
 // touch. A strong read of the locked keys moves this node's clock past those writes.
 static void catch_up(struct data_transact *state) {
     struct slice keys[INTERACTIVE_RETRY_KEYS_MAX];
-    const struct command_read read = {.snapshot = data__transact_snapshot(state),
-                                      .key_count = automatic_keys(state, keys),
-                                      .keys = keys};
+    struct command_read read = {.key_count = automatic_keys(state, keys), .keys = keys};
     ASSERT(read.key_count > 0);
     struct slice low = keys[0];
     struct slice high = low;
@@ -81,6 +79,7 @@ static void catch_up(struct data_transact *state) {
         if (slice_compare(keys[i], low) < 0) { low = keys[i]; }
         if (slice_compare(keys[i], high) > 0) { high = keys[i]; }
     }
+    read.snapshot = data__transact_snapshot(state, low, high);
     struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_read_encode(&w, &read);
     if (w.status != STATUS_OK) {
@@ -94,8 +93,9 @@ static void catch_up(struct data_transact *state) {
 // A failure, such as values that exceed the size of one read, only risks another conflict.
 void data__transact_caught_up(struct data_transact *state, const struct router_result *result) {
     state->is_catching_up = false;
-    if (result->status == STATUS_OK) {
-        (void)!data__observe(state->data, result->certificate.timestamp);
+    if (result->status == STATUS_OK &&
+        data__observe(state->data, result->certificate.timestamp) == STATUS_OK) {
+        state->recency.is_certain |= state->call.kind == COMMAND_PIN;
     }
     data__transact_read(state);
 }

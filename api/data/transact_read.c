@@ -2,6 +2,7 @@
 // Reads of an interactive transaction: what it wrote itself lies over what the shards say, and what
 // they were asked is noted, for the commit depends on it.
 #include "api/data/transact_internal.h"
+#include "txn/command/command_reach.h"
 
 #include <stddef.h>
 
@@ -122,7 +123,7 @@ static void data_transact_get(struct data_transact *state) {
         return;
     }
     const struct command_read read = {
-        .snapshot = data__transact_snapshot(state), .key_count = count, .keys = asked};
+        .snapshot = data__transact_snapshot(state, low, high), .key_count = count, .keys = asked};
     struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_read_encode(&w, &read);
     if (w.status != STATUS_OK) {
@@ -146,11 +147,13 @@ static void data_transact_scan_row(void *ctx, const struct command_row *row) {
 }
 
 static void data_transact_scan_page(struct data_transact *state) {
-    const struct command_scan scan = {.snapshot = data__transact_snapshot(state),
-                                      .start = state->scan.start,
-                                      .end = state->scan.end,
-                                      .row_limit = state->scan.rows_left,
-                                      .reverse = state->scan.reverse};
+    struct command_scan scan = {.start = state->scan.start,
+                                .end = state->scan.end,
+                                .row_limit = state->scan.rows_left,
+                                .reverse = state->scan.reverse};
+    uint8_t space[SHARD_KEY_SIZE_MAX];
+    const struct slice key = command_scan_key(&scan, space);  // a page stays in this key's shard
+    scan.snapshot = data__transact_snapshot(state, key, key);
     struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_scan_encode(&w, &scan);
     if (w.status != STATUS_OK) {
@@ -173,6 +176,7 @@ static void data_transact_scan(struct data_transact *state) {
 }
 
 void data__transact_read(struct data_transact *state) {
+    if (data__transact_pin(state)) { return; }
     if (state->request.kind == DATA_TRANSACT_GET) {
         data_transact_get(state);
     } else {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//   u64 begin | varint conflicts | varint count | slice user key ... | later additions | u32 crc32c
+//   u64 begin | varint conflicts | varint count | slice user key ... | [varint stale count] |
+//   later additions | u32 crc32c
 //
 // Locks are exclusive, whereas readers share their turn in the commit queue. So a key that the
 // transaction only reads is locked late, and a quiet one last: all transactions may share it.
@@ -59,7 +60,9 @@ void interactive_retry_note(struct interactive_retry *self, const struct interac
     const uint32_t conflicts =
         self->conflicts + (conflict->elapsed_ns > SLOW_NS ? LOCKING_AFTER : 1);
     struct interactive_retry next = {
-        .begin = self->begin, .conflicts = conflicts < CONFLICTS_MAX ? conflicts : CONFLICTS_MAX};
+        .begin = self->begin,
+        .stale_count = self->stale_count + (conflict->is_stale ? 1 : 0),
+        .conflicts = conflicts < CONFLICTS_MAX ? conflicts : CONFLICTS_MAX};
     if (conflicts >= LOCKING_AFTER || interactive__entry_of(attempt, key) != NULL) {
         (void)add_key(&next, key);
     }
@@ -81,6 +84,7 @@ void interactive_retry_encode(struct codec_writer *w, const struct interactive_r
     for (uint32_t i = 0; i < self->key_count; i++) {
         codec_put_slice(w, shard_user_key(bytes_slice(self->keys[i])));
     }
+    if (self->stale_count > 0) { codec_put_varint(w, self->stale_count); }
     if (w->status != STATUS_OK) { return; }
     codec_put_u32(w, crc32c_extend(0, slice_make(w->buf->data + at, w->buf->size - at)));
 }
@@ -106,6 +110,8 @@ enum status interactive_retry_decode(struct slice token, uint32_t keyspace,
         const struct slice key = codec_get_slice(&r, SHARD_USER_KEY_SIZE_MAX);
         if (key.size == 0 || !add_key(&retry, full_key(keyspace, key, space))) { codec_fail(&r); }
     }
+    const uint64_t stale_count = codec_remaining(&r) > 0 ? codec_get_varint(&r) : 0;
+    retry.stale_count = stale_count < CONFLICTS_MAX ? (uint32_t)stale_count : CONFLICTS_MAX;
     if (r.status != STATUS_OK) {
         interactive_retry_deinit(&retry);
         return STATUS_CORRUPT;

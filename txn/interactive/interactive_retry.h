@@ -23,6 +23,7 @@ struct interactive_retry {
     struct hlc_ts begin;
     // Read-only.
     uint32_t conflicts;
+    uint32_t stale_count;  // of the attempts whose snapshot has turned out to be stale
     uint32_t key_count;
     size_t keys_size;
     struct bytes **keys;  // full keys, the latest conflict first
@@ -32,6 +33,7 @@ struct interactive_conflict {
     uint32_t keyspace;
     struct slice user_key;  // empty = unknown
     uint64_t elapsed_ns;    // from the first read to the commit request; 0 = there was none
+    bool is_stale;          // a read has found that the snapshot may lack an acknowledged commit
 };
 
 void interactive_retry_deinit(struct interactive_retry *self);
