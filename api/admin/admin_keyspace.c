@@ -208,13 +208,28 @@ static void split_for_text(struct admin_call *call, struct catalog_create_keyspa
     command->splits = splits;
 }
 
+// An explicit wish that cannot be met is left for catalog_creation_check.
+static uint8_t mode_of(struct admin_call *call,
+                       const Lightcone__V1__KeyspaceCreateRequest *request) {
+    if (request->etcd) { return SHARD_RECORD_TAG; }
+    const bool by_default =
+        !request->no_strict && !request->everywhere &&
+        catalog_cluster_version(node_core_catalog(admin__core(call))) >= CLUSTER_VERSION_STRICT;
+    return request->strict || by_default ? SHARD_STRICT_TAG : 0;
+}
+
 static void create(struct admin_call *call) {
     const Lightcone__V1__KeyspaceCreateRequest *request = (const void *)call->request;
     struct catalog_create_keyspace command = {.replicas = request->replicas,
                                               .shard_count = request->shard_count,
                                               .ttl_ms = request->ttl_ms};
-    if (request->strict) { command.mode = SHARD_STRICT_TAG; }
-    if (request->etcd) { command.mode = SHARD_RECORD_TAG; }
+    if (request->no_strict && (request->strict || request->etcd)) {
+        admin__fail(
+            call, STATUS_INVALID_ARGUMENT, "no_strict",
+            "a keyspace cannot both be strict and opt out; etcd keyspaces are always strict");
+        return;
+    }
+    command.mode = mode_of(call, request);
     struct slice name = slice_from_string(request->name);
     if (name.size >= sizeof(command.name)) {
         admin__fail(call, STATUS_INVALID_ARGUMENT, "name", "the name is longer than 63 bytes");

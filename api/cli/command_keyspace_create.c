@@ -236,6 +236,7 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.n_splits = cuts->count;
     request.ttl_ms = ttl_ms;
     request.strict = args_flag(&cli->args, "strict");
+    request.no_strict = args_flag(&cli->args, "no-strict");
     request.etcd = args_flag(&cli->args, "etcd");
     request.everywhere = args_flag(&cli->args, "everywhere");
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
@@ -294,10 +295,14 @@ static const struct args_option create_options[] = {
      .number_max = 7},
     {.name = "strict",
      .kind = ARGS_FLAG,
-     .help = "make the keyspace strictly serializable, at the cost of extra round trips"},
+     .help = "make the keyspace strictly serializable, which is the default"},
+    {.name = "no-strict",
+     .kind = ARGS_FLAG,
+     .help = "make the keyspace serializable only, so that its calls do not depend on its first "
+             "shard; a snapshot may then show a write without an earlier one on another shard"},
     {.name = "etcd",
      .kind = ARGS_FLAG,
-     .help = "create a record keyspace, which can serve the etcd API; implies --strict"},
+     .help = "create a record keyspace, which can serve the etcd API and is always strict"},
     {.name = "everywhere",
      .kind = ARGS_FLAG,
      .help = "create an active-active keyspace, in which each region commits to its own home"},
@@ -336,14 +341,15 @@ const struct cli_command commands_keyspace_create = {
         "NAME may contain lowercase letters, digits, '_' and '-'. Shards are placed on live nodes "
         "and spread across regions. If your keys share a prefix, such as user/, use --sample or "
         "--split-at to spread them over the initial shards. A placement policy applies from the "
-        "first write. --strict and --etcd cannot be changed later, and exclude --everywhere.",
+        "first write. A keyspace is strictly serializable unless it has --no-strict or --everywhere. "
+        "That choice and --etcd cannot be changed later.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"
         "  lightcone keyspace create sessions --ttl 30m\n"
         "  lightcone keyspace create orders --leaders eu-west --wait\n"
         "  lightcone keyspace create carts --everywhere\n"
-        "  lightcone keyspace create ledger --strict\n"
+        "  lightcone keyspace create metrics --shards 64 --no-strict\n"
         "  apt-cache dumpavail | lightcone keyspace create packages --shards 8 --sample -\n",
     .operand_min = 1,
     .operand_max = 1,

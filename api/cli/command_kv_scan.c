@@ -189,6 +189,7 @@ static enum cli_exit scan(struct cli *cli, const struct range *range,
         .reverse = args_flag(&cli->args, "reverse"),
         .keys_only = printing.keys_only,
         .one_snapshot = args_flag(&cli->args, "one-snapshot"),
+        .snapshot_per_page = args_flag(&cli->args, "snapshot-per-page"),
         .read = *read,
         .row = print_row,
         .ctx = &printing,
@@ -214,6 +215,10 @@ static enum cli_exit run(struct cli *cli) {
         !args_flag(&cli->args, "partial")) {
         exit = cli_usage(cli, "--shard-timeout requires --partial");
     }
+    if (exit == CLI_OK && args_flag(&cli->args, "snapshot-per-page") &&
+        args_flag(&cli->args, "partial")) {
+        exit = cli_usage(cli, "--snapshot-per-page cannot be used with --partial");
+    }
     if (exit == CLI_OK && cli->tuples && args_flag(&cli->args, "raw")) {
         exit = cli_usage(cli, "--raw cannot be used with --tuples");
     }
@@ -237,10 +242,13 @@ static const struct args_option options[] = {
     {.name = "keys-only", .kind = ARGS_FLAG, .help = "print keys without their values"},
     {.name = "one-snapshot",
      .kind = ARGS_FLAG,
-     .help = "read all pages and shards from one consistent snapshot"},
-    {.name = "partial",
+     .help = "read all pages and shards from one snapshot, which is the default; the snapshot "
+             "then also covers the keys beyond --limit"},
+    {.name = "snapshot-per-page",
      .kind = ARGS_FLAG,
-     .help = "skip unreachable key ranges and report them; implies --one-snapshot"},
+     .help = "read each page from its own snapshot, so that the scan can outlast the retention "
+             "period; the output may then show part of a transaction"},
+    {.name = "partial", .kind = ARGS_FLAG, .help = "skip unreachable key ranges and report them"},
     {.name = "shard-timeout",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
@@ -261,8 +269,8 @@ const struct cli_command commands_kv_scan = {
         "Prints one row per line, with a tab between the key and the value. Output is escaped on a "
         "terminal. In a pipe, only fields that contain a newline and keys that contain a tab are "
         "escaped. --raw disables all escaping. On a terminal or with --verbose, a final field "
-        "shows the expiry time, if any. Each page of a long scan uses a separate snapshot unless "
-        "you specify --one-snapshot or --at. With --partial, missing ranges are printed to "
+        "shows the expiry time, if any. All rows come from one snapshot, so the scan must finish "
+        "within the keyspace's retention period unless you specify --snapshot-per-page. With --partial, missing ranges are printed to "
         "standard error, or listed under `missing` in JSON, and the exit code is 4 if "
         "there are any.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"

@@ -359,16 +359,23 @@ struct lc_scan_options {
     bool reverse;
     bool keys_only;
     enum lc_consistency consistency;  // LC_STRICT only in a strict keyspace
-    uint64_t at_least;                // these three as in lc_read, for each page
+    uint64_t at_least;                // these three as in lc_read
     uint64_t at;
     uint64_t max_staleness_us;
     uint32_t timeout_ms;  // of the whole scan; 0 = none
-    bool one_snapshot;    // for all pages and shards; NOT_SUPPORTED where a node gives several
+    // All pages and shards share one snapshot by default. With this, that snapshot also covers the
+    // range beyond `limit`, and a node that gives several fails the scan with NOT_SUPPORTED.
+    bool one_snapshot;
 };
 struct lc_scan;
 
 NODISCARD enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
                                    struct lc_scan **out_scan, struct err *err);
+// Like lc_scan_open, but each page has its own snapshot. The scan can then outlast the retention
+// period, and may show part of a transaction.
+NODISCARD enum status lc_scan_open_per_page(struct lc_client *self,
+                                            const struct lc_scan_options *options,
+                                            struct lc_scan **out_scan, struct err *err);
 // Returns the next row, valid until the next call; *out_row is NULL at the end. A stream that
 // breaks is taken up again behind the last row, while there is time.
 NODISCARD enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row,

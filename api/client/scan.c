@@ -51,6 +51,7 @@ struct lc_scan {
     struct lc_partial_scan partial;  // on_missing is NULL for an ordinary scan
     struct buf token;
     bool home_state;
+    bool snapshot_per_page;
 
     bool may_share;
     struct lc_guest *guest;  // awaits the first page, or NULL
@@ -90,6 +91,7 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignore
     const struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(self->options)};
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
     proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
+    proto_put_uint(&w, 23, self->snapshot_per_page);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
     proto_put_uint(&w, 19, self->home_state);
     lc__put_raw(&w, self->client, self->options.keyspace);
@@ -238,11 +240,13 @@ static enum status lc_scan_open_page(struct lc_scan *self) {
 // Keeps the snapshot of the first page for the streams that may follow, and holds later pages to
 // it.
 static enum status lc_scan_keep_snapshot(struct lc_scan *self, struct err *err) {
-    if (!self->options.one_snapshot) { return STATUS_OK; }
+    if (self->snapshot_per_page) { return STATUS_OK; }
     // A page that only reports a missing range may have no read proof.
     if (self->partial.on_missing != NULL && self->certificate.method == 0) { return STATUS_OK; }
     if (self->options.at == 0) { self->options.at = self->certificate.timestamp; }
-    if (self->options.at == self->certificate.timestamp) { return STATUS_OK; }
+    if (self->options.at == self->certificate.timestamp || !self->options.one_snapshot) {
+        return STATUS_OK;
+    }
     lc_scan_drop_page(self);
     return err_set(err, STATUS_NOT_SUPPORTED, "the node's release does not support snapshot scans");
 }
@@ -424,8 +428,11 @@ static enum status lc_check_options(struct lc_client *client, const struct lc_sc
     return STATUS_OK;
 }
 
+enum lc_scan_form { LC_SCAN_PLAIN, LC_SCAN_HOME_STATE, LC_SCAN_PER_PAGE };
+
 static enum status lc_scan_create(struct lc_client *self, const struct lc_partial_scan *partial,
-                                  bool home_state, struct lc_scan **out_scan, struct err *err) {
+                                  enum lc_scan_form form, struct lc_scan **out_scan,
+                                  struct err *err) {
     const struct lc_scan_options *options = &partial->scan;
     ASSERT(!lc__is_own_thread(self));
     enum status st = lc_check_options(self, options, err);
@@ -435,7 +442,8 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
     scan->options = *options;
     scan->options.one_snapshot |= partial->on_missing != NULL || options->consistency == LC_STRICT;
     scan->partial = *partial;
-    scan->home_state = home_state;
+    scan->home_state = form == LC_SCAN_HOME_STATE;
+    scan->snapshot_per_page = form == LC_SCAN_PER_PAGE;
     buf_init(&scan->token, LC_SCAN_TOKEN_MAX);
     if (options->consistency == LC_SESSION && options->at_least == 0) {
         scan->options.at_least = lc_session_token(self);
@@ -460,12 +468,20 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
 
 enum status lc_scan_open(struct lc_client *self, const struct lc_scan_options *options,
                          struct lc_scan **out_scan, struct err *err) {
-    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, false, out_scan, err);
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, LC_SCAN_PLAIN,
+                          out_scan, err);
+}
+
+enum status lc_scan_open_per_page(struct lc_client *self, const struct lc_scan_options *options,
+                                  struct lc_scan **out_scan, struct err *err) {
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, LC_SCAN_PER_PAGE,
+                          out_scan, err);
 }
 
 enum status lc_scan_open_home(struct lc_client *self, const struct lc_scan_options *options,
                               struct lc_scan **out_scan, struct err *err) {
-    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, true, out_scan, err);
+    return lc_scan_create(self, &(struct lc_partial_scan){.scan = *options}, LC_SCAN_HOME_STATE,
+                          out_scan, err);
 }
 
 enum status lc_scan_open_partial(struct lc_client *self, const struct lc_partial_scan *options,
@@ -473,7 +489,7 @@ enum status lc_scan_open_partial(struct lc_client *self, const struct lc_partial
     if (options->on_missing == NULL) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "a partial scan requires on_missing");
     }
-    return lc_scan_create(self, options, false, out_scan, err);
+    return lc_scan_create(self, options, LC_SCAN_PLAIN, out_scan, err);
 }
 
 enum status lc_scan_next(struct lc_scan *self, const struct lc_row **out_row, struct err *err) {

@@ -15,6 +15,7 @@ struct data_scan_fields {
     bool reverse;
     bool keys_only;
     bool one_snapshot;
+    bool snapshot_per_page;
     bool ends_at_limit;
     bool home_state;
 };
@@ -48,6 +49,9 @@ static void data_scan_field(struct proto_reader *r, const struct proto_field *fi
         break;
     case 22:
         out->ends_at_limit = proto_get_bool(r, field);
+        break;
+    case 23:
+        out->snapshot_per_page = proto_get_bool(r, field);
         break;
     case 20:
         out->cursor = proto_get_bytes(r, field);
@@ -119,16 +123,23 @@ enum status data__decode_scan(struct data_scratch *scratch, struct slice request
                  .keys_only = fields.keys_only,
                  .tombstones = fields.home_state && !fields.keys_only && shard_is_home(keyspace)},
         .limit = fields.limit == 0 ? UINT64_MAX : fields.limit,
-        .pins = fields.one_snapshot && fields.common.snapshot.at.v == 0,
+        .pins = !fields.snapshot_per_page && fields.common.snapshot.at.v == 0,
         .hlc = fields.common.hlc,
         .cursor = fields.cursor,
-        .one_snapshot = fields.one_snapshot,
-        .ends_at_limit = fields.ends_at_limit,
+        .one_snapshot = !fields.snapshot_per_page,
+        .insists = fields.one_snapshot,
+        .ends_at_limit = fields.ends_at_limit || !fields.one_snapshot,
         .shows_records = fields.common.is_raw && !fields.keys_only && shard_has_records(keyspace),
     };
     if (fields.common.has_partial_fields) {
         st = data__decode_partial(request, &out->partial_ms, &out->partial_token, refusal);
         if (st != STATUS_OK) { return st; }
+    }
+    if (fields.snapshot_per_page && (fields.one_snapshot || fields.common.snapshot.at.v != 0 ||
+                                     out->partial_ms != 0 || fields.cursor.size > 0)) {
+        return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "snapshot_per_page", 0,
+                            "a scan with a snapshot per page cannot also be partial, strict, "
+                            "resumed from a cursor, or at one snapshot or timestamp");
     }
     if (fields.end.size > 0) { out->scan.end = data__full_key(scratch, keyspace, fields.end); }
     st = command_scan_check(&out->scan, &refusal->err);

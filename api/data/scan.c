@@ -14,7 +14,8 @@
 //
 // A short scan at one snapshot begins without a PIN, which would ask every shard of its range. It
 // holds its first answer back until probes of the next shards confirm that snapshot
-// (docs/internals/protocols/snapshot-reads.md, "Short scans").
+// (docs/internals/protocols/snapshot-reads.md, "Short scans"). In a strict keyspace, the first
+// answer of any strong scan needs no confirmation, because its snapshot is above the floor.
 //
 // Answers shrink as the pool of replies fills. A refusal would not help a client that merges many
 // scans, because it reads none of the others until the refused one continues.
@@ -323,6 +324,11 @@ static bool data_scan_skim(struct slice answer, struct data_page *out) {
     return false;
 }
 
+static bool data_scan_has_floor(const struct data_scan_request *request) {
+    return shard_key_is_strict(request->scan.start) &&
+           command_consistency_is_strong(request->scan.snapshot.consistency);
+}
+
 // Takes the first answer of a short scan, or that of a probe. Returns whether the snapshot is now
 // confirmed. Otherwise the next call is a probe, or a PIN that starts the scan again.
 static bool data_scan_confirms(struct data_scan *state, const struct router_result *result) {
@@ -335,7 +341,8 @@ static bool data_scan_confirms(struct data_scan *state, const struct router_resu
     }
     struct data_page page;
     const bool is_certain = result->uncertain.v == 0 && data_scan_skim(result->payload, &page);
-    if (is_certain && (!page.more || page.rows >= probe->row_limit)) {
+    if (data_scan_has_floor(&state->request) ||
+        (is_certain && (!page.more || page.rows >= probe->row_limit))) {
         data_scan_fix_snapshot(state, probe->snapshot.at);
         state->is_tentative = false;
         return true;
@@ -484,6 +491,15 @@ static void data_scan_page(struct data_scan *state) {
     gateway_start(data->config.gateway, &state->call);
 }
 
+// The first release cannot choose a snapshot for a range.
+static void data_scan_fit_version(struct data_scan *state) {
+    struct data_scan_request *request = &state->request;
+    if (!request->insists && request->partial_ms == 0 &&
+        !env_has_version(state->data->config.env, CLUSTER_VERSION_COUNT)) {
+        request->pins = request->one_snapshot = state->is_tentative = false;
+    }
+}
+
 static void data_scan_run(struct loop_task *task) {
     struct data_scan *state = data_scan_of(task, offsetof(struct data_scan, task));
     struct rpc_call *call = rpc_call_of(state);
@@ -492,6 +508,7 @@ static void data_scan_run(struct loop_task *task) {
     } else if (!state->finished) {
         enum status st =
             state->observed ? STATUS_OK : data__observe(state->data, state->request.hlc);
+        if (!state->observed) { data_scan_fit_version(state); }
         state->observed = true;
         if (st == STATUS_OK) {
             data_scan_page(state);
@@ -548,8 +565,9 @@ static enum status data_scan_decode(struct data_scan *state, struct slice reques
 }
 
 static bool data_scan_is_short(const struct data_scan_request *request) {
-    return request->pins && request->ends_at_limit && request->limit <= request->scan.row_limit &&
-           request->partial_ms == 0 && !shard_key_is_strict(request->scan.start);
+    return request->pins && request->partial_ms == 0 &&
+           (data_scan_has_floor(request) ||
+            (request->ends_at_limit && request->limit <= request->scan.row_limit));
 }
 
 static void data_scan_start(void *ctx, struct rpc_call *call, struct slice request) {

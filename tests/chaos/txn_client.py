@@ -5,8 +5,8 @@ A client keeps to one gateway until that fails it, then it goes to the next. It 
 a strong read, or one by one: the first strong, the others at its timestamp) and keeps its writes until the commit, which
 carries what was read: as reads at the snapshot, or as conditions on versions; or it is an interactive stream
 (txn_stream.py). Readers that accept the past ask any node,
-`any`, `bounded`, `at` or `session`; such a read, and one that grew over several calls, is told as stale. A strong read of
-several keys is told as `apart`: it may show a causal reverse (docs/reference/guarantees.md).
+`any`, `bounded`, `at` or `session`; such a read, and one that grew over several calls, is told as stale. In a keyspace that
+is not strict, a strong read of several keys is told as `apart`: it may show a causal reverse (docs/reference/guarantees.md).
 
 A commit that got no answer, or UNKNOWN_OUTCOME, is in doubt: it is sent again under its id, or settled (TxnStatus), or left
 unknown, and settled when all is over (`settle`). ABORTED_RETRY is tried again under the same id. Any other typed reason
@@ -42,7 +42,8 @@ STRONG = (pb.CONSISTENCY_STRONG, pb.CONSISTENCY_STRONG, pb.CONSISTENCY_STRICT, p
 class Shared:
     """What the clients of one load have in common: the nodes, one snapshot that somebody saw, faults in words."""
 
-    def __init__(self, cluster, keyspace, seed, sessions=False, clocks_differ=False):
+    def __init__(self, cluster, keyspace, seed, sessions=False, clocks_differ=False, strict=True):
+        self.strict = strict
         self.keyspace, self.seed, self.sessions, self.clocks_differ = keyspace, seed, sessions, clocks_differ
         self.channels = [channel(node.rpc) for node in cluster.nodes]
         self.data = [rpc.DataStub(item) for item in self.channels]
@@ -203,7 +204,7 @@ class Transaction:
             raise
         self._check(request, answer, begun)
         self.stale = self.stale or past or self.snapshot != 0
-        self.apart = request.consistency != pb.CONSISTENCY_STRICT and len(keys) > 1
+        self.apart = not self.client.shared.strict and request.consistency != pb.CONSISTENCY_STRICT and len(keys) > 1
         self.snapshot = answer.header.certificate.timestamp
         with self.client.shared.lock:
             self.client.shared.seen = self.snapshot  # the last one, not the largest

@@ -38,10 +38,10 @@ LOADS = {
 class Load:
     """A load that runs inside `with`, as nemeses know loads."""
 
-    def __init__(self, name, cluster, seed, clocks_differ):
+    def __init__(self, name, cluster, seed, clocks_differ, strict):
         self.work = LOADS[name]()
         self.name, self.seed, self.stop = name, seed, threading.Event()
-        self.shared = txn_client.Shared(cluster, "t", seed, sessions=name == "sessions", clocks_differ=clocks_differ)
+        self.shared = txn_client.Shared(cluster, "t", seed, sessions=name == "sessions", clocks_differ=clocks_differ, strict=strict)
         self.faults = self.shared.faults
         self.thread = threading.Thread(target=self._run)
         txn_workloads.insist(self.work, self.work.setup(), self.shared.connect)
@@ -117,8 +117,9 @@ def _story(name, nemesis, cluster, seed, seconds):
     """(load, rounds, faults): one cluster from its foundation to the last read."""
     load, rounds, faults = None, 0, []
     try:
-        cluster.found().create("t", shards=nemesis.chance.choice(SHARDS))
-        load = Load(name, cluster, seed, isinstance(nemesis, txn_nemeses.Clocks))
+        opts_out = seed % 4 == 3
+        cluster.found().create("t", shards=nemesis.chance.choice(SHARDS), no_strict=opts_out)
+        load = Load(name, cluster, seed, isinstance(nemesis, txn_nemeses.Clocks), strict=not opts_out)
         with load:
             try:
                 rounds = attack(nemesis, cluster, load, seconds)

@@ -38,7 +38,8 @@ static enum cli_exit read_elsewhere(struct walk *self, struct slice start, struc
     struct lc_scan *scan = NULL;
     struct err err = {0};
     enum cli_exit exit = CLI_OK;
-    enum status st = lc_scan_open(self->session->client, &options, &scan, &err);
+    // The shard has no leader, so its rows do not change, and its snapshot may be of any age.
+    enum status st = lc_scan_open_per_page(self->session->client, &options, &scan, &err);
     while (st == STATUS_OK && exit == CLI_OK) {
         const struct lc_row *row = NULL;
         lc_scan_set_page_timeout(scan, args_has(&self->cli->args, "timeout") ? self->cli->timeout_ms

@@ -108,6 +108,18 @@ void range_deinit(struct range *self) {
     buf_deinit(&self->end);
 }
 
+static enum status open_scan(const struct session *session, const struct range_walk *walk,
+                             const struct lc_scan_options *options, struct lc_scan **out_scan,
+                             struct err *err) {
+    if (walk->missing != NULL) {
+        const struct lc_partial_scan partial = {*options, walk->shard_timeout_ms, walk->missing,
+                                                walk->ctx};
+        return lc_scan_open_partial(session->client, &partial, out_scan, err);
+    }
+    return walk->snapshot_per_page ? lc_scan_open_per_page(session->client, options, out_scan, err)
+                                   : lc_scan_open(session->client, options, out_scan, err);
+}
+
 enum cli_exit range_walk(struct cli *cli, const struct session *session, const struct range *range,
                          struct range_walk *walk) {
     struct lc_scan_options options = {
@@ -124,11 +136,7 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
     struct lc_scan *scan = NULL;
     struct err err = {0};
     enum cli_exit exit = CLI_OK;
-    const struct lc_partial_scan partial = {options, walk->shard_timeout_ms, walk->missing,
-                                            walk->ctx};
-    enum status st = walk->missing != NULL
-                         ? lc_scan_open_partial(session->client, &partial, &scan, &err)
-                         : lc_scan_open(session->client, &options, &scan, &err);
+    enum status st = open_scan(session, walk, &options, &scan, &err);
     // Without --timeout, a scan that has begun outlasts an outage instead of starting over.
     const uint32_t later_ms = args_has(&cli->args, "timeout") ? cli->timeout_ms : 0;
     for (uint32_t ms = cli->timeout_ms; st == STATUS_OK && exit == CLI_OK; ms = later_ms) {
@@ -141,7 +149,7 @@ enum cli_exit range_walk(struct cli *cli, const struct session *session, const s
             cli_warn(cli, "waiting: %s", err.message);
             lc_scan_close(scan);
             scan = NULL;
-            st = lc_scan_open(session->client, &options, &scan, &err);
+            st = open_scan(session, walk, &options, &scan, &err);
             continue;
         }
         if (st != STATUS_OK || row == NULL) { break; }

@@ -35,6 +35,7 @@ struct range_walk {
     bool reverse;
     bool keys_only;
     bool one_snapshot;
+    bool snapshot_per_page;
     struct lc_snapshot read;
     range_row_fn row;
     void *ctx;

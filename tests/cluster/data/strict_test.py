@@ -24,7 +24,7 @@ class StrictTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster(3)).found()
-        cls.cluster.create("t", 3, replicas=1, splits=[b"h", b"p"], strict=True)
+        cls.cluster.create("t", 3, replicas=1, splits=[b"h", b"p"])
         shards = cls.cluster.shards("t", cls.cluster.nodes[0])
         cls.first_shard = shards[0].id
         cls.first, cls.middle, cls.last = (cls.cluster.node_ids()[shard.leader] for shard in shards)
@@ -56,7 +56,7 @@ class StrictTest(unittest.TestCase):
         self.assertGreater(len(pages), 1)
         (snapshot,) = {page.header.certificate.timestamp for page in pages}
         self.assertGreaterEqual(snapshot, written)
-        self.cluster.create("ordinary", 1)
+        self.cluster.create("ordinary", 1, no_strict=True)
         for command in "scan", "count":
             cli("kv", command, "t", "--consistency", "strict", address=self.last.rpc)
             refused = cli("kv", command, "ordinary", "--consistency", "strict", address=self.last.rpc, check=False)

@@ -100,6 +100,7 @@ static enum status create(struct restoring *self) {
     request.replicas = self->spec->replicas;
     request.strict = self->mode.strict;
     request.etcd = self->mode.records;
+    request.no_strict = !request.strict && !request.etcd;
     Lightcone__V1__KeyspaceOptions options;
     if (self->target.keyspace == 0) {
         request.options =
