@@ -231,6 +231,7 @@ static void create_gateway(struct node_core *self) {
         .hlc = &self->hlc,
         .router = self->router,
         .participant = self->participant,
+        .round_trip_ns = steady_distance,
         .map = catalog_shard_map(self->catalog),
         .txns_max = self->config.txns_max,
         .recoveries_max = self->config.recoveries_max,

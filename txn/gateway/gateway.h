@@ -42,7 +42,6 @@ struct gateway_config {
     const struct env *env;
     struct hlc_clock *hlc;
     struct router *router;
-    struct participant *participant;  // its leaders share this gateway's ticks (may be NULL)
     struct shard_map *map;
     uint32_t txns_max;        // coordinated at once, and as many reads; beyond: OVERLOADED
     uint32_t recoveries_max;  // at once; beyond: asked again later
@@ -62,6 +61,9 @@ struct gateway_config {
     struct shard_homes (*homes_of)(void *ctx, uint32_t keyspace);
     // Sends the request, and returns the round trip to the lender; 0 = it is unreachable.
     uint64_t (*borrow)(void *ctx, const struct gateway_loan *loan);
+    struct participant *participant;  // its leaders share this gateway's ticks (may be NULL)
+    // Returns the usual round trip to a node (may be NULL: all are near).
+    uint64_t (*round_trip_ns)(void *ctx, struct node_id node);
 };
 
 struct gateway *gateway_create(const struct gateway_config *config);

@@ -310,9 +310,10 @@ static enum floor_source choose_source(const struct gateway *gateway,
     if (reads_keys) { return own; }
     const bool may_queue =
         call->kind == COMMAND_COMMIT && (shard == NULL || command_commit_has_reads(call->payload));
-    return may_queue && router_distance_ns(gateway->config.router, first->leader) < FAR_NS
-               ? own
-               : FLOOR_AT_LEADER;
+    const struct gateway_config *config = &gateway->config;
+    const bool is_far = config->round_trip_ns != NULL &&
+                        config->round_trip_ns(config->ctx, first->leader) >= FAR_NS;
+    return may_queue && !is_far ? own : FLOOR_AT_LEADER;
 }
 
 // --- Entry points ---

@@ -485,6 +485,19 @@ static void fake_answer(struct gateway *self, struct router_call *call) {
     call->done(call, &result);
 }
 
+// The fake has no shard map.
+const struct shard_descriptor *gateway_shard_of(const struct gateway *self, struct slice key) {
+    (void)self;
+    (void)key;
+    return NULL;
+}
+
+const struct shard_descriptor *gateway_shard_by_id(const struct gateway *self, struct shard_id id) {
+    (void)self;
+    (void)id;
+    return NULL;
+}
+
 void gateway_start(struct gateway *self, struct router_call *call) {
     atomic_fetch_add(&self->started, 1);
     if (atomic_load(&self->hold)) {

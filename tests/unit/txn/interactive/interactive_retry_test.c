@@ -69,7 +69,8 @@ static int teardown(void **state) {
 
 // Notes a conflict, and passes the result through a token.
 static void conflict(struct slice at, uint64_t elapsed_ms) {
-    const struct interactive_conflict cause = {KEYSPACE, shard_user_key(at), elapsed_ms * 1000000};
+    const struct interactive_conflict cause = {KEYSPACE, shard_user_key(at), elapsed_ms * 1000000,
+                                               false};
     interactive_retry_note(&retry, &txn, &cause);
     struct codec_writer w = codec_rewrite(&token);
     interactive_retry_encode(&w, &retry);
