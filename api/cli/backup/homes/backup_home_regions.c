@@ -76,7 +76,7 @@ static enum status check_confined(const struct backup_restore *spec, struct err 
                    regions);
 }
 
-// A single home is copied into an ordinary keyspace, unless it is to take its own name.
+// A single home is copied into a keyspace without homes, unless it is to take its own name.
 static bool is_active_active(const struct backup_restore *spec, uint32_t target) {
     char name[BACKUP_NAME_SIZE];
     if (shard_is_home(target)) { return true; }

@@ -54,7 +54,11 @@ static enum status choose_mode(const struct backup_restore *spec, const struct s
     const char *conflict = conflict_of(spec, target->keyspace, to_homes);
     if (conflict != NULL) { return err_set(err, STATUS_FAILED_PRECONDITION, "%s", conflict); }
     const bool follows_source = !to_homes && (target->keyspace == 0 || spec->swap);
-    const bool strict = spec->strict || shard_is_strict(target->keyspace) ||
+    // A home was not strict only because it was active-active.
+    const bool leaves_homes = !to_homes && target->keyspace == 0 &&
+                              shard_is_home(spec->of->keyspace_id) &&
+                              target->cluster_version >= CLUSTER_VERSION_STRICT;
+    const bool strict = spec->strict || shard_is_strict(target->keyspace) || leaves_homes ||
                         (follows_source && shard_is_strict(spec->of->keyspace_id));
     if (strict && target->cluster_version < CLUSTER_VERSION_STRICT) {
         return err_set(

@@ -139,18 +139,20 @@ static uint32_t scan_rows(struct lc_client *client, const struct lc_scan_options
 }
 
 // Goal: scans take the same options, and their snapshots count for the session.
+// The first page of a short scan chooses its snapshot.
 static void test_client_scans_with_a_consistency(void **state) {
     struct world *world = *state;
     const char *address = fake_node_address(world->node);
     struct lc_client *other = world_connect(&address, 1, world->mode);
     uint64_t put_at = world_put(world->client, "a", "1");
-    struct lc_scan_options options = {.keyspace = FAKE_KEYSPACE, .consistency = LC_SESSION};
+    struct lc_scan_options options = {
+        .keyspace = FAKE_KEYSPACE, .limit = 2, .consistency = LC_SESSION};
     assert_int_equal(scan_rows(world->client, &options), 1);
     expect_asked(world->node, COMMAND_SESSION, put_at, 0, 0);
     assert_int_equal(scan_rows(other, &options), 1);
     assert_true(lc_session_token(other) == put_at);
     options = (struct lc_scan_options){
-        .keyspace = FAKE_KEYSPACE, .consistency = LC_BOUNDED, .max_staleness_us = 99};
+        .keyspace = FAKE_KEYSPACE, .limit = 2, .consistency = LC_BOUNDED, .max_staleness_us = 99};
     assert_int_equal(scan_rows(other, &options), 1);
     expect_asked(world->node, COMMAND_BOUNDED, 0, 0, 99);
     options = (struct lc_scan_options){
