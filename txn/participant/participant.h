@@ -187,10 +187,10 @@ struct participant_exec {
     uint64_t patient_ns;   // it waits until then
     uint64_t deadline_ns;  // of the call, as far as is known here
     bool hasty;            // it waited long enough: the answer is what is known now
+    struct command_order order;
     uint32_t sized_count;  // the mutations whose sets have been measured
     uint64_t sized_size;   // of those sets
     struct waitroom_waiter waiter;
-    struct command_order order;
     struct hlc_ts floor;                    // that this leader has taken; zero = none
     struct gateway_floor_wait *floor_wait;  // NULL = it waits for none
     struct hlc_ts unchanged_until;          // see command_bounds

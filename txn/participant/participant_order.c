@@ -15,6 +15,11 @@ static struct slice start_of(const struct replica *replica) {
     return bytes_slice(replica_descriptor(replica)->start);
 }
 
+static uint32_t keyspace_of(const struct replica *replica) {
+    const struct slice start = start_of(replica);
+    return start.size >= SHARD_KEYSPACE_PREFIX_SIZE ? shard_keyspace_of(start) : 0;
+}
+
 static bool is_first(const struct replica *replica) {
     return shard_descriptor_is_first(replica_descriptor(replica));
 }
@@ -23,9 +28,8 @@ static bool is_first(const struct replica *replica) {
 static struct replica *first_led_here(const struct participant *self,
                                       const struct replica *replica) {
     const struct shard_descriptor *shard =
-        is_first(replica)
-            ? replica_descriptor(replica)
-            : shard_map_next_of(self->config.map, shard_keyspace_of(start_of(replica)), NULL);
+        is_first(replica) ? replica_descriptor(replica)
+                          : shard_map_next_of(self->config.map, keyspace_of(replica), NULL);
     struct replica *first =
         shard != NULL ? replica_table_find(self->config.table, shard->id) : NULL;
     return first != NULL && replica_is_leader(first) && is_first(first) ? first : NULL;
@@ -80,8 +84,7 @@ bool participant__awaits_floor(struct participant_exec *self, struct replica *re
     MARK("participant.waits_for_floor");
     const struct participant_ticks *ticks = &self->participant->ticks;
     story_turn(self->story, participant__now(self->participant), COMMAND_WAIT_PEER);
-    self->floor_wait =
-        ticks->await_floor(ticks->ctx, self, shard_keyspace_of(start_of(replica)), read_index);
+    self->floor_wait = ticks->await_floor(ticks->ctx, self, keyspace_of(replica), read_index);
     return true;
 }
 
@@ -122,7 +125,7 @@ void participant__publish_proposal(const struct participant_exec *self, struct r
         // Renews the ceiling, which must cover the write once that is applied.
         (void)!replica_tick(first, &(struct replica_read){0}, HLC_ZERO);
     } else if (!shard_key_has_record(start_of(replica))) {
-        participant->ticks.publish(participant->ticks.ctx, shard_keyspace_of(start_of(replica)),
+        participant->ticks.publish(participant->ticks.ctx, keyspace_of(replica),
                                    participant->config.hlc->last);
     }
 }
@@ -132,7 +135,7 @@ struct hlc_ts participant__publish(const struct participant_exec *self,
     if (!self->order.publishes || !has_ticks(self, replica)) { return HLC_ZERO; }
     const struct participant *participant = self->participant;
     struct replica *first = first_led_here(participant, replica);
-    return first != NULL ? replica_publish(first, timestamp)
-                         : participant->ticks.watermark(participant->ticks.ctx,
-                                                        shard_keyspace_of(start_of(replica)));
+    return first != NULL
+               ? replica_publish(first, timestamp)
+               : participant->ticks.watermark(participant->ticks.ctx, keyspace_of(replica));
 }
