@@ -341,8 +341,8 @@ const struct cli_command commands_keyspace_create = {
         "NAME may contain lowercase letters, digits, '_' and '-'. Shards are placed on live nodes "
         "and spread across regions. If your keys share a prefix, such as user/, use --sample or "
         "--split-at to spread them over the initial shards. A placement policy applies from the "
-        "first write. A keyspace is strictly serializable unless it has --no-strict or --everywhere. "
-        "That choice and --etcd cannot be changed later.",
+        "first write. A keyspace is strictly serializable unless it has --no-strict or "
+        "--everywhere. That choice and --etcd cannot be changed later.",
     .examples =
         "  lightcone keyspace create users --shards 8\n"
         "  lightcone keyspace create words --split-at g --split-at p\n"

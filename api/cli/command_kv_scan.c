@@ -270,9 +270,9 @@ const struct cli_command commands_kv_scan = {
         "terminal. In a pipe, only fields that contain a newline and keys that contain a tab are "
         "escaped. --raw disables all escaping. On a terminal or with --verbose, a final field "
         "shows the expiry time, if any. All rows come from one snapshot, so the scan must finish "
-        "within the keyspace's retention period unless you specify --snapshot-per-page. With --partial, missing ranges are printed to "
-        "standard error, or listed under `missing` in JSON, and the exit code is 4 if "
-        "there are any.",
+        "within the keyspace's retention period unless you specify --snapshot-per-page. With "
+        "--partial, missing ranges are printed to standard error, or listed under `missing` in "
+        "JSON, and the exit code is 4 if there are any.",
     .examples = "  lightcone kv scan packages --prefix lib --limit 5\n"
                 "  lightcone kv scan users --start 40 --end 50 --keys-only\n"
                 "  lightcone kv scan shop --tuples --prefix '[\"order\",7]'\n"

@@ -11,8 +11,9 @@
 // and the scratch memory, first the poller, then the loop; the ends of the stream (half-close,
 // cancellation, drain) touch neither.
 //
-// The first read chooses the snapshot (transact_snapshot.c). An error is the last answer: the transaction is over, and as nothing was
-// locked but by hints that run out, nothing has to be undone.
+// The first read chooses the snapshot (transact_snapshot.c). An error is the last answer: the
+// transaction is over, and as nothing was locked but by hints that run out, nothing has to be
+// undone.
 #include "api/data/transact_internal.h"
 #include "api/rpc/nested.h"
 #include "dataplane/base/assert.h"

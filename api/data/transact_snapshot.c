@@ -6,7 +6,6 @@
 // keyspace its floor covers all shards. Elsewhere it covers only its own keys, so each later read
 // asks the leader for uncertain versions, and the transaction is retried if there are any.
 #include "api/data/transact_internal.h"
-#include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 
 // A pin asks every shard of the keyspace, whereas one retry is usually enough.
@@ -81,7 +80,6 @@ static void fail_as_stale(struct data_transact *state) {
                                  "the transaction began, but is not in its snapshot; retry the "
                                  "transaction"),
         .key = is_one_key ? shard_user_key(call->key) : SLICE_EMPTY};
-    MARK("data.transact.stale");
     state->recency.has_failed = true;
     data__transact_fail(state, &error);
 }
@@ -120,7 +118,6 @@ bool data__transact_pin(struct data_transact *state) {
     struct codec_writer w = codec_rewrite(&state->scratch->encoded);
     command_scan_encode(&w, &all);
     if (w.status != STATUS_OK) { return false; }
-    MARK("data.transact.pinned");
     state->is_catching_up = true;
     data__transact_start(state, COMMAND_PIN, all.start, SLICE_EMPTY);
     return true;

@@ -93,7 +93,7 @@ static void test_no_follower_read_shows_a_long_expired_key(void **state) {
 
 static void test_a_live_key_is_still_read_from_the_follower(void **state) {
     (void)state;
-    assert_int_equal(get(write_and_wait(COMMAND_ANY, 60 * SECOND), 1), 1);
+    assert_int_equal(get(write_and_wait(COMMAND_ANY, UINT64_C(60) * SECOND), 1), 1);
     assert_int_equal(answer.method, COMMAND_METHOD_APPLIED);
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a strict keyspace costs beside an ordinary one, in messages and virtual time. In both, node 1
-// leads the first shard and node 2 the other one. Node 3 leads nothing, and may be far away.
+// What a strict keyspace costs beside an ordinary one, in messages and virtual time. In both, node
+// 1 leads the first shard and node 2 the other one. Node 3 leads nothing, and may be far away.
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
 #include "dataplane/obs/log.h"

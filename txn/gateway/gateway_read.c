@@ -231,7 +231,6 @@ static bool skips_expired(struct gateway_read *read) {
         read->skips_expired = part->failure == 0 && read->shape->may_expire_by(part, oldest);
     }
     if (!read->skips_expired) { return false; }
-    MARK("gateway.read_skips_expired");
     read->floor = hlc_larger(read->floor, oldest);
     forget_rows(read);
     begin_round(read, GATEWAY_READ_CLOSED);

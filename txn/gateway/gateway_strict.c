@@ -162,10 +162,8 @@ static void check_floor(struct gateway_strict_call *self, const struct router_re
     if (!hlc_before(result->certificate.timestamp, self->floor)) {
         conclude(self, result);
     } else if (hlc_before(result->bounds.unchanged_until, self->floor)) {
-        MARK("gateway.strict.read_below_floor");
         timer_by(&self->gateway->strict.timers, &self->rerun, TIMER_AT_ONCE);
     } else {
-        MARK("gateway.strict.read_raised");
         struct router_result raised = *result;
         raised.certificate.timestamp = self->floor;
         if (result == &self->answer) { self->answer = raised; }

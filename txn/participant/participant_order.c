@@ -5,7 +5,6 @@
 // Both are free on the node that leads the first shard. Any other node sends ticks through its own
 // gateway, and is usually nearer to that leader than the caller's gateway is.
 #include "dataplane/base/assert.h"
-#include "dataplane/base/mark.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/replica/replica_freshness.h"
 #include "dataplane/shard/shard_keyspace.h"
@@ -81,7 +80,6 @@ bool participant__awaits_floor(struct participant_exec *self, struct replica *re
                             "memory (limits.memory_mb); retry later");
         return true;
     }
-    MARK("participant.waits_for_floor");
     const struct participant_ticks *ticks = &self->participant->ticks;
     story_turn(self->story, participant__now(self->participant), COMMAND_WAIT_PEER);
     self->floor_wait = ticks->await_floor(ticks->ctx, self, keyspace_of(replica), read_index);
