@@ -5,6 +5,7 @@
 #include "api/cli/base/wait.h"
 #include "api/cli/commands.h"
 #include "api/cli/session/call.h"
+#include "api/cli/session/range.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/hlc/hlc.h"
 #include "dataplane/shard/shard_keyspace.h"
@@ -13,6 +14,7 @@
 #include <string.h>
 
 enum { PAUSE_MS = 200, PAUSE_MS_MAX = 20000, REWRITE_PAUSE_MS_MAX = 2000 };
+enum { HARMLESS_SIZE = 2 };  // bytes of a boundary that are too few to identify anyone
 
 struct purge {
     struct cli *cli;
@@ -20,6 +22,7 @@ struct purge {
     bool has_homes;
     uint64_t now;  // the largest that any node has reported
     uint32_t node_count;
+    uint32_t boundary_count;  // of those that may keep a deleted key
     struct wait wait;
     enum status status;  // of the last round
     char reason[WAIT_REASON_SIZE];
@@ -246,6 +249,96 @@ static enum cli_exit choose_time(struct purge *self) {
     return CLI_OK;
 }
 
+// A boundary reveals nothing while an existing key starts with all but its last few bytes.
+static enum status is_harmless(struct cli *cli, uint32_t keyspace, struct slice boundary,
+                               bool *out_harmless, struct err *err) {
+    *out_harmless = boundary.size <= HARMLESS_SIZE;
+    if (*out_harmless) { return STATUS_OK; }
+    const struct slice prefix = slice_make(boundary.data, boundary.size - HARMLESS_SIZE);
+    struct buf end;
+    buf_init(&end, TEXT_BUF_MAX);
+    range_prefix_end(prefix, &end);
+    const struct lc_scan_options options = {keyspace,          prefix,
+                                            buf_slice(&end),   .limit = 1,
+                                            .keys_only = true, .timeout_ms = cli->timeout_ms};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    enum status st = lc_scan_open(cli->session->client, &options, &scan, err);
+    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, err); }
+    *out_harmless = row != NULL;
+    lc_scan_close(scan);
+    buf_deinit(&end);
+    return st;
+}
+
+static void warn_of_boundary(struct cli *cli, const char *keyspace, struct slice boundary) {
+    struct buf text;
+    buf_init(&text, TEXT_BUF_MAX);
+    text_escape(&text, boundary, TEXT_LINE);
+    cli_warn_always(cli, "a shard boundary of %s may be part of a deleted key: %s", keyspace,
+                    text_string(&text));
+    buf_deinit(&text);
+}
+
+// Returns NULL after an error.
+static const Lightcone__V1__NodePurgeResponse *list_boundaries(struct purge *self,
+                                                               struct err *err) {
+    Lightcone__V1__NodePurgeRequest request = self->request;
+    request.before = 0;
+    request.list_boundaries = true;
+    const Lightcone__V1__NodePurgeResponse *response =
+        CALL(self->cli->session, NodePurge, &request, err, .may_repeat = true);
+    if (response == NULL) { return NULL; }
+    if (!response->done) {
+        (void)err_set(err, STATUS_UNAVAILABLE, "%s", response->waiting_for);
+    } else if (response->n_boundaries != request.n_keyspace_ids) {
+        (void)err_set(err, STATUS_NOT_SUPPORTED,
+                      "the node runs an older release, which cannot list the shard boundaries");
+    } else {
+        return response;
+    }
+    return NULL;
+}
+
+// Boundaries are in the catalog, on every node, and no purge can remove them.
+static enum status poll_boundaries(struct purge *self) {
+    ARENA_SCOPE;
+    struct err err;
+    const Lightcone__V1__NodePurgeResponse *list = list_boundaries(self, &err);
+    if (list == NULL) { return note_error(self, &err); }
+    self->boundary_count = 0;
+    for (size_t i = 0; i < list->n_boundaries; i++) {
+        const Lightcone__V1__KeyspaceBoundaries *it = list->boundaries[i];
+        for (size_t k = 0; k < it->n_keys; k++) {
+            const struct slice key = slice_make(it->keys[k].data, it->keys[k].len);
+            bool harmless = false;
+            if (is_harmless(self->cli, it->keyspace_id, key, &harmless, &err) != STATUS_OK) {
+                return note_error(self, &err);
+            }
+            if (harmless) { continue; }
+            warn_of_boundary(self->cli, it->keyspace, key);
+            self->boundary_count++;
+        }
+    }
+    return STATUS_OK;
+}
+
+static enum cli_exit check_boundaries(struct purge *self) {
+    if (self->request.n_keyspace_ids > 0 && !await(self, poll_boundaries)) { return give_up(self); }
+    if (self->boundary_count == 0 || args_flag(&self->cli->args, "keep-boundaries")) {
+        return CLI_OK;
+    }
+    char hint[200];
+    (void)snprintf(
+        hint, sizeof(hint),
+        "if they hold personal data, copy the rows to a new keyspace and erase this one; "
+        "otherwise repeat the purge with --keep-boundaries --before %" PRIu64,
+        self->request.before);
+    return cli_fail_text(self->cli, STATUS_FAILED_PRECONDITION,
+                         "the files are purged, but the catalog keeps the shard boundaries above",
+                         hint);
+}
+
 static enum cli_exit run_purge(struct cli *cli) {
     if (cli->args.operand_count == 0 && !args_flag(&cli->args, "erased")) {
         return cli_usage(cli, "give a KEYSPACE or --erased");
@@ -263,6 +356,7 @@ static enum cli_exit run_purge(struct cli *cli) {
     self.request.rewrite = true;
     if (!await(&self, poll_nodes)) { return give_up(&self); }
     exit = check_deleted(cli);  // the wait can take hours
+    if (exit == CLI_OK) { exit = check_boundaries(&self); }
     if (exit != CLI_OK) { return exit; }
     if (cli->format == CLI_JSON) {
         json_t *object = json_pack("{s:i}", "nodes", (int)self.node_count);
@@ -282,6 +376,9 @@ static const struct args_option options[] = {
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
      .help = "purge what was deleted up to this time instead of now"},
+    {.name = "keep-boundaries",
+     .kind = ARGS_FLAG,
+     .help = "succeed even if shard boundaries may be parts of deleted keys"},
     {.name = "wait-seconds",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
@@ -301,7 +398,8 @@ const struct cli_command commands_cluster_purge = {
         "Waits until the keyspaces' deleted, overwritten and expired values are past retention, "
         "and then has every node rewrite all its table files and its Raft log. It prints what it "
         "is waiting for, such as a pin or a node that is down, and succeeds only when all nodes "
-        "have finished. It is safe to interrupt. Backups and ledgers keep their own copies.",
+        "have finished. It fails if a shard boundary may be part of a deleted key, because it "
+        "cannot remove those. It is safe to interrupt. Backups and ledgers keep their own copies.",
     .examples = "  lightcone cluster purge users\n"
                 "  lightcone cluster purge --erased --wait-seconds 3600\n",
     .operand_max = 64,

@@ -28,6 +28,7 @@ lightcone_cc_library(
         "//dataplane/codec",
         "//dataplane/port",
         "//dataplane/shard",
+        "//dataplane/shard:shard_text",
         "//dataplane/tls:name",
         "//storage/engine",
         "//storage/snapshot",

@@ -4,13 +4,17 @@
 // A small shard is counted record by record. A large one is bisected by the store's estimates,
 // which leave out what is not flushed. Each bound is moved to a key that exists, so a long common
 // prefix costs no steps.
+//
+// The middle is not a key, but the shortest separator of the keys around it. Those span a sixteenth
+// of the shard, since two adjacent keys often differ only after a whole name or address.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_separator.h"
 #include "txn/apply/apply_internal.h"
 
 #include <string.h>
 
-enum { COUNTED_MAX = 4096, COUNTED_SIZE_MAX = 4 << 20, STEPS_MAX = 48, QUARTERS = 4 };
+enum { COUNTED_MAX = 4096, COUNTED_SIZE_MAX = 4 << 20, STEPS_MAX = 48, PARTS = 32 };
 
 struct key {
     size_t size;
@@ -22,7 +26,7 @@ struct search {
     struct engine_cursor *cursor;
     struct slice low;  // of the shard's versions
     struct slice high;
-    uint64_t quarters;  // of the size, below the key that is sought
+    uint64_t parts;  // of the size's PARTS, below the key that is sought
 };
 
 static struct slice view(const struct key *key) {
@@ -56,7 +60,7 @@ static bool count_to_middle(const struct search *self) {
     }
     engine_cursor_seek(self->cursor, self->low);
     for (uint64_t before = 0;
-         is_inside(self) && QUARTERS * (before + record_size(self) / 2) < self->quarters * total;
+         is_inside(self) && PARTS * (before + record_size(self) / 2) < self->parts * total;
          engine_cursor_next(self->cursor)) {
         before += record_size(self);
     }
@@ -83,7 +87,7 @@ static struct slice bound(const struct key *key, uint8_t out[MVCC_KEY_SIZE_MAX])
 // Narrows [low, high] down to the key that comes closest, into *out.
 static bool bisect(const struct search *self, struct key *low, struct key *high, struct key *out) {
     const uint64_t goal =
-        apply__size_between(self->engine, self->low, self->high) * self->quarters / QUARTERS;
+        apply__size_between(self->engine, self->low, self->high) * self->parts / PARTS;
     uint64_t best = UINT64_MAX;
     uint8_t encoded[MVCC_KEY_SIZE_MAX];
     for (uint32_t step = 0; step < STEPS_MAX && slice_compare(view(low), view(high)) < 0; step++) {
@@ -120,22 +124,50 @@ static bool find_middle(const struct search *self, struct key *out) {
     return take(self, &last) && bisect(self, &first, &last, out);
 }
 
-static bool key_at(struct engine *engine, const struct apply__spans *spans, uint64_t quarters,
+static struct search search_at(struct engine *engine, const struct apply__spans *spans,
+                               uint64_t parts) {
+    const struct snapshot_span *span = &spans->items[APPLY_SPAN_VERSIONS];
+    return (struct search){engine, engine_cursor_create(engine, ENGINE_VERSION), span->start,
+                           span->end, parts};
+}
+
+static bool key_at(struct engine *engine, const struct apply__spans *spans, uint64_t parts,
                    struct key *out) {
     if (spans->count < APPLY_SPAN_COUNT) { return false; }
-    const struct snapshot_span *span = &spans->items[APPLY_SPAN_VERSIONS];
-    const struct search search = {engine, engine_cursor_create(engine, ENGINE_VERSION), span->start,
-                                  span->end, quarters};
+    const struct search search = search_at(engine, spans, parts);
     const bool found = find_middle(&search, out);
     engine_cursor_destroy(search.cursor);
     return found;
+}
+
+static bool key_before(struct engine *engine, const struct apply__spans *spans,
+                       const struct key *key, struct key *out) {
+    uint8_t encoded[MVCC_KEY_SIZE_MAX];
+    const struct search search = search_at(engine, spans, 0);
+    engine_cursor_seek_for_prev(search.cursor, bound(key, encoded));
+    const bool found = take(&search, out) && slice_compare(view(out), view(key)) < 0;
+    engine_cursor_destroy(search.cursor);
+    return found;
+}
+
+static bool separator_at_middle(struct engine *engine, const struct apply__spans *spans,
+                                struct key *out) {
+    struct key low;
+    if (!key_at(engine, spans, PARTS / 2 - 1, &low) || !key_at(engine, spans, PARTS / 2 + 1, out)) {
+        return false;
+    }
+    if (slice_compare(view(&low), view(out)) >= 0 && !key_before(engine, spans, out, &low)) {
+        return false;
+    }
+    out->size = shard_separator(view(&low), view(out)).size;
+    return true;
 }
 
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id) {
     struct apply__spans spans;
     struct key key;
     apply__spans(apply__shard(self, id), &spans);
-    return key_at(self->engine, &spans, QUARTERS / 2, &key) ? bytes_copy(view(&key)) : NULL;
+    return separator_at_middle(self->engine, &spans, &key) ? bytes_copy(view(&key)) : NULL;
 }
 
 // --- All quartiles, in a job ---
@@ -149,16 +181,17 @@ struct middle_job {
     void *ctx;
     struct engine *engine;
     struct apply__spans spans;  // points into itself
-    struct key keys[QUARTERS - 1];
+    struct key low;
+    struct key middle;
+    struct key high;
     bool found;
 };
 
 static void middle_run(struct job *job) {
     struct middle_job *self = (struct middle_job *)(void *)job;
-    self->found = true;
-    for (uint32_t i = 0; i < QUARTERS - 1 && self->found; i++) {
-        self->found = key_at(self->engine, &self->spans, i + 1, &self->keys[i]);
-    }
+    self->found = key_at(self->engine, &self->spans, PARTS / 4, &self->low) &&
+                  separator_at_middle(self->engine, &self->spans, &self->middle) &&
+                  key_at(self->engine, &self->spans, PARTS - PARTS / 4, &self->high);
 }
 
 static void middle_done(struct job *job) {
@@ -166,9 +199,9 @@ static void middle_done(struct job *job) {
     if (!job_is_abandoned(job)) {
         struct apply_quartiles keys = {0};
         if (self->found && apply_life(self->apply, self->shard) == self->life) {
-            keys = (struct apply_quartiles){bytes_copy(view(&self->keys[0])),
-                                            bytes_copy(view(&self->keys[1])),
-                                            bytes_copy(view(&self->keys[2]))};
+            keys = (struct apply_quartiles){bytes_copy(view(&self->low)),
+                                            bytes_copy(view(&self->middle)),
+                                            bytes_copy(view(&self->high))};
         }
         self->report(self->ctx, keys);
     }

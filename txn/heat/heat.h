@@ -97,7 +97,7 @@ void heat_search_stop(struct heat *heat, struct heat_search *search);
 // Ends a round of sampling, unless it has too few samples yet. The caller unrefs `*out_key`: the
 // split key, the hot key, the latest median or NULL.
 enum heat_verdict heat_search_round(struct heat_search *self, struct bytes **out_key);
-// Returns the key from `low` to `high` that the fewest sampled commits span, preferring those near
-// `middle`. The result is borrowed from the arguments or the search.
-struct bytes *heat_search_least_spanned(const struct heat_search *self, struct bytes *low,
+// Returns a short separator from `low` to `high` that the fewest sampled commits span, preferring
+// those near `middle`. The result is borrowed from the arguments or the search.
+struct bytes *heat_search_least_spanned(struct heat_search *self, struct bytes *low,
                                         struct bytes *middle, struct bytes *high);

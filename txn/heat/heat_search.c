@@ -4,6 +4,7 @@
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 #include "dataplane/base/prng.h"
+#include "dataplane/shard/shard_separator.h"
 #include "txn/command/command_txn.h"
 #include "txn/heat/heat_internal.h"
 
@@ -13,7 +14,8 @@ struct heat_search {
     struct heat_search *next;
     struct shard_id shard;
     struct prng prng;
-    struct bytes *median;  // of the previous round; NULL = it had none
+    struct bytes *median;         // of the previous round; NULL = it had none
+    struct bytes *least_spanned;  // the latest result; may be NULL
     uint64_t requests;
     uint32_t count;
     struct span {
@@ -53,6 +55,7 @@ void heat_search_stop(struct heat *heat, struct heat_search *search) {
     }
     *link = search->next;
     clear(search);
+    bytes_unref(search->least_spanned);
     mem_free(search);
 }
 
@@ -136,15 +139,28 @@ static struct costs costs_at(const struct heat_search *self, const struct bytes 
     return costs;
 }
 
+// Returns the shortest key above `floor` that divides the samples as `key` does.
+static struct bytes *shorten(const struct heat_search *self, struct slice floor,
+                             const struct bytes *key) {
+    for (uint32_t i = 0; i < 2 * self->count; i++) {
+        const struct span *sample = &self->samples[i / 2];
+        const struct slice other = bytes_slice(i % 2 == 0 ? sample->low : sample->high);
+        if (slice_compare(other, bytes_slice(key)) < 0 && slice_compare(other, floor) > 0) {
+            floor = other;
+        }
+    }
+    return bytes_copy(shard_separator(floor, bytes_slice(key)));
+}
+
 // Each sample between a key and the middle counts as one get against it.
-struct bytes *heat_search_least_spanned(const struct heat_search *self, struct bytes *low,
+struct bytes *heat_search_least_spanned(struct heat_search *self, struct bytes *low,
                                         struct bytes *middle, struct bytes *high) {
     const struct costs at_middle = costs_at(self, middle);
     struct bytes *best = middle;
     uint64_t least = at_middle.left + at_middle.right;
     for (uint32_t i = 0; i < self->count; i++) {
         struct bytes *key = self->samples[i].low;
-        if (slice_compare(bytes_slice(key), bytes_slice(low)) < 0 ||
+        if (slice_compare(bytes_slice(key), bytes_slice(low)) <= 0 ||
             slice_compare(bytes_slice(key), bytes_slice(high)) > 0) {
             continue;
         }
@@ -156,7 +172,10 @@ struct bytes *heat_search_least_spanned(const struct heat_search *self, struct b
             best = key;
         }
     }
-    return best;
+    if (best == middle) { return middle; }
+    bytes_unref(self->least_spanned);
+    self->least_spanned = shorten(self, bytes_slice(low), best);
+    return self->least_spanned;
 }
 
 // --- Verdicts
@@ -168,7 +187,7 @@ static uint32_t busier_side(const struct heat_search *self, const struct bytes *
     return busier * 100 <= costs.whole * HEAT_RELIEF_PERCENT ? busier : UINT32_MAX;
 }
 
-// Both return NULL if there is no such key.
+// Both return NULL if there is no such key. The caller owns the median.
 static struct bytes *median_of(const struct heat_search *self) {
     struct bytes *best = NULL;
     uint32_t least = UINT32_MAX;
@@ -179,7 +198,8 @@ static struct bytes *median_of(const struct heat_search *self) {
             best = self->samples[i].low;
         }
     }
-    return best;
+    // A worthwhile split has a sample on its left, so the result is inside the shard.
+    return best != NULL ? shorten(self, SLICE_EMPTY, best) : NULL;
 }
 
 static struct bytes *hot_key_of(const struct heat_search *self) {
@@ -214,7 +234,6 @@ enum heat_verdict heat_search_round(struct heat_search *self, struct bytes **out
     struct bytes *median = median_of(self);
     const enum heat_verdict verdict = verdict_of(self, median, out_key);
     if (*out_key != NULL) { (void)bytes_ref(*out_key); }
-    if (median != NULL) { (void)bytes_ref(median); }
     clear(self);
     self->median = median;
     return verdict;

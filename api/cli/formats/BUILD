@@ -18,6 +18,7 @@ lightcone_cc_library(
     deps = [
         "//api/cli/base",
         "//dataplane/base",
+        "//dataplane/shard",
         "//deploy/bazel/sys:z",
         "//txn/command",
     ],

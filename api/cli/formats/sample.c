@@ -6,10 +6,11 @@
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/shard/shard_separator.h"
 
 #include <stdlib.h>
 
-enum { SAMPLE_SEED = 20261120 };
+enum { SAMPLE_SEED = 20261120, SLACK_PARTS = 16 };
 
 void sample_init(struct sample *self) {
     *self = (struct sample){0};
@@ -52,14 +53,20 @@ size_t sample_cuts(struct sample *self, size_t shard_count, struct slice *out_cu
     ASSERT(shard_count > 0);
     if (self->count == 0) { return 0; }
     qsort(self->keys, self->count, sizeof(struct bytes *), by_key);
-    struct slice previous = bytes_slice(self->keys[0]);
+    // A cut may move down by a small part of a shard, if that makes it shorter.
+    const size_t slack = self->count / shard_count / SLACK_PARTS;
+    size_t previous = 0;
     size_t count = 0;
     for (size_t i = 1; i < shard_count; i++) {
-        struct slice key = bytes_slice(self->keys[i * self->count / shard_count]);
-        if (slice_compare(key, previous) > 0) {
-            out_cuts[count++] = key;
-            previous = key;
+        const size_t at = i * self->count / shard_count;
+        const struct slice key = bytes_slice(self->keys[at]);
+        if (slice_equal(key, bytes_slice(self->keys[previous]))) { continue; }
+        size_t below = at - slack;
+        while (slice_equal(key, bytes_slice(self->keys[below]))) {
+            below--;
         }
+        out_cuts[count++] = shard_separator(bytes_slice(self->keys[below]), key);
+        previous = at;
     }
     ASSERT(count < shard_count);
     return count;

@@ -271,6 +271,31 @@ class ErasureTest(unittest.TestCase):
         self.assertNotIn("continue it with --before", renamed)
         self.assertEqual([purge.returncode for purge in purges], [1, 1])
 
+    def test_a_split_in_the_middle_keeps_no_key(self) -> None:
+        self.cli("keyspace create halved")
+        self.cli("keyspace alter halved --retention 10s")
+        keys = [f"{letter}{secret('')}@example.org/{row}" for letter in "abcdefghijklmnopqrstuvwxy" for row in range(3)]
+        self.cli("txn run halved -", "".join(f"put {key} 1\n" for key in keys))
+        self.cli(f"shard split {self.cluster.shards('halved', self.cluster.nodes[0])[0].id}")
+        self.assertEqual(len(self.cluster.shards("halved", self.cluster.nodes[0])), 2)
+        self.cli("txn run halved -", "".join(f"delete {key}\n" for key in keys))
+        self.assertNotIn("boundar", self.cli("cluster purge halved"))
+        self.assertNotIn("example.org", self.cli("shard list halved"))
+
+    def test_it_fails_on_a_boundary_that_was_a_key(self) -> None:
+        self.cli("keyspace create bounded --shards 40")
+        self.cli("keyspace alter bounded --retention 10s")
+        kept, deleted, merged = (f"~/{name}@example.org" for name in ("anna", "bert", "carl"))
+        self.cli("txn run bounded -", "".join(f"put {key} 1\n" for key in (kept, deleted, merged)))
+        self.cli(f"shard split {self.cluster.shards('bounded', self.cluster.nodes[0])[-1].id} {kept} {deleted} {merged}")
+        wait(lambda: len(self.cluster.shards("bounded", self.cluster.nodes[0])) == 43, what="the splits")
+        self.cli(f"shard merge {self.cluster.shards('bounded', self.cluster.nodes[0])[-2].id}")
+        self.cli("txn run bounded -", f"delete {deleted}\ndelete {merged}\n")
+        output = self.cli("cluster purge bounded", code=1)
+        self.assertCountEqual(re.findall("may be part of a deleted key: (.*)", output), [deleted, merged])
+        advice, = re.findall(r"--keep-boundaries --before \d+", output)
+        self.assertIn(deleted, self.cli(f"cluster purge bounded {advice}"))
+
     def test_mistakes(self) -> None:
         self.assertIn("give a KEYSPACE or --erased", self.cli("cluster purge", code=2))
         self.assertIn("use --erased", self.cli("cluster purge absent", code=1))

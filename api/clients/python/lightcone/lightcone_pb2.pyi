@@ -1238,6 +1238,16 @@ class KeyspaceAlterResponse(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, keyspace: _Optional[_Union[Keyspace, _Mapping]] = ..., catalog_version: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., homes: _Optional[_Iterable[_Union[Keyspace, _Mapping]]] = ...) -> None: ...
 
+class KeyspaceBoundaries(_message.Message):
+    __slots__ = ["keys", "keyspace", "keyspace_id"]
+    KEYSPACE_FIELD_NUMBER: _ClassVar[int]
+    KEYSPACE_ID_FIELD_NUMBER: _ClassVar[int]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    keys: _containers.RepeatedScalarFieldContainer[bytes]
+    keyspace: str
+    keyspace_id: int
+    def __init__(self, keyspace_id: _Optional[int] = ..., keyspace: _Optional[str] = ..., keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
 class KeyspaceCreateRequest(_message.Message):
     __slots__ = ["etcd", "everywhere", "homes", "name", "no_strict", "options", "policy", "replicas", "shard_count", "splits", "strict", "text_keys", "ttl_ms"]
     ETCD_FIELD_NUMBER: _ClassVar[int]
@@ -1613,28 +1623,32 @@ class NodeLogResponse(_message.Message):
     def __init__(self, node: _Optional[int] = ..., lines: _Optional[bytes] = ..., next_cursor: _Optional[int] = ..., skipped: bool = ..., disk_error: _Optional[str] = ...) -> None: ...
 
 class NodePurgeRequest(_message.Message):
-    __slots__ = ["before", "keyspace_ids", "removal_version", "rewrite"]
+    __slots__ = ["before", "keyspace_ids", "list_boundaries", "removal_version", "rewrite"]
     BEFORE_FIELD_NUMBER: _ClassVar[int]
     KEYSPACE_IDS_FIELD_NUMBER: _ClassVar[int]
+    LIST_BOUNDARIES_FIELD_NUMBER: _ClassVar[int]
     REMOVAL_VERSION_FIELD_NUMBER: _ClassVar[int]
     REWRITE_FIELD_NUMBER: _ClassVar[int]
     before: int
     keyspace_ids: _containers.RepeatedScalarFieldContainer[int]
+    list_boundaries: bool
     removal_version: int
     rewrite: bool
-    def __init__(self, keyspace_ids: _Optional[_Iterable[int]] = ..., before: _Optional[int] = ..., removal_version: _Optional[int] = ..., rewrite: bool = ...) -> None: ...
+    def __init__(self, keyspace_ids: _Optional[_Iterable[int]] = ..., before: _Optional[int] = ..., removal_version: _Optional[int] = ..., rewrite: bool = ..., list_boundaries: bool = ...) -> None: ...
 
 class NodePurgeResponse(_message.Message):
-    __slots__ = ["done", "now", "removal_version", "waiting_for"]
+    __slots__ = ["boundaries", "done", "now", "removal_version", "waiting_for"]
+    BOUNDARIES_FIELD_NUMBER: _ClassVar[int]
     DONE_FIELD_NUMBER: _ClassVar[int]
     NOW_FIELD_NUMBER: _ClassVar[int]
     REMOVAL_VERSION_FIELD_NUMBER: _ClassVar[int]
     WAITING_FOR_FIELD_NUMBER: _ClassVar[int]
+    boundaries: _containers.RepeatedCompositeFieldContainer[KeyspaceBoundaries]
     done: bool
     now: int
     removal_version: int
     waiting_for: str
-    def __init__(self, done: bool = ..., waiting_for: _Optional[str] = ..., now: _Optional[int] = ..., removal_version: _Optional[int] = ...) -> None: ...
+    def __init__(self, done: bool = ..., waiting_for: _Optional[str] = ..., now: _Optional[int] = ..., removal_version: _Optional[int] = ..., boundaries: _Optional[_Iterable[_Union[KeyspaceBoundaries, _Mapping]]] = ...) -> None: ...
 
 class NodeRescueRequest(_message.Message):
     __slots__ = ["end", "keyspace", "keyspace_id", "start"]

@@ -20,7 +20,8 @@ static void add_number(struct sample *sample, unsigned number) {
     sample_add(sample, slice_from_string(key));
 }
 
-// Goal: whatever the order of the file, each shard gets the same share.
+// Goal: whatever the order of the file, each shard gets the same share, and no cut is longer
+// than it must be.
 static void test_sample_cuts_are_quantiles(void **state) {
     (void)state;
     struct sample sample;
@@ -30,9 +31,9 @@ static void test_sample_cuts_are_quantiles(void **state) {
         add_number(&sample, i * 7 % 1000);
     }
     assert_int_equal(sample_cuts(&sample, 4, cuts), 3);
-    assert_true(slice_equal(cuts[0], SLICE_LITERAL("key-00000250")));
-    assert_true(slice_equal(cuts[1], SLICE_LITERAL("key-00000500")));
-    assert_true(slice_equal(cuts[2], SLICE_LITERAL("key-00000750")));
+    assert_true(slice_equal(cuts[0], SLICE_LITERAL("key-0000025")));
+    assert_true(slice_equal(cuts[1], SLICE_LITERAL("key-000005")));
+    assert_true(slice_equal(cuts[2], SLICE_LITERAL("key-0000075")));
     sample_deinit(&sample);
 }
 
@@ -70,10 +71,10 @@ static void test_sample_add_keeps_a_fair_choice(void **state) {
     assert_int_equal(sample.count, SAMPLE_KEYS_MAX);
     assert_int_equal(sample.seen, KEYS);
     assert_int_equal(sample_cuts(&sample, 2, cuts), 1);
-    char digits[9] = "";
-    memcpy(digits, cuts[0].data + strlen("key-"), 8);
+    char digits[] = "00000000";
+    memcpy(digits, cuts[0].data + strlen("key-"), cuts[0].size - strlen("key-"));
     unsigned long middle = strtoul(digits, NULL, 10);
-    assert_in_range(middle, KEYS / 2 - KEYS / 50, KEYS / 2 + KEYS / 50);
+    assert_in_range(middle, KEYS / 2 - KEYS / 32 - KEYS / 50, KEYS / 2 + KEYS / 50);
     sample_deinit(&sample);
 }
 

@@ -223,8 +223,8 @@ static void test_node_load_splits_by_size_between_tenants(void **state) {
         put_pair(70, 79, 0);
     }
     assert_int_equal(data_shards(), 2);
-    assert_true(slice_equal(bytes_slice(catalog_shard_at(fleet_catalog(fleet, 1), 2)->start),
-                            KEY("00030")));
+    assert_true(
+        slice_equal(bytes_slice(catalog_shard_at(fleet_catalog(fleet, 1), 2)->start), KEY("0003")));
 }
 
 // The middle of the whole is key 80, which the manual split gives to the right half.

@@ -355,13 +355,29 @@ static void test_a_committed_record_waits_for_forget_in_one_half(void **state) {
     assert_int_equal(records_in(&f), 2);
 }
 
+// Returns the first number at or above the middle, which may lack its last digits.
 static unsigned long middle_number(void) {
-    char text[32] = {0};
+    const size_t prefix_size = SHARD_KEYSPACE_PREFIX_SIZE + strlen("a/long/prefix/");
+    char text[] = "00000";
     struct bytes *key = apply_middle_key(f.apply, id(LEFT));
     assert_non_null(key);
-    memcpy(text, key->data + key->size - 5, 5);
+    assert_in_range(key->size, prefix_size + 1, prefix_size + strlen(text));
+    memcpy(text, key->data + prefix_size, key->size - prefix_size);
     bytes_unref(key);
     return strtoul(text, NULL, 10);
+}
+
+// Adjacent keys of one person differ only after the whole address.
+static void test_the_middle_keeps_no_whole_address(void **state) {
+    (void)state;
+    for (unsigned i = 0; i < 31 * 3; i++) {
+        char key[48];
+        (void)snprintf(key, sizeof(key), "user/%c.name@example.org/%u", 'A' + i / 3, i % 3);
+        (void)commit(LEFT, 1 + i, OPS(PUT(key, "1")));
+    }
+    struct bytes *key = apply_middle_key(f.apply, id(LEFT));
+    assert_true(slice_equal(shard_user_key(bytes_slice(key)), SLICE_LITERAL("user/Q")));
+    bytes_unref(key);
 }
 
 static void test_the_middle_key_halves_small_and_large_shards(void **state) {
@@ -410,6 +426,7 @@ int main(void) {
         TEST(test_a_shard_that_gives_up_its_first_range_leaves_no_outcomes),
         TEST(test_a_closed_space_goes_if_its_last_user_leaves_during_a_pass),
         TEST(test_the_middle_key_halves_small_and_large_shards),
+        TEST(test_the_middle_keeps_no_whole_address),
     };
     const struct CMUnitTest legacy[] = {
         TEST(test_both_halves_know_the_outcomes_and_copy_none),

@@ -39,6 +39,12 @@ static int teardown(void **state) {
     return 0;
 }
 
+// A separator may lack the last byte.
+static uint64_t number_of(const struct bytes *key) {
+    assert_in_range(key->size, KEY_SIZE - 1, KEY_SIZE);
+    return key->data[KEY_SIZE - 2] * 256U + (key->size == KEY_SIZE ? key->data[KEY_SIZE - 1] : 0);
+}
+
 static struct slice key_of(uint64_t number, uint8_t key[KEY_SIZE]) {
     key[3] = 1;
     key[KEY_SIZE - 2] = (uint8_t)(number >> 8);
@@ -71,7 +77,7 @@ static void expect(void (*request)(uint64_t number), enum heat_verdict expected)
         }
         struct bytes *key = NULL;
         const enum heat_verdict verdict = heat_search_round(search, &key);
-        if (key != NULL) { found = key->data[KEY_SIZE - 2] * 256U + key->data[KEY_SIZE - 1]; }
+        if (key != NULL) { found = number_of(key); }
         bytes_unref(key);
         assert_true(round == 0 ? verdict != HEAT_SPLITS : verdict == expected);
     }
@@ -96,6 +102,16 @@ static void test_heat_separates_two_hot_keys(void **state) {
     (void)state;
     expect(two_keys, HEAT_SPLITS);
     assert_int_equal(found, 9);
+}
+
+static void two_groups(uint64_t number) {
+    get(number % 2 == 0 ? 7 : 2 * 256 + 9, COMMAND_STRONG);
+}
+
+static void test_heat_splits_at_the_shortest_separator(void **state) {
+    (void)state;
+    expect(two_groups, HEAT_SPLITS);
+    assert_int_equal(found, 2 * 256);
 }
 
 static void one_key(uint64_t number) {
@@ -162,7 +178,7 @@ static uint64_t least_spanned(uint64_t low, uint64_t middle, uint64_t high) {
                             bytes_copy(key_of(middle, (uint8_t[KEY_SIZE]){0})),
                             bytes_copy(key_of(high, (uint8_t[KEY_SIZE]){0}))};
     const struct bytes *key = heat_search_least_spanned(search, keys[0], keys[1], keys[2]);
-    const uint64_t number = key->data[KEY_SIZE - 2] * 256U + key->data[KEY_SIZE - 1];
+    const uint64_t number = number_of(key);
     for (size_t i = 0; i < 3; i++) {
         bytes_unref(keys[i]);
     }
@@ -179,6 +195,14 @@ static void test_heat_finds_the_least_spanned_key_near_the_middle(void **state) 
     assert_int_equal(least_spanned(150, 390, 650), 400);
     assert_int_equal(least_spanned(450, 500, 750), 600);
     assert_int_equal(least_spanned(450, 500, 550), 500);
+}
+
+static void test_heat_shortens_the_least_spanned_key(void **state) {
+    (void)state;
+    for (uint64_t i = 0; i < REQUESTS; i++) {
+        put_pair(i % 4 * 256 + 10, i % 4 * 256 + 200);
+    }
+    assert_int_equal(least_spanned(300, 400, 700), 2 * 256);
 }
 
 static void leaderless(uint64_t number) {
@@ -210,6 +234,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_heat_splits_where_the_requests_halve, setup, teardown),
         cmocka_unit_test_setup_teardown(test_heat_separates_two_hot_keys, setup, teardown),
         cmocka_unit_test_setup_teardown(test_heat_names_a_hot_key, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_heat_splits_at_the_shortest_separator, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_heat_shortens_the_least_spanned_key, setup, teardown),
         cmocka_unit_test_setup_teardown(test_heat_does_not_split_ascending_keys, setup, teardown),
         cmocka_unit_test_setup_teardown(test_heat_does_not_split_transactions_apart, setup,
                                         teardown),
