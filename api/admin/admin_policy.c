@@ -164,7 +164,8 @@ void admin__keyspace_alter(struct admin_call *call) {
     const Lightcone__V1__KeyspaceAlterRequest *request = (const void *)call->request;
     const struct catalog_keyspace *keyspace = admin__keyspace_or_home(call, request->keyspace);
     if (keyspace == NULL) { return; }
-    if (request->homes[0] != '\0' || request->heir[0] != '\0' || request->force) {
+    if (request->homes[0] != '\0' || request->heir[0] != '\0' ||
+        (request->force && !request->replace)) {
         admin__change_homes(call, keyspace);
         return;
     }

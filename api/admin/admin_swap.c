@@ -2,6 +2,7 @@
 // Drives controlplane/node/node_swap.h for KeyspaceAlter. The node does this, and not the CLI, so
 // that older CLIs and plain gRPC callers get it too.
 #include "api/admin/admin_keyspace.h"
+#include "api/rpc/admission.h"
 #include "controlplane/node/node_swap.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/plural.h"
@@ -62,6 +63,27 @@ static void on_job(struct admin_call *call, const struct fence_result *result) {
     step(call);
 }
 
+static void on_tally(struct router_call *router, const struct router_result *result) {
+    struct swap *self = (struct swap *)router;
+    node_swap_on_tally(&self->steps, node_core_catalog(admin__core(self->call)), result);
+    if (self->steps.phase == NODE_SWAP_DONE) {
+        finish(self);
+    } else {
+        admin__go_on(self->call, step);
+    }
+}
+
+static void ask_for_tally(struct swap *self) {
+    struct admin_call *call = self->call;
+    self->router = (struct router_call){.kind = COMMAND_TALLY,
+                                        .key = node_swap_tally_key(&self->steps),
+                                        .payload = buf_slice(&call->payload),
+                                        .deadline_ns = admin__deadline_ns(call),
+                                        .privileged = rpc_call_is_privileged(call->call),
+                                        .done = on_tally};
+    gateway_start(node_core_gateway(admin__core(call)), &self->router);
+}
+
 static void step(struct admin_call *call) {
     struct swap *self = call->progress;
     struct codec_writer w = codec_rewrite(&call->payload);
@@ -75,6 +97,9 @@ static void step(struct admin_call *call) {
         break;
     case NODE_SWAP_JOB:
         admin__fence_run(call, job, on_job);
+        break;
+    case NODE_SWAP_TALLY:
+        ask_for_tally(self);
         break;
     case NODE_SWAP_NO_REQUEST:
         finish(self);
@@ -93,6 +118,10 @@ void admin__alter(struct admin_call *call, const struct catalog_alter_keyspace *
         node_swap_init(&self->steps, command);
         self->steps.expected = request->replaced_ids;
         self->steps.expected_count = request->n_replaced_ids;
+        // A restore brings its own messages, and may be replacing a keyspace that has lost shards.
+        if (command->replaced != 0 && !restored && !request->force) {
+            node_swap_require_empty_outbox(&self->steps);
+        }
         step(call);
         return;
     }
@@ -108,6 +137,7 @@ uint32_t admin__altered(const struct admin_call *call) {
 
 void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAlterResponse *out) {
     const struct node_swap *steps = &((const struct swap *)call->progress)->steps;
+    const bool replaces = steps->command.replaced != 0 && !shard_is_home(steps->command.keyspace);
     char unsealed[ERR_MESSAGE_SIZE];
     (void)snprintf(
         unsealed, sizeof(unsealed),
@@ -117,9 +147,9 @@ void admin__add_swap_warnings(struct admin_call *call, Lightcone__V1__KeyspaceAl
         bool applies;
         const char *text;
     } warnings[] = {
-        {steps->command.replaced != 0 && !shard_is_home(steps->command.keyspace),
-         "pending outbox messages, transaction outcomes, locks and "
-         "history remain in the replaced keyspace"},
+        {replaces && !steps->counts, "pending outbox messages, transaction outcomes, locks and "
+                                     "history remain in the replaced keyspace"},
+        {steps->counts, "transaction outcomes, locks and history remain in the replaced keyspace"},
         {steps->lacks_seal, "below cluster version 11, open transactions can still commit into "
                             "the replaced keyspace"},
         {steps->unsealed > 0, unsealed},

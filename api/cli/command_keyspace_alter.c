@@ -31,7 +31,8 @@ static const struct args_option options[] = {
      .help = "rename the keyspace to NAME"},
     {.name = "replace",
      .kind = ARGS_FLAG,
-     .help = "with --name: atomically delete the keyspace that currently has that name"},
+     .help = "with --name: atomically delete the keyspace that currently has that name; fails if "
+             "it has outbox messages"},
     {.name = "homes",
      .kind = ARGS_TEXT,
      .placeholder = "A,B",
@@ -44,7 +45,8 @@ static const struct args_option options[] = {
     {.name = "force",
      .kind = ARGS_FLAG,
      .help = "with --homes: remove homes at once, without their unreplicated commits and outbox "
-             "messages; with --heir: accept that stock may be sold twice"},
+             "messages; with --heir: accept that stock may be sold twice; with --replace: leave "
+             "outbox messages in the replaced keyspace"},
 };
 
 // A node of a former release passes over the fields that it does not know.
@@ -116,7 +118,7 @@ static enum cli_exit run(struct cli *cli) {
     }
     const bool changes_homes = request.homes[0] != '\0' || request.heir[0] != '\0';
     if (args_has(&cli->args, "homes") ? request.homes[0] == '\0'
-                                      : request.force && !changes_homes) {
+                                      : request.force && !changes_homes && !request.replace) {
         return cli_usage(cli, "specify at least one region with --homes");
     }
     if (request.replace && request.name[0] == '\0') {

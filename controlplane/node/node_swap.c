@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//   TOPICS -> SEAL -> FLOOR -> MARK -> ALERT -> RENAME -> DONE
-//                       |                         |        ^
-//                       +--------> UNDO <---------+        |
-//                                   +----------------------+
+//   COUNT -> TOPICS -> SEAL -> RECOUNT -> FLOOR -> MARK -> ALERT -> RENAME -> DONE
+//                                 |         |                         |        ^
+//                                 +---------+--------> UNDO <---------+        |
+//                                                       +----------------------+
 //
+// COUNT and RECOUNT run only if the old keyspace must have no outbox messages, and has a topic.
 // SEAL runs for each home of an old active-active keyspace, and FLOOR and MARK for each new home.
 // ALERT runs for each backup status that SEAL has found.
 //
@@ -19,6 +20,8 @@
 #include "txn/command/command_retain.h"
 
 #include <string.h>
+
+enum { PAGE_RECORDS = 4096 };
 
 enum {
     ALL_SETTINGS = CATALOG_SET_PAUSED | CATALOG_SET_REFUSALS_MAX | CATALOG_SET_VISIBILITY |
@@ -46,6 +49,96 @@ static void give_up(struct node_swap *self) {
 static void fail(struct node_swap *self, enum status st, const char *message) {
     (void)err_set(&self->err, st, "%s", message);
     give_up(self);
+}
+
+// --- Messages
+
+#define DISCARD_ADVICE "use the force option to leave them in the replaced keyspace"
+
+static void rewind_count(struct node_swap *self) {
+    const struct slice start = slice_make(self->key, SHARD_KEYSPACE_PREFIX_SIZE);
+    shard_keyspace_prefix(self->command.replaced, self->key);
+    self->next = (struct command_outbox){
+        .from.key = start, .end = command_keyspace_end(start, self->end), .limit = PAGE_RECORDS};
+}
+
+void node_swap_require_empty_outbox(struct node_swap *self) {
+    ASSERT(self->phase == NODE_SWAP_TOPICS);
+    ASSERT(!shard_is_home(self->command.replaced));
+    self->counts = true;
+    self->phase = NODE_SWAP_COUNT;
+    rewind_count(self);
+}
+
+static void finish_count(struct node_swap *self) {
+    self->phase = self->phase == NODE_SWAP_COUNT ? NODE_SWAP_TOPICS : NODE_SWAP_FLOOR;
+    rewind_count(self);
+}
+
+static bool has_topic(const struct catalog_keyspace *keyspace) {
+    for (uint32_t slot = 0; keyspace != NULL && slot < keyspace->topic_count; slot++) {
+        if (catalog_topic_at(keyspace, slot) != 0) { return true; }
+    }
+    return false;
+}
+
+static enum node_swap_request request_count(struct node_swap *self, const struct catalog *catalog,
+                                            struct codec_writer *w) {
+    if (!has_topic(catalog_keyspace_shown(catalog, self->command.replaced))) {
+        finish_count(self);
+    } else if (self->unsealed > 0) {
+        fail(self, STATUS_UNAVAILABLE,
+             "a shard of the keyspace to replace did not respond, and may have outbox messages; "
+             "try again, or " DISCARD_ADVICE);
+    } else {
+        command_outbox_encode(w, &self->next);
+        return NODE_SWAP_TALLY;
+    }
+    return NODE_SWAP_NO_REQUEST;
+}
+
+struct slice node_swap_tally_key(const struct node_swap *self) {
+    return self->next.from.key;
+}
+
+// A deleted topic may still have records, which are being cleared.
+static const char *topic_with_messages(const struct catalog_keyspace *keyspace,
+                                       const struct command_tally *tallies) {
+    for (uint32_t slot = 0; keyspace != NULL && slot < keyspace->topic_count; slot++) {
+        const uint64_t *sums = tallies[slot].sums;
+        if (catalog_topic_at(keyspace, slot) != 0 &&
+            sums[COMMAND_SUM_EFFECTS] + sums[COMMAND_SUM_DEAD] > 0) {
+            return keyspace->topics[slot];
+        }
+    }
+    return NULL;
+}
+
+void node_swap_on_tally(struct node_swap *self, const struct catalog *catalog,
+                        const struct router_result *result) {
+    ASSERT(self->phase == NODE_SWAP_COUNT || self->phase == NODE_SWAP_RECOUNT);
+    struct command_tally tallies[COMMAND_TOPICS_MAX] = {0};
+    const enum status st = result->status == STATUS_OK
+                               ? command_tally_add(result->payload, tallies, &self->next)
+                               : result->status;
+    const char *topic =
+        topic_with_messages(catalog_keyspace_shown(catalog, self->command.replaced), tallies);
+    const struct slice key = self->next.from.key;
+    if (st != STATUS_OK) {
+        fail(self, STATUS_UNAVAILABLE,
+             "cannot check the keyspace to replace for outbox messages; try again, "
+             "or " DISCARD_ADVICE);
+    } else if (topic != NULL) {
+        (void)err_set(
+            &self->err, STATUS_FAILED_PRECONDITION,
+            "topic %s has pending messages or dead letters; consume them, or " DISCARD_ADVICE,
+            topic);
+        give_up(self);
+    } else if (key.size == 0 || slice_compare(key, self->next.end) >= 0) {
+        finish_count(self);
+    } else {
+        self->next.from.key = slice_make(memmove(self->key, key.data, key.size), key.size);
+    }
 }
 
 // --- Topics
@@ -211,6 +304,9 @@ static enum node_swap_request request_in_phase(struct node_swap *self,
                                                struct fence_config *out_job) {
     const struct catalog_alter_keyspace *command = &self->command;
     switch (self->phase) {
+    case NODE_SWAP_COUNT:
+    case NODE_SWAP_RECOUNT:
+        return request_count(self, catalog, w);
     case NODE_SWAP_TOPICS:
         return request_topic(self, catalog, w);
     case NODE_SWAP_SEAL:
@@ -304,7 +400,7 @@ void node_swap_on_job(struct node_swap *self, const struct fence_result *result)
         for (uint32_t i = 0; i < result->backups.count; i++) {
             note_alert(self, result->backups.items[i]);
         }
-        finish_home(self, NODE_SWAP_SEAL, NODE_SWAP_FLOOR);
+        finish_home(self, NODE_SWAP_SEAL, self->counts ? NODE_SWAP_RECOUNT : NODE_SWAP_FLOOR);
     } else if (self->phase == NODE_SWAP_MARK) {
         self->unmarked += result->skipped;
         finish_home(self, NODE_SWAP_FLOOR,

@@ -99,6 +99,18 @@ static void propose(struct slice payload) {
     await();
 }
 
+static void on_tally(struct router_call *call, const struct router_result *result) {
+    node_swap_on_tally(&swap, node_core_catalog(core()), result);
+    wake(call);
+}
+
+static void tally(struct slice payload) {
+    struct router_call call = {COMMAND_TALLY, .key = node_swap_tally_key(&swap), .payload = payload,
+                               .deadline_ns = fleet->now_ns + CALL_NS, .done = on_tally};
+    router_start(node_core_router(core()), &call);
+    await();
+}
+
 static void step(void) {
     const struct catalog *current = catalog();
     struct codec_writer w = fleet_writer(fleet);
@@ -106,6 +118,7 @@ static void step(void) {
     const enum node_swap_request request = node_swap_request(&swap, current, &w, &job);
     waiting = true;
     if (request == NODE_SWAP_JOB) { run_job(job); }
+    if (request == NODE_SWAP_TALLY) { tally(buf_slice(&fleet->payload)); }
     if (request == NODE_SWAP_PROPOSAL) { propose(buf_slice(&fleet->payload)); }
 }
 
@@ -201,6 +214,40 @@ static void test_a_failed_undo_is_reported(void **state) {
     fleet->nodes[1].side = 1;
     assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
     assert_true(swap.stays_sealed);
+}
+
+static void emit(const char *topic) {
+    const struct command_emit message = {.topic = topic_of(OLD, topic)};
+    struct codec_writer w = fleet_writer(fleet);
+    command_emit_encode(&w, &message);
+    struct bytes *value = bytes_copy(buf_slice(&fleet->payload));
+    const struct command_mutation mutation = {COMMAND_EMIT, OLD_KEY, .value = bytes_slice(value)};
+    const struct txn_id txn = {{0xff}};
+    w = fleet_writer(fleet);
+    command_commit_encode(
+        &w, &(struct command_commit){txn, .mutation_count = 1, .mutations = &mutation});
+    bytes_unref(value);
+    assert_int_equal(fleet_call(fleet, 1, COMMAND_COMMIT, OLD_KEY), STATUS_OK);
+}
+
+static void test_an_empty_outbox_lets_the_swap_pass(void **state) {
+    (void)state;
+    add_topic(OLD, "jobs", REFUSALS);
+    node_swap_require_empty_outbox(&swap);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_OK);
+    assert_int_equal(holder(), NEW);
+}
+
+static void test_a_message_emitted_just_before_the_seal_fails_the_swap(void **state) {
+    (void)state;
+    add_topic(OLD, "jobs", REFUSALS);
+    node_swap_require_empty_outbox(&swap);
+    assert_int_equal(run_until(NODE_SWAP_TOPICS), STATUS_OK);
+    emit("jobs");
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_FAILED_PRECONDITION);
+    assert_int_equal(holder(), OLD);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
 }
 
 static void test_missing_topics_are_copied(void **state) {
@@ -341,6 +388,8 @@ int main(void) {
         SWAP_TEST(test_a_silent_shard_is_reported),
         SWAP_TEST(test_a_failed_floor_unseals_the_old_keyspace),
         SWAP_TEST(test_a_failed_undo_is_reported),
+        SWAP_TEST(test_an_empty_outbox_lets_the_swap_pass),
+        SWAP_TEST(test_a_message_emitted_just_before_the_seal_fails_the_swap),
         SWAP_TEST(test_missing_topics_are_copied),
         SWAP_TEST(test_a_second_swap_completes_a_copied_topic),
         SWAP_TEST(test_a_topic_created_after_the_seal_fails_the_rename),

@@ -154,7 +154,7 @@ class History:
 
     def swap(self) -> None:
         new = self.successor()
-        self.site.run("keyspace", "alter", new, "--name", SHOP, "--replace")
+        self.site.run("keyspace", "alter", new, "--name", SHOP, "--replace", "--force")
         self.app.ledgers[SHOP] = self.app.ledgers.pop(new)
 
     def create(self) -> None:

@@ -58,8 +58,8 @@ class FenceCase(unittest.TestCase):
         self.addCleanup(txn.close)
         return txn
 
-    def swap(self, **more):
-        return self.command("keyspace", "alter", self.other, "--name", self.name, "--replace", **more)
+    def swap(self, *options, **more):
+        return self.command("keyspace", "alter", self.other, "--name", self.name, "--replace", *options, **more)
 
     def assert_fails(self, status, call):
         found = "OK"
@@ -198,6 +198,16 @@ class FenceCase(unittest.TestCase):
         self.command("keyspace", "restore", self.name, "--name", self.other)
         self.command("kv", "put", self.other, "b", "open")
         self.assertEqual(get(self.node, self.other, b"a"), b"old")
+
+    # Regression: pending messages were erased with the replaced keyspace.
+    def test_a_swap_does_not_strand_messages(self):
+        self.command("outbox", "topics", "create", self.name, "mail")
+        self.data.Commit(pb.CommitRequest(keyspace=self.name, mutations=[pb.Mutation(emit=pb.Effect(topic="mail", key=b"z"))]), timeout=10)
+        self.assertRegex(self.swap(check=False).stderr, "topic mail has pending messages.*force")
+        self.command("kv", "put", self.name, "b", "open")
+        self.assertEqual(self.id_of(self.name), self.keyspace_id)
+        self.assertIn("pending outbox messages", self.swap("--force").stderr)
+        self.assertEqual(self.id_of(self.name), self.other_id)
 
     def test_a_pin_stops_a_swap_and_the_old_keyspace_reopens(self):
         self.admin.ShardRetain(pb.ShardRetainRequest(keyspace_id=self.other_id, pin=pb.Pin(id=1), ttl_ms=600000), timeout=10)
