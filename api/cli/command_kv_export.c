@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Key order, one line a row, the same bytes each time: two exports can be compared with diff.
+#include "api/cli/base/arena.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/commands.h"
 #include "api/cli/formats/output.h"
 #include "api/cli/formats/writer.h"
 #include "api/cli/recover/recover.h"
 #include "api/cli/session/home.h"
+#include "api/cli/session/lifetime.h"
 #include "api/cli/session/range.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
@@ -18,26 +21,63 @@
 enum { PAGE_ROWS = 4096 };
 
 struct export {
+    struct cli *cli;
     FILE *file;
-    bool tuples;
-    int write_error;  // errno of the write that failed; 0 = none did
+    bool is_lossy;         // what a file cannot hold is left out, and not refused
+    bool marks_permanent;  // an import would otherwise give those keys the default TTL
+    int write_error;       // errno of the write that failed; 0 = none did
     struct progress progress;
     struct writer writer;
     uint64_t rows_with_others;
+    uint64_t rows_with_leases;
 };
 
 static enum cli_exit write_plain_row(void *ctx, const struct rows_row *row) {
     struct export *self = ctx;
     struct rows_row shown = *row;
-    shown.as_tuple = self->tuples;
+    shown.as_tuple = self->cli->tuples;
+    shown.names_end = self->marks_permanent && row->type == 0;
     self->write_error = writer_add(&self->writer, &shown);
     progress_show(&self->progress, self->writer.count, 0);
     return self->write_error == 0 ? CLI_OK : CLI_FAILED;
 }
 
+static enum cli_exit refuse_key(struct export *self, struct slice key, const char *what,
+                                const char *hint) {
+    progress_end(&self->progress);
+    return cli_fail_text(
+        self->cli, STATUS_FAILED_PRECONDITION,
+        arena_format("key %.100s has %s, which an export cannot hold", key_quote(key), what), hint);
+}
+
+// In an etcd keyspace, the scan is raw: only that shows a key's lease.
+static enum cli_exit write_record(struct export *self, const struct lc_row *row) {
+    if (slice_has_prefix(row->key, COMMAND_RESERVED_PREFIX)) { return CLI_OK; }
+    struct codec_reader r;
+    codec_reader_init(&r, row->value);
+    const bool has_lease = command_meta_decode(&r).lease != 0;
+    const struct slice value = codec_get_raw(&r, codec_remaining(&r));
+    if (r.status != STATUS_OK) {
+        return cli_fail_text(self->cli, STATUS_CORRUPT, "cannot decode a record", NULL);
+    }
+    if (has_lease && !self->is_lossy) {
+        return refuse_key(self, row->key, "a lease",
+                          "`backup create` keeps leases; --lossy exports such keys as permanent");
+    }
+    self->rows_with_leases += has_lease;
+    return write_plain_row(self, &(struct rows_row){.key = row->key, .value = value});
+}
+
 static enum cli_exit write_row(void *ctx, const struct lc_row *row) {
     struct export *self = ctx;
-    self->rows_with_others += lc_row_others(row, NULL, 0) > 0;
+    if (row->type == LC_RECORD) { return write_record(self, row); }
+    const bool has_others = lc_row_others(row, NULL, 0) > 0;
+    if (has_others && !self->is_lossy) {
+        return refuse_key(self, row->key, "concurrent values",
+                          "`kv scan` shows them, and a put resolves them; --lossy exports only "
+                          "the newest");
+    }
+    self->rows_with_others += has_others;
     return write_plain_row(self,
                            &(struct rows_row){row->key, row->value, .type = (uint8_t)row->type,
                                               .expires_at = lc_row_expires_at(row)});
@@ -59,12 +99,37 @@ static enum cli_exit report(struct cli *cli, struct export *self, enum cli_exit 
     return exit;
 }
 
+static bool may_have_default_ttl(const struct session *session) {
+    uint64_t ttl_ms = 0;
+    if (session->home != NULL || shard_has_records(session->keyspace)) { return false; }
+    return lifetime_default_ms(session, &ttl_ms, &(struct err){0}) != STATUS_OK || ttl_ms != 0;
+}
+
+static enum cli_exit check_home(struct cli *cli, bool is_lossy) {
+    const struct session *session = cli->session;
+    if (is_lossy) {
+        home_warn_if_incomplete(cli, session->client, session->home);
+    } else if (home_is_catching_up(session->client, session->home)) {
+        return cli_fail_text(
+            cli, STATUS_FAILED_PRECONDITION,
+            arena_format("%s is catching up, so it may lack rows or hold parts of transactions",
+                         session->home),
+            "wait, export another home, or accept this with --lossy");
+    }
+    return CLI_OK;
+}
+
 static enum cli_exit export_to(struct cli *cli, const struct range *range, uint64_t at,
                                struct writer_options format, FILE *file) {
+    const bool rescues = args_flag(&cli->args, "rescue");
+    struct export export = {cli, file, .is_lossy = rescues || args_flag(&cli->args, "lossy")};
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    if (exit == CLI_OK) { exit = check_home(cli, export.is_lossy); }
     if (exit != CLI_OK) { return exit; }
-    struct export export = {.file = file, .tuples = cli->tuples};
+    const bool has_records = shard_has_records(cli->session->keyspace);
+    lc_set_raw(cli->session->client, has_records && !rescues);
+    export.marks_permanent = may_have_default_ttl(cli->session);
     writer_init(&export.writer, file, format);
     progress_init(&export.progress, cli, "rows");
     struct range_walk walk = {.one_snapshot = cli->session->cluster_version >= CLUSTER_VERSION_3,
@@ -73,7 +138,6 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
                               .row = write_row,
                               .ctx = &export};
     struct rescue rescue = {write_plain_row, .ctx = &export};
-    const bool rescues = args_flag(&cli->args, "rescue");
     if (rescues) {
         walk.one_snapshot = false;
         cli_warn(cli, "this is not a consistent snapshot: commits may be missing or partial");
@@ -85,16 +149,14 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
             "as plain values%s",
             walk.one_snapshot || at != 0 ? "" : ", and a consistent snapshot requires --at");
     }
-    home_warn_if_incomplete(cli, cli->session->client, cli->session->home);
     exit = rescues ? rescue_walk(cli, cli->session, range, &rescue)
                    : range_walk(cli, cli->session, range, &walk);
     if (exit == CLI_OK) { export.write_error = writer_finish(&export.writer); }
     progress_end(&export.progress);
     exit = report(cli, &export, exit);
     if (exit == CLI_OK) { home_warn_of_omitted(cli, cli->session->home, export.rows_with_others); }
-    if (exit == CLI_OK && shard_has_records(cli->session->keyspace)) {
-        cli_warn(cli, "warning: an export omits revisions and leases, so imported keys never "
-                      "expire; `backup create` keeps them");
+    if (exit == CLI_OK && has_records && (rescues || export.rows_with_leases > 0)) {
+        cli_warn(cli, "warning: the export omits leases, so imported keys never expire");
     }
     writer_deinit(&export.writer);
     return exit == CLI_OK && rescue.missing > 0 ? CLI_PARTIAL : exit;
@@ -177,6 +239,10 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "export without a quorum: what this node holds, and the rest from any replica; "
              "commits may be missing; exits with 4 if a key range is"},
+    {.name = "lossy",
+     .kind = ARGS_FLAG,
+     .help = "leave out concurrent values and etcd leases instead of failing, and accept a home "
+             "that is catching up"},
     {.name = "format",
      .kind = ARGS_CHOICE,
      .placeholder = "FORMAT",

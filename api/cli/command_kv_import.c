@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes a file in many commits. Rows that were imported before a failure stay. Running the import
-// again is safe: each row replaces what its key holds, a counter too.
+// again is safe: rows that are already there are skipped, or with --replace written again.
 #include "api/cli/base/arena.h"
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
@@ -17,7 +17,7 @@
 
 #include <inttypes.h>
 
-enum { PROBE_MS = 1000 };
+enum { SMALL_FILE_SIZE = 1 << 20 };
 
 struct import {
     struct rows_file file;
@@ -26,40 +26,43 @@ struct import {
     struct keyset contents;  // of keys with their values, unless the last row may win
     uint64_t window;         // the most that either set may hold
     bool has_forgotten;      // they were emptied
-    bool last_wins;
+    bool last_wins;          // by the option, or because the file is a sequence of puts
     bool is_home;
-    struct lifetime ttl;     // of rows that name no end
-    uint64_t ending_count;   // rows that name a time to end at
-    uint64_t unnamed_count;  // plain values that name no end
+    struct lifetime ttl;      // of rows that name no end
+    uint64_t default_ttl_ms;  // the keyspace's, if those rows get it; 0 = none
+    uint64_t ending_count;    // rows that name a time to end at
+    uint64_t unnamed_count;   // plain values that name no end
     uint64_t typed_count;
-    uint64_t repeated_count;   // rows whose key came before in the file
-    uint64_t replacing_count;  // those of them with a value that did not
-    uint64_t replacing_line;   // of the first
+    uint64_t repeated_count;  // rows whose key came before in the file
     struct pipeline_stats stats;
     double seconds;
     struct expiry expiry;
     uint64_t expired_count;  // skipped, because writing them would delete live keys
-    const char *existing;    // the warning about keys that were there before; NULL = none
 };
 
-// Returns whether the key came before.
-static bool note_key(struct import *self, const struct rows_row *row) {
+// Sets whether the key came before. ALREADY_EXISTS if it did with a different row, which would be
+// lost.
+static enum status note_key(struct import *self, const struct rows_row *row, bool *out_repeats,
+                            struct err *err) {
     if (max_u64(self->keys.count, self->contents.count) >= self->window) {
-        pipeline_drain(self->pipeline);  // so that the last row of a key still wins
+        pipeline_drain(self->pipeline);  // so that the rows of a key stay in order
         keyset_clear(&self->keys);
         keyset_clear(&self->contents);
         self->has_forgotten = true;
     }
-    const bool repeats = !keyset_add(&self->keys, row->key);
-    self->repeated_count += repeats;
-    if (self->last_wins || rows_are_puts(&self->file.rows)) { return repeats; }
-    const uint64_t content =
-        hash64(row->value, hash64(row->key, row->type ^ self->file.rows.fields_hash));
-    if (keyset_add(&self->contents, slice_make(&content, sizeof(content))) && repeats &&
-        self->replacing_count++ == 0) {
-        self->replacing_line = row->line;
+    *out_repeats = !keyset_add(&self->keys, row->key);
+    const uint64_t traits = row->type ^ row->expires_at ^ self->file.rows.fields_hash;
+    const uint64_t content = self->last_wins ? 0 : hash64(row->value, hash64(row->key, traits));
+    if (!self->last_wins && keyset_add(&self->contents, slice_make(&content, sizeof(content))) &&
+        *out_repeats) {
+        ARENA_SCOPE;
+        return err_set(err, STATUS_ALREADY_EXISTS,
+                       "an earlier, different row has the same key %.80s; choose a unique --key "
+                       "or --key-column, or let the last row win with --last-wins",
+                       key_quote(row->key));
     }
-    return repeats;
+    self->repeated_count += *out_repeats;
+    return STATUS_OK;
 }
 
 static struct lifetime note_end(struct import *self, const struct rows_row *row) {
@@ -111,55 +114,43 @@ static enum cli_exit precheck_for_home(struct cli *cli, const struct import *sel
     return exit;
 }
 
-// Reading every key first would double the cost, so this looks only for one in the import's range.
-// An import needs no read grant, and no shard but its own, so a failure here does not stop it.
-static void warn_of_existing(struct cli *cli, struct import *self) {
-    struct range range;
-    buf_init(&range.start, TEXT_BUF_MAX);
-    buf_init(&range.end, TEXT_BUF_MAX);
-    key_template_prefix(&self->file.rows.options.key, &range.start);
-    range_prefix_end(buf_slice(&range.start), &range.end);
-    const struct lc_scan_options options = {.keyspace = cli->session->keyspace,
-                                            .start = buf_slice(&range.start),
-                                            .end = buf_slice(&range.end),
-                                            .limit = 1,
-                                            .keys_only = true,
-                                            .timeout_ms = PROBE_MS};
-    struct lc_scan *scan = NULL;
-    const struct lc_row *row = NULL;
-    struct err err = {0};
-    enum status st = lc_scan_open(cli->session->client, &options, &scan, &err);
-    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, &err); }
-    if (st != STATUS_OK || row != NULL) {
-        self->existing =
-            arena_format("%s %s; rows with the same key will be replaced. Keep tables apart with "
-                         "%s, or accept this with --replace",
-                         st == STATUS_OK ? "the keyspace already has keys, such as"
-                                         : "cannot check for existing keys:",
-                         st == STATUS_OK ? key_quote(row->key) : err.message,
-                         self->file.rows.options.key.count > 0 ? "a different prefix in --key"
-                                                               : "--key 'PREFIX/{id}'");
-        cli_warn(cli, "warning: %s", self->existing);
+// An export of a keyspace without a default TTL does not mark its keys as permanent.
+static enum status check_permanent(const struct import *self, const struct rows_row *row,
+                                   struct err *err) {
+    if (self->default_ttl_ms == 0 || row->type != 0 || row->names_end ||
+        !rows_may_be_export(&self->file.rows)) {
+        return STATUS_OK;
     }
-    lc_scan_close(scan);
-    range_deinit(&range);
+    char text[TEXT_SIZE];
+    const char *ttl = lifetime_format_ttl(self->default_ttl_ms, text);
+    return err_set(err, STATUS_FAILED_PRECONDITION,
+                   "line %" PRIu64
+                   ": the row has no expiry time, but would get the keyspace's default TTL; keep "
+                   "such rows with --ttl never, or let them expire with --ttl %s",
+                   row->line, ttl);
 }
 
-// Reads until the file ends, a row is wrong or the pipeline has failed.
-static enum status read_rows(struct cli *cli, struct import *self, struct progress *progress,
-                             struct err *err) {
+// Sets *out_end at the end of the file.
+static enum status next_row(struct import *self, struct rows_row *out_row, bool *out_end,
+                            struct err *err) {
+    const enum status st = rows_next(&self->file.rows, out_row, out_end, err);
+    if (st != STATUS_OK || *out_end) { return st; }
+    return self->is_home ? check_for_home(out_row, err) : check_permanent(self, out_row, err);
+}
+
+// Starts with a row that has been read. Reads on until the file ends, a row is wrong or the
+// pipeline has failed.
+static enum status put_rows(struct import *self, struct rows_row row, struct progress *progress,
+                            struct err *err) {
     struct rows *rows = &self->file.rows;
     rows->lines.input.gives_up = has_failed;
     rows->lines.input.ctx = self->pipeline;
-    for (;;) {
-        struct rows_row row;
-        bool end = false;
-        enum status st = rows_next(rows, &row, &end, err);
-        if (st == STATUS_OK && !end && self->is_home) { st = check_for_home(&row, err); }
-        if (st != STATUS_OK || end) { return st; }
-        if (rows->count == 1 && !args_flag(&cli->args, "replace")) { warn_of_existing(cli, self); }
+    enum status st = STATUS_OK;
+    for (bool end = false; st == STATUS_OK && !end; st = next_row(self, &row, &end, err)) {
         bool expired = false;
+        bool repeats = false;
         st = expiry_check(&self->expiry, row.key, row.expires_at, &expired, err);
+        if (st == STATUS_OK && !expired) { st = note_key(self, &row, &repeats, err); }
         if (st != STATUS_OK) {
             err_wrap(err, "line %" PRIu64, row.line);
             return st;
@@ -170,7 +161,7 @@ static enum status read_rows(struct cli *cli, struct import *self, struct progre
                                          row.value,
                                          row.line,
                                          (enum lc_merge_type)row.type,
-                                         .repeats = note_key(self, &row),
+                                         .repeats = repeats,
                                          .lifetime = note_end(self, &row),
                                          .deadline =
                                              self->expiry.lacks_deadlines ? 0 : row.expires_at};
@@ -179,6 +170,7 @@ static enum status read_rows(struct cli *cli, struct import *self, struct progre
             self->file.size == 0 ? 0 : rows->lines.input.bytes_read * 1000 / self->file.size;
         progress_show(progress, rows->count, (uint32_t)permille);
     }
+    return st;
 }
 
 // --- Reports
@@ -195,13 +187,12 @@ static void add_warning(struct cli *cli, const char *text, json_t *list) {
 static void report_warnings(struct cli *cli, const struct import *self, json_t *list) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
-    if (list != NULL && self->existing != NULL) { add_warning(cli, self->existing, list); }
     for (enum warnings_kind kind = 0; kind < WARNINGS_COUNT; kind++) {
         buf_reset(&text);
         if (!warnings_describe(&self->file.rows.warnings, kind, &text)) { continue; }
         add_warning(cli, text_string(&text), list);
     }
-    if (self->has_forgotten) {
+    if (self->has_forgotten && args_flag(&cli->args, "replace")) {
         add_warning(cli,
                     "the input has more keys than --duplicate-window, so some duplicates may be "
                     "neither counted nor reported; the last row for each key wins",
@@ -218,21 +209,31 @@ static void report_warnings(struct cli *cli, const struct import *self, json_t *
     buf_deinit(&text);
 }
 
+// Returns how many rows of the file are now in the keyspace, or were superseded by later ones.
+static uint64_t imported_count(const struct import *self) {
+    return self->stats.rows + self->stats.existing_rows;
+}
+
 static void print_table(struct cli *cli, const struct import *self, const char *read_as) {
     const struct pipeline_stats *stats = &self->stats;
     char rows[TEXT_SIZE];
     char size[TEXT_SIZE];
     char rate[TEXT_SIZE];
     char elapsed[TEXT_SIZE];
-    (void)fprintf(cli->out, "%s rows, %s, in %s: %s rows/s\n", text_format_count(stats->rows, rows),
-                  units_format_size(stats->bytes, size),
-                  units_format_duration((uint64_t)(self->seconds * 1e9), elapsed),
-                  text_format_count((uint64_t)((double)stats->rows / self->seconds), rate));
+    (void)fprintf(
+        cli->out, "%s rows, %s, in %s: %s rows/s\n", text_format_count(imported_count(self), rows),
+        units_format_size(stats->bytes, size),
+        units_format_duration((uint64_t)(self->seconds * 1e9), elapsed),
+        text_format_count((uint64_t)((double)imported_count(self) / self->seconds), rate));
     (void)fprintf(cli->out, "read as %s\n", read_as);
+    if (stats->existing_rows > 0) {
+        (void)fprintf(cli->out, "rows that were already there: %s\n",
+                      text_format_count(stats->existing_rows, rows));
+    }
     if (self->repeated_count > 0) {
         (void)fprintf(cli->out,
                       "%s distinct keys; duplicate rows: %s (the last row for each key wins)\n",
-                      text_format_count(stats->rows - self->repeated_count, size),
+                      text_format_count(imported_count(self) - self->repeated_count, size),
                       text_format_count(self->repeated_count, rows));
     }
     if (self->ending_count > 0) {
@@ -253,8 +254,8 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_json_string(object, "keyspace", args_operand(&cli->args, 0));
     cli_json_string(object, "format", rows_format_name(self->file.rows.format));
     cli_json_string(object, "read_as", read_as);
-    cli_json_u64(object, "rows", self->stats.rows);
-    cli_json_u64(object, "keys", self->stats.rows - self->repeated_count);
+    cli_json_u64(object, "rows", imported_count(self));
+    cli_json_u64(object, "keys", imported_count(self) - self->repeated_count);
     cli_json_u64(object, "repeated_keys", self->repeated_count);
     cli_json_u64(object, "rows_with_end", self->ending_count);
     cli_json_u64(object, "rows_ended", self->expired_count);
@@ -263,14 +264,14 @@ static void print_json(struct cli *cli, const struct import *self, const char *r
     cli_json_u64(object, "retries", self->stats.retries);
     (void)json_object_set_new(object, "seconds", json_real(self->seconds));
     (void)json_object_set_new(object, "rows_per_second",
-                              json_real((double)self->stats.rows / self->seconds));
+                              json_real((double)imported_count(self) / self->seconds));
     report_warnings(cli, self, cli_json_array(object, "warnings"));
+    cli_json_u64(object, "rows_existing", self->stats.existing_rows);
     cli_print_json(cli, object);
 }
 
 // Names the rows that live longer or shorter than the file or the line suggests.
-static void warn_of_ends(struct cli *cli, const struct session *session,
-                         const struct import *self) {
+static void warn_of_ends(struct cli *cli, const struct import *self) {
     char text[TEXT_SIZE];
     if (self->file.rows.ends_left_out > 0) {
         cli_warn(cli, "rows whose \"expires_at\" was ignored because of --value-column: %" PRIu64,
@@ -282,40 +283,58 @@ static void warn_of_ends(struct cli *cli, const struct session *session,
                  "affected: %" PRIu64,
                  self->typed_count);
     }
-    if (self->ttl.kind != LIFETIME_DEFAULT || self->unnamed_count == 0) { return; }
-    const uint64_t ttl_ms = lifetime_default_ms(session);
-    if (ttl_ms != 0) {
+    if (self->default_ttl_ms != 0 && self->unnamed_count > 0) {
         cli_warn(cli,
                  "rows that will expire after the keyspace's TTL of %s: %" PRIu64
                  "; use --ttl never to keep them",
-                 lifetime_format_ttl(ttl_ms, text), self->unnamed_count);
+                 lifetime_format_ttl(self->default_ttl_ms, text), self->unnamed_count);
     }
 }
 
-static enum cli_exit report(struct cli *cli, const struct import *self) {
+static void report(struct cli *cli, const struct import *self) {
     struct buf read_as;
-    struct err err = {0};
     buf_init(&read_as, TEXT_BUF_MAX);
     rows_describe(&self->file.rows, &read_as);
     (cli->format == CLI_JSON ? print_json : print_table)(cli, self, text_string(&read_as));
     buf_deinit(&read_as);
-    if (self->replacing_count == 0) { return CLI_OK; }
-    (void)err_set(&err, STATUS_ALREADY_EXISTS,
-                  "line %" PRIu64
-                  ": overwrote an earlier row with the same key; total duplicate rows: %" PRIu64,
-                  self->replacing_line, self->replacing_count);
-    return rows_file_fail(cli, &self->file, &err,
-                          "choose a unique --key or --key-column, or accept this with --last-wins");
 }
 
 // --- Running
 
+// Looks at the keys from the first row's on, up to the end of the template's prefix. A small file
+// would not repay that.
+static uint64_t find_vacancy(const struct cli *cli, const struct import *self, struct slice first) {
+    if (self->is_home || (self->file.size > 0 && self->file.size < SMALL_FILE_SIZE)) { return 0; }
+    struct range prefix;
+    buf_init(&prefix.start, TEXT_BUF_MAX);
+    buf_init(&prefix.end, TEXT_BUF_MAX);
+    key_template_prefix(&self->file.rows.options.key, &prefix.start);
+    range_prefix_end(buf_slice(&prefix.start), &prefix.end);
+    const uint64_t snapshot = bulk_find_vacancy(cli->session, first, buf_slice(&prefix.end));
+    range_deinit(&prefix);
+    return snapshot;
+}
+
+// Takes the first row, which shows what kind of file this is, or NULL if there is none.
+static enum cli_exit open_pipeline(struct cli *cli, struct import *self,
+                                   const struct rows_row *first) {
+    const bool guards = !args_flag(&cli->args, "replace");
+    const struct args *args = &cli->args;
+    self->last_wins = args_flag(args, "last-wins") || rows_are_puts(&self->file.rows);
+    const struct pipeline_options options = {
+        .outstanding_max = (uint32_t)args_number(args, "outstanding"),
+        .retry_ms = (uint32_t)args_number(args, "retry"),
+        .yields = !args_has(args, "outstanding"),
+        .guards = guards,
+        .vacant_at = guards && first != NULL ? find_vacancy(cli, self, first->key) : 0,
+        .last_wins = self->last_wins,
+        .defers_conflicts = self->last_wins && self->file.size > 0};  // a pipe may never end
+    self->expiry = (struct expiry){cli->session, .timeout_ms = options.retry_ms + cli->timeout_ms};
+    return bulk_open(cli, cli->session, options, &self->pipeline);
+}
+
 static enum cli_exit import_rows(struct cli *cli, const struct session *session,
                                  struct import *self) {
-    const struct pipeline_options options = {.outstanding_max =
-                                                 (uint32_t)args_number(&cli->args, "outstanding"),
-                                             .retry_ms = (uint32_t)args_number(&cli->args, "retry"),
-                                             .yields = !args_has(&cli->args, "outstanding")};
     struct input *input = &self->file.rows.lines.input;
     struct err err = {0};
     input_verify_gzip(input, cli);
@@ -325,13 +344,21 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     self->file.rows.options.records = shard_has_records(session->keyspace);
     self->is_home = session->home != NULL;
     enum cli_exit exit = self->is_home ? precheck_for_home(cli, self) : CLI_OK;
-    if (exit == CLI_OK) { exit = bulk_open(cli, session, options, &self->pipeline); }
     if (exit != CLI_OK) { return exit; }
-    self->expiry = (struct expiry){session, .timeout_ms = options.retry_ms + cli->timeout_ms};
-    struct progress progress;
+    if (self->ttl.kind == LIFETIME_DEFAULT &&
+        lifetime_default_ms(session, &self->default_ttl_ms, &err) != STATUS_OK) {
+        return cli_fail_err(cli, &err, NULL);
+    }
     const uint64_t begin_ns = progress_now_ns();
+    struct rows_row first;
+    bool is_empty = false;
+    enum status st = next_row(self, &first, &is_empty, &err);
+    const bool has_rows = st == STATUS_OK && !is_empty;
+    exit = open_pipeline(cli, self, has_rows ? &first : NULL);
+    if (exit != CLI_OK) { return exit; }
+    struct progress progress;
     progress_init(&progress, cli, "rows");
-    const enum status st = read_rows(cli, self, &progress, &err);
+    if (has_rows) { st = put_rows(self, first, &progress, &err); }
     progress_end(&progress);
     exit = bulk_close(cli, self->pipeline, &self->stats);
     self->seconds = (double)(progress_now_ns() - begin_ns) / 1e9;
@@ -339,18 +366,20 @@ static enum cli_exit import_rows(struct cli *cli, const struct session *session,
     self->expired_count += self->stats.skipped_rows;
     self->ending_count -= self->stats.skipped_rows;
     self->repeated_count -= self->stats.skipped_rows - self->stats.skipped_keys;
-    self->replacing_count = min_u64(self->replacing_count, self->repeated_count);
     report_warnings(cli, self, NULL);
-    warn_of_ends(cli, session, self);
-    if (st == STATUS_OK) { return report(cli, self); }
+    warn_of_ends(cli, self);
+    if (st == STATUS_OK) {
+        report(cli, self);
+        return CLI_OK;
+    }
     return rows_file_fail(cli, &self->file, &err,
-                          self->stats.rows > 0 ? "the rows before that line were imported"
-                                               : "nothing was imported; lightcone help kv import");
+                          imported_count(self) > 0
+                              ? "the rows before that line were imported"
+                              : "nothing was imported; lightcone help kv import");
 }
 
 static enum cli_exit run(struct cli *cli) {
     struct import self = {.window = args_number(&cli->args, "duplicate-window"),
-                          .last_wins = args_flag(&cli->args, "last-wins"),
                           .ttl = lifetime_ttl(cli)};
     enum cli_exit exit = rows_file_open(cli, "", args_operand(&cli->args, 1),
                                         args_text(&cli->args, "format"), &self.file);
@@ -380,12 +409,13 @@ static const struct args_option options[] = {
     ROWS_FILE_OPTIONS,
     {.name = "replace",
      .kind = ARGS_FLAG,
-     .help = "do not warn that existing keys may be replaced"},
+     .help = "overwrite existing rows that differ from those of the file"},
     {.name = "last-wins",
      .kind = ARGS_FLAG,
      .help = "allow duplicate keys in the file; the last row wins"},
     LIFETIME_TTL_OPTION(
-        "TTL for rows without an \"expires_at\" field (default: the keyspace's TTL)"),
+        "TTL for rows without an \"expires_at\" field (default: the keyspace's TTL; if it has "
+        "one, key/value rows require this option)"),
     {.name = "duplicate-window",
      .kind = ARGS_NUMBER,
      .placeholder = "N",
@@ -425,10 +455,11 @@ const struct cli_command commands_kv_import = {
         "files need a key column. A single remaining column becomes the value, and several become "
         "a JSON object. JSON lines and JSON arrays contain either {\"key\": ..., \"value\": ...} "
         "rows, as written by `kv export`, or arbitrary objects with a key field. The debian format "
-        "reads the paragraphs of a Packages file. If a key is repeated, the last row wins and the "
-        "exit code is 1, unless the rows are key/value lines. For this command, --format sets the "
-        "input format. For a JSON summary, put --format json before the command: lightcone "
-        "--format json kv import ...",
+        "reads the paragraphs of a Packages file. Without --replace, no existing row is changed: "
+        "equal rows are skipped, so a rerun is safe, and a different one fails the import. So do "
+        "two different rows for one key, except with --last-wins or key/value lines. For this "
+        "command, --format sets the input format. For a JSON summary, put --format json before "
+        "the command: lightcone --format json kv import ...",
     .examples = "  lightcone kv import users users.jsonl\n"
                 "  lightcone kv import users users.csv --key-column email\n"
                 "  lightcone kv import shop orders.csv --key '[\"order\", {id}]'\n"

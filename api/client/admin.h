@@ -62,6 +62,10 @@ PROTO_METHODS(LC_ADMIN_DECLARE)
 // Unless the run is 0, its reads ignore fences. Restore 0 ends both.
 void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run);
 
+// Makes the rows of this client's later lc_read calls carry their types. Nodes return those only
+// with `ignore_fence`, so the reads also pass fences and rate limits. Needs cluster version 11.
+void lc_set_typed_reads(struct lc_client *self);
+
 // Sets `raw` in this client's later reads, scans, watches and commits in record keyspaces. They
 // then include the reserved keys, and rows have type LC_RECORD, which LC_ASSIGN stores unchanged.
 void lc_set_raw(struct lc_client *self, bool raw);

@@ -222,8 +222,9 @@ struct lc_client {
     uint64_t session;       // largest timestamp of a snapshot or commit seen
     uint32_t restore;       // see lc_set_restore
     uint64_t run;
-    _Atomic bool raw;    // see lc_set_raw; read without the mutex
-    struct buf message;  // being encoded
+    _Atomic bool raw;          // see lc_set_raw; read without the mutex
+    _Atomic bool typed_reads;  // see lc_set_typed_reads
+    struct buf message;        // being encoded
     struct lc_stats stats;
     struct lc_hot_key hot_key;
     struct lc_sharing *sharing;

@@ -100,7 +100,7 @@ enum status lc__encode_read(struct lc_request *request, const struct lc_read *re
         snapshot.at_least = request->session;
     }
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_KEYS, &snapshot, request->hlc);
-    proto_put_uint(&w, PROTO_IGNORE_FENCE, request->run != 0);
+    proto_put_uint(&w, PROTO_IGNORE_FENCE, request->run != 0 || request->client->typed_reads);
     lc__put_raw(&w, request->client, read->keyspace);
     request->any_replica = !lc__is_strong(read->consistency);
     for (uint32_t i = 0; w.status == STATUS_OK && read->key_count > 1 && i < read->key_count; i++) {

@@ -90,6 +90,10 @@ void lc_set_restore(struct lc_client *self, uint32_t restore, uint64_t run) {
     (void)pthread_mutex_unlock(&self->mu);
 }
 
+void lc_set_typed_reads(struct lc_client *self) {
+    self->typed_reads = true;
+}
+
 void lc_set_raw(struct lc_client *self, bool raw) {
     self->raw = raw;
 }

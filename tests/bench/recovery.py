@@ -16,7 +16,7 @@ from cluster import LIGHTCONE, Cluster, Node
 
 
 def write_rows(node: Node, numbers: range, size: int) -> None:
-    command = [LIGHTCONE, "--address", node.rpc, "kv", "import", "rows", "-"]
+    command = [LIGHTCONE, "--address", node.rpc, "kv", "import", "rows", "-", "--replace"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as process:
         assert process.stdin
         process.stdin.writelines(b'{"key":"k%09d","value":"%s"}\n' % (number, base64.b64encode(os.urandom(size * 3 // 4))) for number in numbers)

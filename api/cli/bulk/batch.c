@@ -62,6 +62,14 @@ struct lc_condition batch_deadline(const struct batch *self) {
     return earliest;
 }
 
+void batch_conditions(const struct batch *self, struct lc_condition *out) {
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct pipeline_row row = batch_row(self, i);
+        out[i] = (struct lc_condition){row.replaces != 0 ? LC_VERSION_EQUALS : LC_ABSENT, row.key,
+                                       .timestamp = row.replaces};
+    }
+}
+
 // Equal keys keep their order, which is that of their addresses.
 static int by_key(const void *left, const void *right) {
     const struct slice a = ((const struct lc_mutation *)left)->key;

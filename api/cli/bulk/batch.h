@@ -24,5 +24,7 @@ struct pipeline_row batch_row(const struct batch *self, uint32_t i);
 void batch_split(struct batch *self, struct batch *out);
 // Returns the condition that enforces the earliest deadline. Its timestamp is 0 if there is none.
 struct lc_condition batch_deadline(const struct batch *self);
+// Writes a condition for each row: its key is absent, or has the version that the row replaces.
+void batch_conditions(const struct batch *self, struct lc_condition *out);
 // Writes a mutation for the last row of each key, in key order; returns how many.
 uint32_t batch_mutations(const struct batch *self, bool deletes, struct lc_mutation *out);

@@ -4,6 +4,7 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/session/admin_json.h"
 #include "api/cli/session/call.h"
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mem.h"
 #include "dataplane/base/minmax.h"
 
@@ -40,6 +41,9 @@ enum status bulk_create(const struct cli *cli, const struct session *session,
         }
     }
     struct slice *cuts = admin_json_split_keys(map, session->keyspace, &options.cut_count);
+    if (options.guards && session->cluster_version >= CLUSTER_VERSION_FENCE) {
+        lc_set_typed_reads(session->client);
+    }
     options.look = look;
     options.cuts = cuts;
     options.client = session->client;
@@ -59,6 +63,38 @@ enum cli_exit bulk_open(struct cli *cli, const struct session *session,
                : cli_fail_err(cli, &err, NULL);
 }
 
+uint64_t bulk_find_vacancy(const struct session *session, struct slice start, struct slice end) {
+    const struct lc_scan_options options = {.keyspace = session->keyspace,
+                                            .start = start,
+                                            .end = end,
+                                            .limit = 1,
+                                            .keys_only = true,
+                                            .timeout_ms = LOOK_TIMEOUT_MS};
+    struct lc_scan *scan = NULL;
+    const struct lc_row *row = NULL;
+    struct err err = {0};
+    enum status st = lc_scan_open(session->client, &options, &scan, &err);
+    if (st == STATUS_OK) { st = lc_scan_next(scan, &row, &err); }
+    const bool seems_vacant = st == STATUS_OK && row == NULL;
+    lc_scan_close(scan);
+    if (!seems_vacant) { return 0; }
+    // A count reports its snapshot, unlike an empty scan, but would not stop at the first key.
+    uint64_t count = 0;
+    struct lc_certificate proof;
+    st = lc_count(session->client, &options, &count, &proof, &err);
+    return st == STATUS_OK && count == 0 ? proof.timestamp : 0;
+}
+
+static const char *hint_for(enum status st) {
+    if (st == STATUS_ALREADY_EXISTS) {
+        return "no existing row was changed; overwrite such rows with --replace, or keep tables "
+               "apart with a prefix, as in --key 'PREFIX/{id}'";
+    }
+    return st == STATUS_FAILED_PRECONDITION
+               ? "fix the cause first; it is then safe to repeat the command"
+               : "run it again: it is safe to repeat rows that were already committed";
+}
+
 enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipeline_stats *out) {
     struct pipeline_failure failure;
     const bool ok = pipeline_finish(pipeline, &failure);
@@ -69,11 +105,9 @@ enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline, struct pipe
     if (failure.tag != 0) { err_wrap(&failure.err, "row on line %" PRIu64, failure.tag); }
     (void)snprintf(message, sizeof(message), "%s; %" PRIu64 " other rows were committed",
                    failure.err.message, out->rows);
-    const char *hint = failure.err.status == STATUS_FAILED_PRECONDITION
-                           ? "fix the cause first; it is then safe to repeat the command"
-                           : "run it again: it is safe to repeat rows that were already committed";
     const enum cli_exit exit =
-        cli_fail(cli, &(struct cli_error){failure.err.status, .message = message, .hint = hint});
+        cli_fail(cli, &(struct cli_error){failure.err.status, .message = message,
+                                          .hint = hint_for(failure.err.status)});
     return failure.outcome == LC_UNKNOWN ? CLI_UNKNOWN : exit;
 }
 

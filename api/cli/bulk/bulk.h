@@ -16,6 +16,9 @@ NODISCARD enum cli_exit bulk_open(struct cli *cli, const struct session *session
 NODISCARD enum status bulk_create(const struct cli *cli, const struct session *session,
                                   struct pipeline_options options, struct pipeline **out,
                                   struct err *err);
+// Returns a snapshot at which the range had no keys, for `vacant_at`. Returns 0 if it has some, or
+// if that is not known within a second: a pipeline needs no shard but those that it writes to.
+uint64_t bulk_find_vacancy(const struct session *session, struct slice start, struct slice end);
 // Finishes and destroys the pipeline.
 NODISCARD enum cli_exit bulk_close(struct cli *cli, struct pipeline *pipeline,
                                    struct pipeline_stats *out);

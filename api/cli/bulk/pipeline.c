@@ -3,6 +3,11 @@
 // first. The sender takes the first that is due: full, or old enough, or to be sent again. One that
 // repeats a key waits until it is the oldest of its lane's trunk: a shard that splits gets a second
 // lane, and commits from before may still hold its keys.
+//
+// A guarded commit expects its keys to be absent, so new rows cost no read. If one exists, the
+// commit reads them all, drops the rows that exist and starts over. While reads find existing rows,
+// as in a rerun, new commits begin with the read. Conditions cost every replica a lookup per row.
+// So while ascending keys fill a vacant range, a commit only claims that its part is unchanged.
 #include "api/cli/bulk/pipeline.h"
 
 #include "api/cli/base/arena.h"
@@ -10,7 +15,10 @@
 #include "api/cli/base/progress.h"
 #include "api/cli/base/reason.h"
 #include "api/cli/bulk/batch.h"
+#include "api/cli/bulk/guard.h"
 #include "api/cli/formats/keyset.h"
+#include "api/cli/formats/rows.h"
+#include "api/cli/session/range.h"
 #include "dataplane/base/array.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -24,6 +32,7 @@
 
 enum {
     COMMIT_ROWS_MAX = 1024,
+    GUARDED_ROWS_MAX = 1000,      // the keys of one read
     COMMIT_SIZE_MAX = 256 << 10,  // a commit ends with the row that reaches it
     COMMITS_A_WINDOW = 4,
     FLYING_SIZE_MAX = 4 << 20,
@@ -32,6 +41,8 @@ enum {
     LINGER_NS = 20000000,
     PAUSE_NS = 100000000,
     LOOK_MS = 3000,
+    DEFERRED_CONFLICTS_MAX = 1 << 20,
+    FUTILE_READS_MAX = 16,
 };
 
 struct lane {
@@ -49,8 +60,11 @@ struct commit {
     struct batch batch;
     uint8_t txn[LC_TXN_ID_SIZE];
     uint64_t due_ns;
-    uint64_t begin_ns;    // of its first attempt; 0 = not in the window yet
-    uint64_t limited_ns;  // when a rate limit last refused it, which restarts its retry period
+    uint64_t begin_ns;      // of its first attempt; 0 = not in the window yet
+    uint64_t limited_ns;    // when a rate limit last refused it, which restarts its retry period
+    uint32_t futile_reads;  // found no key that could have failed the commit's conditions
+    bool by_range;          // its guard is one read span, and not a condition for each row
+    bool reads;             // its next request is the read of its keys
     bool flying;
     bool maybe_applied;
 };
@@ -64,12 +78,15 @@ struct pipeline {
     struct pipeline_options options;
     uint32_t commit_rows_max;
     pthread_t sender;
-    struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's
-    uint64_t look_ns;                               // the caller's
-    pthread_mutex_t mu;                             // guards all below
-    pthread_cond_t work;                            // wakes the sender
-    pthread_cond_t room;                            // wakes the caller
-    struct lane **lanes;                            // by their keys
+    struct lc_mutation mutations[COMMIT_ROWS_MAX];  // the sender's, like the next three
+    struct lc_condition conditions[GUARDED_ROWS_MAX + 1];
+    struct slice keys[GUARDED_ROWS_MAX];
+    struct buf span_end;
+    uint64_t look_ns;     // the caller's
+    pthread_mutex_t mu;   // guards all below
+    pthread_cond_t work;  // wakes the sender
+    pthread_cond_t room;  // wakes the caller
+    struct lane **lanes;  // by their keys
     size_t lane_count;
     struct commit *commits;
     uint64_t walks;
@@ -79,6 +96,10 @@ struct pipeline {
     bool finishing;
     struct keyset skipped;    // keys whose first row was skipped
     struct keyset rewritten;  // those of them that a later row wrote
+    struct guard guard;
+    struct buf last_key;    // while vacant_at is set
+    uint64_t vacant_at;     // as in the options, until a key is out of order or a span has changed
+    bool expects_existing;  // the latest read found some
     struct pipeline_stats stats;
     struct pipeline_failure failure;
 };
@@ -147,6 +168,7 @@ static void skip_overdue(struct pipeline *self, struct commit *commit, uint64_t 
 static void count_committed(struct pipeline *self, const struct batch *batch, uint64_t timestamp) {
     self->stats.rows += batch->count;
     self->stats.bytes += batch->bytes.size;
+    guard_committed(&self->guard, batch, timestamp);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct pipeline_row row = batch_row(batch, i);
         self->stats.late_rows += row.lifetime.kind == LIFETIME_UNTIL && row.lifetime.amount != 0 &&
@@ -185,6 +207,69 @@ static void fail(struct pipeline *self, struct commit *commit, const struct lc_r
     release(self, commit);
 }
 
+static void fail_on_conflict(struct pipeline *self) {
+    if (self->stats.failed || guard_conflict_count(&self->guard) == 0) { return; }
+    self->failure = (struct pipeline_failure){.outcome = LC_ABORTED};
+    self->failure.tag = guard_describe(&self->guard, &self->failure.err);
+    self->stats.failed = true;
+}
+
+// Takes the result of the read. What is left of the commit keeps its place, and gets a new id.
+static void drop_existing(struct pipeline *self, struct commit *commit,
+                          const struct lc_result *result) {
+    ASSERT(result->row_count == commit->batch.count);
+    struct batch rest;
+    batch_init(&rest);
+    guard_compare(&self->guard, &commit->batch, result->rows, &rest);
+    const uint32_t dropped = commit->batch.count - rest.count;
+    const size_t dropped_size = commit->batch.bytes.size - rest.bytes.size;
+    self->stats.existing_rows += dropped;
+    self->expects_existing = dropped > 0;
+    self->held = (struct amount){self->held.rows - dropped, self->held.size - dropped_size};
+    self->window = (struct amount){self->window.rows - dropped, self->window.size - dropped_size};
+    batch_deinit(&commit->batch);
+    commit->batch = rest;
+    commit->futile_reads += dropped == 0;
+    commit->reads = false;
+    commit->due_ns = 0;
+    lc_txn_id_make(commit->txn);
+    if (!self->options.defers_conflicts ||
+        guard_conflict_count(&self->guard) > DEFERRED_CONFLICTS_MAX) {
+        fail_on_conflict(self);
+    }
+    if (rest.count == 0 || self->stats.failed) { release(self, commit); }
+}
+
+// An earlier attempt may still arrive, but then either its guard or the new one fails.
+static void guard_each_row(struct pipeline *self, struct commit *commit) {
+    self->vacant_at = 0;
+    commit->by_range = false;
+    commit->due_ns = 0;
+    lc_txn_id_make(commit->txn);
+}
+
+// The deadline is the first condition. The outcome is final, so no earlier attempt was applied.
+static void on_condition_failed(struct pipeline *self, struct commit *commit,
+                                const struct lc_result *result) {
+    if (batch_deadline(&commit->batch).timestamp != 0 &&
+        (!self->options.guards || result->failed_condition == 0)) {
+        skip_overdue(self, commit, result->timestamp);
+    } else if (self->options.guards && commit->futile_reads < FUTILE_READS_MAX) {
+        commit->reads = true;
+        commit->maybe_applied = false;
+        commit->due_ns = 0;
+    } else {
+        fail(self, commit, result);
+    }
+}
+
+// Returns whether a smaller request may succeed, or will show which row is wrong.
+static bool calls_for_halving(const struct pipeline *self, const struct commit *commit,
+                              const struct lc_result *result) {
+    return result->status == STATUS_INVALID_ARGUMENT || is_refused_delete(self, result) ||
+           (commit->reads && result->status == STATUS_RESOURCE_EXHAUSTED);
+}
+
 // A commit in the window is not given up for another one's failure: it has its own time.
 static void settle(struct pipeline *self, struct commit *commit, const struct lc_result *result) {
     const bool passes = result->outcome == LC_UNKNOWN ||
@@ -192,23 +277,27 @@ static void settle(struct pipeline *self, struct commit *commit, const struct lc
                          !reason_is_quota(result->status, result->message)) ||
                         result->status == STATUS_DEADLINE_EXCEEDED;
     commit->flying = false;
-    commit->maybe_applied |= result->outcome == LC_UNKNOWN;
+    commit->maybe_applied |= result->outcome == LC_UNKNOWN && !commit->reads;
     commit->due_ns = progress_now_ns() + PAUSE_NS;
     const bool is_limited = reason_is_rate_limit(result->status, result->message);
     if (is_limited) { commit->limited_ns = commit->due_ns; }
     const uint64_t until_ns =
         max_u64(commit->begin_ns, commit->limited_ns) + self->options.retry_ms * UINT64_C(1000000);
-    if (result->outcome == LC_COMMITTED) {
+    if (commit->reads && result->status == STATUS_OK) {
+        drop_existing(self, commit, result);
+    } else if (result->outcome == LC_COMMITTED) {
         count_committed(self, &commit->batch, result->timestamp);
         release(self, commit);
-    } else if (result->status == STATUS_CONDITION_FAILED &&
-               batch_deadline(&commit->batch).timestamp != 0) {
-        skip_overdue(self, commit, result->timestamp);
+    } else if (result->status == STATUS_CONDITION_FAILED) {
+        on_condition_failed(self, commit, result);
+    } else if (commit->by_range && !is_limited &&
+               (!passes || result->status == STATUS_ABORTED_RETRY)) {
+        guard_each_row(self, commit);
+    } else if (!is_limited && calls_for_halving(self, commit, result) && commit->batch.count > 1 &&
+               !commit->maybe_applied) {
+        halve(self, commit);
     } else if (is_limited || (passes && commit->due_ns < until_ns)) {
         self->stats.retries++;
-    } else if ((result->status == STATUS_INVALID_ARGUMENT || is_refused_delete(self, result)) &&
-               commit->batch.count > 1 && !commit->maybe_applied) {
-        halve(self, commit);
     } else {
         fail(self, commit, result);
     }
@@ -252,28 +341,59 @@ static struct commit *choose(struct pipeline *self, uint64_t now, uint64_t *wake
     return NULL;
 }
 
+static enum status send_read(struct pipeline *self, const struct batch *batch,
+                             const struct lc_call *call) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        self->keys[i] = batch_row(batch, i).key;
+    }
+    const struct lc_read read = {self->options.keyspace, self->keys, .key_count = batch->count};
+    return lc_read(self->options.client, &read, call);
+}
+
+static enum status send_commit(struct pipeline *self, const struct commit *commit,
+                               const struct lc_call *call) {
+    self->conditions[0] = batch_deadline(&commit->batch);
+    uint32_t condition_count = self->conditions[0].timestamp != 0;
+    struct lc_span span = {0};
+    if (commit->by_range) {
+        buf_reset(&self->span_end);
+        range_key_end(batch_row(&commit->batch, commit->batch.count - 1).key, &self->span_end);
+        span = (struct lc_span){batch_row(&commit->batch, 0).key, buf_slice(&self->span_end)};
+    } else if (self->options.guards) {
+        batch_conditions(&commit->batch, self->conditions + condition_count);
+        condition_count += commit->batch.count;
+    }
+    const struct lc_commit body = {
+        .keyspace = self->options.keyspace,
+        .txn = commit->txn,
+        .conditions = self->conditions,
+        .condition_count = condition_count,
+        .reads = &span,
+        .read_count = commit->by_range,
+        .snapshot = commit->by_range ? self->options.vacant_at : 0,
+        .mutations = self->mutations,
+        .mutation_count = batch_mutations(&commit->batch, self->options.deletes, self->mutations)};
+    return self->options.commit(self->options.client, &body, call);
+}
+
 // Gives mu up while it sends.
 static void send(struct pipeline *self, struct commit *commit, uint64_t now) {
     if (commit->begin_ns == 0) {
         if (commit->lane->open == commit) { commit->lane->open = NULL; }
         commit->begin_ns = now;
+        commit->by_range = commit->by_range && self->vacant_at != 0;
+        commit->reads = self->options.guards && !commit->by_range &&
+                        (commit->batch.repeats || self->expects_existing);
         self->window.rows += commit->batch.count;
         self->window.size += commit->batch.bytes.size;
         lc_txn_id_make(commit->txn);
     }
     commit->flying = true;
     (void)pthread_mutex_unlock(&self->mu);
-    const struct lc_condition deadline = batch_deadline(&commit->batch);
-    const struct lc_commit body = {
-        .keyspace = self->options.keyspace,
-        .txn = commit->txn,
-        .conditions = &deadline,
-        .condition_count = deadline.timestamp != 0,
-        .mutations = self->mutations,
-        .mutation_count = batch_mutations(&commit->batch, self->options.deletes, self->mutations)};
     const struct lc_call call = {
         .timeout_ms = self->options.timeout_ms, .done = done, .ctx = commit};
-    const enum status st = self->options.commit(self->options.client, &body, &call);
+    const enum status st =
+        commit->reads ? send_read(self, &commit->batch, &call) : send_commit(self, commit, &call);
     if (st != STATUS_OK) { done(commit, &(struct lc_result){.outcome = LC_ABORTED, .status = st}); }
     (void)pthread_mutex_lock(&self->mu);
 }
@@ -349,14 +469,19 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     self->options = *options;
     self->look_ns = next_look_ns();
     if (options->commit == NULL) { self->options.commit = lc_commit; }
-    self->commit_rows_max = (options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW;
-    if (self->commit_rows_max > COMMIT_ROWS_MAX) { self->commit_rows_max = COMMIT_ROWS_MAX; }
+    self->commit_rows_max =
+        (uint32_t)min_u64((options->outstanding_max + COMMITS_A_WINDOW - 1) / COMMITS_A_WINDOW,
+                          options->guards ? GUARDED_ROWS_MAX : COMMIT_ROWS_MAX);
     add_lane(self, 0, SLICE_EMPTY, NULL);
     for (size_t i = 0; i < options->cut_count; i++) {
         add_lane(self, i + 1, options->cuts[i], NULL);
     }
     keyset_init(&self->skipped);
     keyset_init(&self->rewritten);
+    self->vacant_at = options->guards ? options->vacant_at : 0;
+    buf_init(&self->last_key, TEXT_BUF_MAX);
+    buf_init(&self->span_end, TEXT_BUF_MAX);
+    guard_init(&self->guard, options->guards && options->last_wins);
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
     (void)pthread_cond_init(&self->room, NULL);
@@ -378,6 +503,9 @@ void pipeline_destroy(struct pipeline *self) {
     (void)pthread_mutex_destroy(&self->mu);
     keyset_deinit(&self->skipped);
     keyset_deinit(&self->rewritten);
+    buf_deinit(&self->last_key);
+    buf_deinit(&self->span_end);
+    guard_deinit(&self->guard);
     mem_free(self->lanes);
     mem_free(self);
 }
@@ -390,6 +518,18 @@ static bool is_complete(const struct pipeline *self, const struct commit *commit
            (small && shard_commit_cost(batch->bytes.size, batch->count) >= SHARD_QUANTUM);
 }
 
+// Returns whether the key is in the vacant range, beyond all earlier rows. The longest keys do not
+// count, because the last of them has no successor to end a span with.
+static bool extends_vacancy(struct pipeline *self, struct slice key) {
+    if (self->vacant_at == 0) { return false; }
+    if (slice_compare(key, buf_slice(&self->last_key)) <= 0 || key.size >= ROWS_KEY_SIZE_MAX) {
+        self->vacant_at = 0;
+    }
+    buf_reset(&self->last_key);
+    text_add(&self->last_key, key);
+    return self->vacant_at != 0;
+}
+
 static void gather(struct pipeline *self, struct lane *lane, const struct pipeline_row *row) {
     if (lane->open == NULL) {
         lane->open = commit_create(self, lane);
@@ -398,6 +538,7 @@ static void gather(struct pipeline *self, struct lane *lane, const struct pipeli
         (void)pthread_cond_signal(&self->work);
     }
     hold(self, &lane->open->batch, row);
+    lane->open->by_range = extends_vacancy(self, row->key);
     if (!is_complete(self, lane->open)) { return; }
     lane->open->due_ns = 0;
     lane->open = NULL;
@@ -432,6 +573,7 @@ void pipeline_drain(struct pipeline *self) {
     self->waits = false;
     keyset_clear(&self->skipped);
     keyset_clear(&self->rewritten);
+    guard_forget(&self->guard);
     (void)pthread_mutex_unlock(&self->mu);
 }
 
@@ -442,6 +584,7 @@ bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure
     (void)pthread_cond_signal(&self->work);
     (void)pthread_mutex_unlock(&self->mu);
     (void)pthread_join(self->sender, NULL);
+    fail_on_conflict(self);
     *out_failure = self->failure;
     return !self->stats.failed;
 }

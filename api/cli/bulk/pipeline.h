@@ -2,8 +2,9 @@
 // pipeline.h - writes many rows: gathers them into commits of one shard each, keeps several in
 //              flight, and sends each again until its outcome is known.
 // Invariants: I1 of two rows of a key the later one stands. I2 a commit that may have been applied
-//             is repeated only under its id. I3 after the first failure no new commit is sent.
-//             I4 a row is sent whether or not another one follows it.
+//             is repeated only under its id, or with a guard. I3 after the first failure no new
+//             commit is sent. I4 a row is sent whether or not another one follows it. I5 with
+//             `guards`, no row that another writer has written is changed.
 // Ownership:  rows and cuts are copied.
 // Thread:     the caller's one; a thread of the pipeline sends; replies come on the client's.
 // See:        api/cli/bulk/README.md; tests/unit/api/cli/pipeline_test.c
@@ -32,6 +33,13 @@ struct pipeline_options {
                           const struct lc_call *call);
     bool yields;      // to other clients: each commit fits into one turn at its leader
     bool is_metered;  // rate limits apply, unlike in a restore
+    // Fails with ALREADY_EXISTS rather than change an existing row, and skips rows that are equal.
+    bool guards;
+    bool last_wins;         // with `guards`: rows for one key may differ
+    bool defers_conflicts;  // until the end, because a later row for the key may be the equal one
+    // A snapshot at which no key existed from the first row's to the last row's; 0 = none is known.
+    // It makes `guards` nearly free for as long as the keys ascend.
+    uint64_t vacant_at;
 };
 
 struct pipeline_row {
@@ -47,11 +55,13 @@ struct pipeline_row {
     bool adds;
     bool stock;
     int64_t amount;
+    uint64_t replaces;  // private: the version that a guarded commit expects; 0 = no value
 };
 
 struct pipeline_stats {
-    uint64_t rows;   // committed
-    uint64_t bytes;  // of their keys and values
+    uint64_t rows;           // committed
+    uint64_t bytes;          // of their keys and values
+    uint64_t existing_rows;  // were not written, because their keys existed
     uint64_t retries;
     uint64_t skipped_rows;  // missed their deadline
     uint64_t skipped_keys;  // had only such rows
@@ -73,7 +83,8 @@ void pipeline_destroy(struct pipeline *self);
 void pipeline_cut(struct pipeline *self, struct slice key);
 // Waits for room. False when the pipeline has failed.
 bool pipeline_put(struct pipeline *self, const struct pipeline_row *row);
-// Waits until all rows so far are written or have failed. No later row repeats one of them.
+// Waits until all rows so far are written or have failed. No later row repeats one of them, and
+// with `guards` none may replace one.
 void pipeline_drain(struct pipeline *self);
 // Waits until all rows are written. False when the pipeline has failed; *out_failure says why.
 bool pipeline_finish(struct pipeline *self, struct pipeline_failure *out_failure);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotes do not stop a spreadsheet from evaluating a cell, but a leading apostrophe does. A
 // spreadsheet that expects semicolons also ignores our quotes, and starts new cells inside a value,
-// so those positions are escaped too.
+// so those positions are escaped too. A plain number such as -5 is no formula, and is left alone.
 #include "api/cli/formats/csv_export.h"
 
 #include "api/cli/base/key.h"
@@ -55,16 +55,43 @@ static bool is_binary(struct slice bytes) {
     return !utf8_is_valid(bytes);
 }
 
-static void write_text(struct buf *out, struct slice text) {
+static size_t skip_digits(struct slice text, size_t at) {
+    while (at < text.size && isdigit(text.data[at])) {
+        at++;
+    }
+    return at;
+}
+
+static bool has_one_of(struct slice text, size_t at, const char *signs) {
+    return at < text.size && memchr(signs, text.data[at], strlen(signs)) != NULL;
+}
+
+// Matches -5, +1.25 and -1e-9.
+static bool is_signed_number(struct slice text) {
+    if (!has_one_of(text, 0, "+-")) { return false; }
+    size_t start = 1;  // of the last run of digits
+    size_t at = skip_digits(text, start);
+    if (at > start && has_one_of(text, at, ".")) {
+        start = at + 1;
+        at = skip_digits(text, start);
+    }
+    if (at > start && has_one_of(text, at, "eE")) {
+        start = at + 1 + has_one_of(text, at + 1, "+-");
+        at = skip_digits(text, start);
+    }
+    return at > start && at == text.size;
+}
+
+static void write_text(struct buf *out, struct slice text, bool quoted) {
     if (text.size == 0) { return; }
-    bool quoted = text.data[text.size - 1] == ' ';
+    quoted = quoted || text.data[text.size - 1] == ' ';
     for (size_t i = 0; i < text.size && !quoted; i++) {
         const uint8_t c = text.data[i];
         quoted = c == '"' || c == ',' || c == ';' || is_break(c);
     }
     if (quoted) { text_add_string(out, "\""); }
     size_t start = 0;
-    for (size_t at = 0; at < text.size; at++) {
+    for (size_t at = is_signed_number(text) ? text.size : 0; at < text.size; at++) {
         const bool escapes = may_start_cell(text, at) && needs_apostrophe(text, at, at == 0);
         if (!escapes && text.data[at] != '"') { continue; }
         text_add(out, slice_make(text.data + start, at - start));
@@ -98,19 +125,19 @@ static bool is_plain(struct slice text) {
 }
 
 // Returns whether it used base64, which may itself start with a plus sign.
-static bool write_bytes(struct buf *out, struct slice bytes) {
-    if (is_plain(bytes)) {
+static bool write_bytes(struct buf *out, struct slice bytes, bool quoted) {
+    if (!quoted && is_plain(bytes)) {
         text_add(out, bytes);
         return false;
     }
     if (!is_binary(bytes)) {
-        write_text(out, bytes);
+        write_text(out, bytes, quoted);
         return false;
     }
     struct buf encoded;
     buf_init(&encoded, TEXT_BUF_MAX);
     text_base64(&encoded, bytes);
-    write_text(out, buf_slice(&encoded));
+    write_text(out, buf_slice(&encoded), quoted);
     buf_deinit(&encoded);
     return true;
 }
@@ -119,7 +146,7 @@ static size_t write_key(struct buf *out, const struct rows_row *row) {
     struct buf text;
     buf_init(&text, TEXT_BUF_MAX);
     const bool is_tuple = row->as_tuple && tuple_text_format(row->key, &text);
-    const bool is_base64 = write_bytes(out, is_tuple ? buf_slice(&text) : row->key);
+    const bool is_base64 = write_bytes(out, is_tuple ? buf_slice(&text) : row->key, false);
     buf_deinit(&text);
     return is_tuple ? TUPLE_KEY : (is_base64 ? BASE64_KEY : 0);
 }
@@ -132,13 +159,18 @@ void csv_export_header(struct buf *out, char delimiter) {
 }
 
 void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row) {
-    char expiry[TEXT_SIZE] = "";
-    const char *type = rows_type_name(row->type);
+    const size_t start = out->size;
     size_t base64 = write_key(out, row);
+    // A spreadsheet that expects another delimiter takes the whole line for one cell. If that
+    // starts with a sign, quotes keep the value from continuing a formula.
+    const bool starts_with_sign = has_one_of(buf_slice(out), start, "+-");
     text_add(out, slice_make(&delimiter, 1));
-    if (write_bytes(out, row->value)) { base64 += BASE64_VALUE; }
-    if (row->expires_at != 0) { (void)text_format_timestamp(row->expires_at, expiry); }
-    const char *const cells[] = {type != NULL ? type : "", expiry, base64_names[base64]};
+    if (write_bytes(out, row->value, starts_with_sign)) { base64 += BASE64_VALUE; }
+    char text[TEXT_SIZE];
+    const char *type = rows_type_name(row->type);
+    const char *expiry = rows__format_expiry(row, text);
+    const char *const cells[] = {type != NULL ? type : "", expiry != NULL ? expiry : "",
+                                 base64_names[base64]};
     for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]); i++) {
         text_add(out, slice_make(&delimiter, 1));
         text_add_string(out, cells[i]);
@@ -147,7 +179,7 @@ void csv_export_row(struct buf *out, char delimiter, const struct rows_row *row)
 
 // --- Reading
 
-// Keeps an apostrophe that write_text would not have added: someone has typed it.
+// Keeps an apostrophe that escapes nothing: someone has typed it.
 static void read_text(struct buf *out, struct slice cell) {
     if (cell.size == 0) { return; }
     size_t start = 0;

@@ -179,6 +179,12 @@ bool rows_are_puts(const struct rows *self) {
            self->options.key.count == 0;
 }
 
+bool rows_may_be_export(const struct rows *self) {
+    if (self->table != NULL) { return rows__is_exported_table(self->table); }
+    return self->format != ROWS_DEBIAN && self->options.key_column == NULL &&
+           self->options.key.count == 0;
+}
+
 void rows_describe(const struct rows *self, struct buf *out) {
     static const char *const kinds[ROWS_FORMAT_COUNT] = {
         "an empty file", "JSON lines", "a Debian package index", "a JSON array", "CSV", "TSV"};

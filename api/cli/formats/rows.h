@@ -31,7 +31,7 @@ enum rows_format {
 #define ROWS_FORMATS "auto|jsonl|json|csv|tsv|debian"
 
 enum rows_quotes { ROWS_QUOTES_AUTO, ROWS_QUOTES_CSV, ROWS_QUOTES_NONE };
-// AUTO is like LITERAL, but warns if the file looks like PostgreSQL's COPY text format.
+// AUTO is like LITERAL, but refuses a file that looks like PostgreSQL's COPY text format.
 enum rows_backslashes { ROWS_BACKSLASHES_AUTO, ROWS_BACKSLASHES_COPY, ROWS_BACKSLASHES_LITERAL };
 
 // What is left zero is found in the file.
@@ -93,6 +93,9 @@ NODISCARD enum status rows_next(struct rows *self, struct rows_row *out_row, boo
 void rows_describe(const struct rows *self, struct buf *out);
 // Returns whether the file is a sequence of puts, {"key", "value"}, where a key may come again.
 bool rows_are_puts(const struct rows *self);
+// Returns whether `kv export` may have written the file. There, a row without an expiry time is
+// permanent.
+bool rows_may_be_export(const struct rows *self);
 
 // Appends one line of JSON without its newline.
 void rows_write_jsonl(struct buf *out, const struct rows_row *row);

@@ -21,6 +21,11 @@ uint8_t rows__parse_type(struct slice name) {
     return 0;
 }
 
+const char *rows__format_expiry(const struct rows_row *row, char out[TEXT_SIZE]) {
+    if (row->expires_at != 0) { return text_format_timestamp(row->expires_at, out); }
+    return row->names_end ? "never" : NULL;
+}
+
 enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
                                struct err *err) {
     char text[TEXT_SIZE];

@@ -7,6 +7,7 @@
 // See:        api/cli/formats/rows.h
 #pragma once
 
+#include "api/cli/base/text.h"
 #include "api/cli/formats/rows.h"
 
 #define ROWS_NOT_UTF8 "is not UTF-8; specify its encoding, for example --encoding windows-1252"
@@ -15,6 +16,7 @@ enum status rows__next_json(struct rows *self, struct rows_row *row, struct err 
 enum status rows__next_debian(struct rows *self, struct rows_row *row, struct err *err);
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err);
 void rows__describe_table(const struct rows *self, struct buf *out);
+bool rows__is_exported_table(const struct rows_table *table);
 // NULL is allowed.
 void rows__free_table(struct rows_table *table);
 
@@ -27,6 +29,9 @@ uint8_t rows__parse_type(struct slice name);
 // Accepts only absolute times and "never". Call it after setting row->type.
 enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
                                struct err *err);
+
+// Returns the row's "expires_at" field, or NULL if it has none.
+const char *rows__format_expiry(const struct rows_row *row, char out[TEXT_SIZE]);
 
 // Returns how many bytes of a name an error message shows.
 static inline int rows__shown(struct slice name) {

@@ -441,9 +441,8 @@ void rows_write_jsonl(struct buf *out, const struct rows_row *row) {
     if (rows_type_name(row->type) != NULL) {
         text_addf(out, ",\"type\":\"%s\"", rows_type_name(row->type));
     }
-    if (row->expires_at != 0) {
-        char text[TEXT_SIZE];
-        text_addf(out, ",\"expires_at\":\"%s\"", text_format_timestamp(row->expires_at, text));
-    }
+    char text[TEXT_SIZE];
+    const char *expiry = rows__format_expiry(row, text);
+    if (expiry != NULL) { text_addf(out, ",\"expires_at\":\"%s\"", expiry); }
     text_add_string(out, "}");
 }

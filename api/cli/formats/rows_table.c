@@ -24,6 +24,7 @@ struct rows_table {
     size_t value;  // NO_COLUMN = all other columns
     size_t other_count;
     bool is_export;
+    bool is_not_copy;  // the file has a backslash that PostgreSQL would not write
     size_t export_columns[CSV_EXPORT_COUNT];
 };
 
@@ -32,6 +33,10 @@ void rows__free_table(struct rows_table *table) {
     buf_deinit(&table->names.text);
     buf_deinit(&table->record.text);
     mem_free(table);
+}
+
+bool rows__is_exported_table(const struct rows_table *table) {
+    return table->is_export;
 }
 
 static struct slice name_of(const struct rows_table *table, size_t column) {
@@ -298,16 +303,16 @@ static bool has_numeric_name(const struct rows_table *table, struct slice name) 
            find_column(table, text) != NO_COLUMN;
 }
 
-static enum status check_header(struct rows *self, uint64_t line, struct err *err) {
-    const char *column = self->options.key_column;
-    if (column != NULL && has_numeric_name(self->table, slice_from_string(column))) {
-        warnings_add(&self->warnings, WARNINGS_HEADER, line, slice_from_string(column));
-    }
-    for (size_t i = 0; i < self->options.key.count; i++) {
-        const struct slice name = self->options.key.fields[i].name;
+static enum status check_header(struct rows *self, struct err *err) {
+    const struct rows_options *options = &self->options;
+    const size_t count = options->key_column != NULL ? 1 : options->key.count;
+    for (size_t i = 0; i < count; i++) {
+        const struct slice name = options->key_column != NULL
+                                      ? slice_from_string(options->key_column)
+                                      : options->key.fields[i].name;
         if (!has_numeric_name(self->table, name)) { continue; }
         return err_set(err, STATUS_INVALID_ARGUMENT,
-                       "--key: {%.*s} matches a field of this line. If it is a row, add "
+                       "the key column %.*s matches a field of this line. If it is a row, add "
                        "--no-header; if it is the header, add --no-header --skip-lines 1 and "
                        "name columns by position",
                        rows__shown(name), (const char *)name.data);
@@ -326,7 +331,7 @@ static enum status read_header(struct rows *self, struct rows_row *row, struct e
         warnings_add(&self->warnings, WARNINGS_EXPIRY_COLUMN, row->line,
                      SLICE_LITERAL("expires_at"));
     }
-    return st == STATUS_OK ? check_header(self, row->line, err) : st;
+    return st == STATUS_OK ? check_header(self, err) : st;
 }
 
 // Recognizes the line under the header of a Markdown table, or of an SQL shell's output.
@@ -472,24 +477,37 @@ static enum status take_key(struct rows *self, uint64_t line, struct err *err) {
         return tuple_text_parse(key, &self->key, NULL, err);
     }
     if (tuple_text_is_valid(key)) {
-        warnings_add(&self->warnings, WARNINGS_TUPLE, line, key);
-    } else {
-        warnings_check_key(&self->warnings, line, self->options.keep_spaces ? csv_trim(key) : key);
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "the key %.*s looks like a tuple; add --tuples to import it as one, or "
+                       "--key '{COLUMN}' to import the text",
+                       rows__shown(key), (const char *)key.data);
     }
+    warnings_check_key(&self->warnings, line, self->options.keep_spaces ? csv_trim(key) : key);
     text_add(&self->key, key);
     return STATUS_OK;
 }
 
-static void warn_of_escapes(struct rows *self, uint64_t line) {
-    const struct csv_record *record = &self->table->record;
+// Returns whether the field has a backslash, and notes one that PostgreSQL would not write.
+static bool inspect_backslashes(struct rows_table *table, struct slice field) {
+    if (field.size == 0 || memchr(field.data, '\\', field.size) == NULL) { return false; }
+    if (slice_equal(field, SLICE_LITERAL("\\N"))) { return true; }
+    for (size_t i = 0; i < field.size; i++) {
+        if (field.data[i] != '\\') { continue; }
+        table->is_not_copy |= ++i == field.size || strchr("\\bfnrtv", field.data[i]) == NULL;
+    }
+    return true;
+}
+
+static enum status check_escapes(struct rows_table *table, struct err *err) {
+    const struct csv_record *record = &table->record;
     bool found = false;
     for (size_t i = 0; i < record->count; i++) {
-        const struct slice field = csv_field(record, i);
-        if (!record->quoted[i] && warnings_check_escapes(&self->warnings, field) && !found) {
-            warnings_add(&self->warnings, WARNINGS_COPY, line, field);
-            found = true;
-        }
+        found |= !record->quoted[i] && inspect_backslashes(table, csv_field(record, i));
     }
+    if (!found || table->is_not_copy) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the backslashes may be escapes; if PostgreSQL's COPY wrote the file, add "
+                   "--backslashes copy, and otherwise --backslashes literal");
 }
 
 enum status rows__next_table(struct rows *self, struct rows_row *row, struct err *err) {
@@ -502,7 +520,8 @@ enum status rows__next_table(struct rows *self, struct rows_row *row, struct err
     if (table->is_export) { return read_exported(self, row, err); }
     if (table->dialect.delimiter != ',' && !table->dialect.padded &&
         self->options.backslashes == ROWS_BACKSLASHES_AUTO) {
-        warn_of_escapes(self, row->line);
+        st = check_escapes(self->table, err);
+        if (st != STATUS_OK) { return st; }
     }
     if (table->value != NO_COLUMN) {
         text_add(&self->value, csv_field(&table->record, table->value));

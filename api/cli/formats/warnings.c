@@ -84,16 +84,6 @@ void warnings_check_key(struct warnings *self, uint64_t line, struct slice key) 
     }
 }
 
-bool warnings_check_escapes(struct warnings *self, struct slice field) {
-    if (field.size == 0 || memchr(field.data, '\\', field.size) == NULL) { return false; }
-    if (slice_equal(field, SLICE_LITERAL("\\N"))) { return true; }
-    for (size_t i = 0; i < field.size; i++) {
-        if (field.data[i] != '\\') { continue; }
-        self->is_not_copy |= ++i == field.size || strchr("\\bfnrtv", field.data[i]) == NULL;
-    }
-    return true;
-}
-
 bool warnings_describe(const struct warnings *self, enum warnings_kind kind, struct buf *out) {
     static const char *const texts[WARNINGS_COUNT] = {
         [WARNINGS_TRIMMED] =
@@ -110,18 +100,13 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
         [WARNINGS_EXPIRY_COLUMN] =
             "is an ordinary column and sets no expiry time; use --ttl, or the columns that `kv "
             "export` writes",
-        [WARNINGS_TUPLE] = "was imported as a text key; add --tuples to import it as a tuple",
         [WARNINGS_TIME] = "is ambiguous, and was read as UTC or as a Unix time; write an "
                           "expiry time like 2030-01-01T00:00:00+01:00, or append s to a "
                           "Unix time",
-        [WARNINGS_COPY] = "was imported with its backslashes; if PostgreSQL's COPY wrote the file, "
-                          "import it again with --backslashes copy, and otherwise pass "
-                          "--backslashes literal",
         [WARNINGS_NULL] = "is NULL, and was imported as an empty value",
-        [WARNINGS_HEADER] = "was read as a column name; if this line is a row, add --no-header",
     };
     const struct warnings_entry *entry = &self->entries[kind];
-    if (entry->count == 0 || (kind == WARNINGS_COPY && self->is_not_copy) ||
+    if (entry->count == 0 ||
         (kind == WARNINGS_NOT_NUMERIC &&
          (entry->count > OUTLIERS_MAX || entry->count >= self->numeric_count))) {
         return false;

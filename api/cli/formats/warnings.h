@@ -18,11 +18,8 @@ enum warnings_kind {
     WARNINGS_NOT_NUMERIC,
     WARNINGS_RULER,
     WARNINGS_EXPIRY_COLUMN,
-    WARNINGS_TUPLE,
     WARNINGS_TIME,
-    WARNINGS_COPY,
     WARNINGS_NULL,
-    WARNINGS_HEADER,
     WARNINGS_COUNT
 };
 
@@ -37,14 +34,11 @@ struct warnings_entry {
 struct warnings {
     struct warnings_entry entries[WARNINGS_COUNT];
     uint64_t numeric_count;
-    bool is_not_copy;  // the file has a backslash that PostgreSQL would not write
 };
 
 void warnings_add(struct warnings *self, enum warnings_kind kind, uint64_t line,
                   struct slice example);
 // Inspects a key that came from a person or from another program.
 void warnings_check_key(struct warnings *self, uint64_t line, struct slice key);
-// Inspects a field whose backslashes were taken literally. Returns whether it has an escape.
-bool warnings_check_escapes(struct warnings *self, struct slice field);
 // Appends the warning of this kind, and returns whether there is one.
 bool warnings_describe(const struct warnings *self, enum warnings_kind kind, struct buf *out);

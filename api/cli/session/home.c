@@ -96,9 +96,9 @@ void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows) 
                     rows, plural(rows), keyspace);
 }
 
-void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
+bool home_is_catching_up(struct lc_client *client, const char *keyspace) {
     ARENA_SCOPE;
-    if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return; }
+    if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return false; }
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
     const Lightcone__V1__KeyspaceHomesResponse *response =
@@ -106,11 +106,15 @@ void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const ch
     for (size_t i = 0; response != NULL && i < response->n_homes; i++) {
         const Lightcone__V1__HomeStatus *it = response->homes[i];
         if (it->catching_up && it->keyspace != NULL && strcmp(it->keyspace->name, keyspace) == 0) {
-            cli_warn_always(
-                cli,
-                "warning: %s is catching up, so this copy may lack rows or hold parts of "
-                "transactions",
-                keyspace);
+            return true;
         }
     }
+    return false;
+}
+
+void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
+    if (!home_is_catching_up(client, keyspace)) { return; }
+    cli_warn_always(
+        cli, "warning: %s is catching up, so this copy may lack rows or hold parts of transactions",
+        keyspace);
 }

@@ -60,12 +60,18 @@ void lifetime_accept_no_ttl(struct lifetime ttl) {
     if (ttl.kind == LIFETIME_UNTIL) { lc_set_warning_handler(ignore_warning, NULL); }
 }
 
-uint64_t lifetime_default_ms(const struct session *session) {
-    const Lightcone__V1__MapGetResponse *map = CALL(session, MapGet, NULL, NULL);
-    for (size_t i = 0; map != NULL && i < map->n_keyspaces; i++) {
-        if (map->keyspaces[i]->id == session->keyspace) { return map->keyspaces[i]->ttl_ms; }
+enum status lifetime_default_ms(const struct session *session, uint64_t *out_ttl_ms,
+                                struct err *err) {
+    const Lightcone__V1__MapGetResponse *map =
+        lookup_map(session, (struct lookup){.id = session->keyspace}, err);
+    if (map == NULL) { return err->status; }
+    for (size_t i = 0; i < map->n_keyspaces; i++) {
+        if (map->keyspaces[i]->id == session->keyspace) {
+            *out_ttl_ms = map->keyspaces[i]->ttl_ms;
+            return STATUS_OK;
+        }
     }
-    return 0;
+    return err_set(err, STATUS_NOT_FOUND, "the keyspace was deleted");
 }
 
 void lifetime_json(json_t *object, uint64_t expires_at) {

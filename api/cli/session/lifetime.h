@@ -31,8 +31,9 @@ struct lc_mutation lifetime_put(struct lifetime self, struct slice key, struct s
 // deliberate, so the node would warn. With --ttl never, this mutes the nodes' warnings until the
 // command ends.
 void lifetime_accept_no_ttl(struct lifetime ttl);
-// Looks up the keyspace's default TTL. Returns 0 also if no node responds.
-uint64_t lifetime_default_ms(const struct session *session);
+// Looks up the keyspace's default TTL; 0 = none.
+NODISCARD enum status lifetime_default_ms(const struct session *session, uint64_t *out_ttl_ms,
+                                          struct err *err);
 // Returns a keyspace's default as --ttl takes it.
 const char *lifetime_format_ttl(uint64_t ttl_ms, char out[TEXT_SIZE]);
 // Adds "expires_at" and "expires_at_text" unless the end is 0.

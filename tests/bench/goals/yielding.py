@@ -42,7 +42,7 @@ def run_jobs(rows: Rows, seconds: float, paced: bool) -> dict[str, Result]:
         peer.create(PLAIN.name, KEYS)
         cli(peer, "keyspace", "create", "original")
         backups = f"{peer.cluster.directory.name}/backups"
-        jobs = {"import": lambda run: cli(peer, "kv", "import", "original", rows.path, *([] if paced else ["--outstanding=4096"])),
+        jobs = {"import": lambda run: cli(peer, "kv", "import", "original", rows.path, "--replace", *([] if paced else ["--outstanding=4096"])),
                 "backup": lambda run: cli(peer, "backup", "create", "original", "--to", backups),
                 "restore": lambda run: cli(peer, "backup", "restore", backups, f"--into=restored{run}", *([] if paced else ["--rate=0"]))}
         rest(peer, seconds)

@@ -100,12 +100,15 @@ class RecordTest(ModeCase):
 
     def test_bulk_commands_see_only_the_values(self) -> None:
         self.write({b"a": record(b"a", 7), b"large": record(LARGEST), RESERVED: record(b"")})
-        exported = self.command("kv export KS")
+        self.refused("kv export KS", "key 'a' has a lease")
+        self.command("kv export KS --start b")
+        exported = self.command("kv export KS --lossy")
         self.assertIn("leases", exported.stderr)
         self.assertTrue(self.command("kv export KS --rescue").stdout == exported.stdout)
         self.command("kv delete KS --all")
         self.assertEqual(list(self.records()), [RESERVED])
-        self.command("kv import KS -", stdin=exported.stdout)
+        for _ in "first run", "rerun":
+            self.command("kv import KS -", stdin=exported.stdout)
         self.command("kv put KS z --value-file -", stdin=LARGEST.decode())
         self.assertTrue(self.rows() == {b"a": b"a", b"large": LARGEST, b"z": LARGEST})
 

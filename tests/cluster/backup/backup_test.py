@@ -52,7 +52,7 @@ class BackupTest(unittest.TestCase):
     def fill(self, count, size=200):
         rows = ({"key": f"{random.choice('1Bkx')}{number:06}", "value_base64": base64.b64encode(random.randbytes(size)).decode()}
                 for number in range(count))
-        self.command("kv", "import", self.name, "-", stdin="".join(json.dumps(row) + "\n" for row in rows))
+        self.command("kv", "import", self.name, "-", "--replace", stdin="".join(json.dumps(row) + "\n" for row in rows))
 
     def export(self, name, *words):
         return self.command("kv", "export", name, *words).stdout

@@ -28,11 +28,7 @@ class TemplateTest(CommandCase):
         self.sh(key("order/{id}"), orders)
         order = b'{"customer":"1","status":"paid"}'
         self.assertEqual(self.rows(), {pack(("customer", 1)): b"Ada", pack(("order", 1)): order, b"order/1": order})
-        self.sh(key('("order", {id})'), orders, says=r'already has keys, such as \["order",1\]; .*replaced.*--key.*--replace')
-        self.sh(key("order/{id}"), orders, says="already has keys, such as 'order/1'.*a different prefix")
-        self.sh(key("order/{id}") + "--replace", orders)
-        summary = json.loads(self.sh("lightcone --format json kv import $KS -", orders, says="already has keys"))
-        self.assertRegex(*summary["warnings"], "already has keys")
+        self.sh(key('("order", {id})'), orders.replace(b"paid", b"lost"), 1, r'(?s)key \["order",1\] already exists.*--replace.*--key')
 
     def test_keys_are_those_of_the_clients(self):
         row = f"id,zip,a.b,uuid,v\n-12,007,x,{UUID},y\n".encode()
@@ -64,20 +60,20 @@ class TemplateTest(CommandCase):
         self.sh(key("b/{Item.id.N}") + "--value-column Item", b'{"Item":{"id":{"N":"1"}}}')
         self.sh(key("c/{id}"), b'{"id": 1}')
         self.assertEqual(self.rows(), {b"a/1/2": b"3", b"b/1": b'{"id":{"N":"1"}}', b"c/1": b'{"id": 1}'})
-        self.sh(key("d/{id}"), b'{"id": 1}\n{"id": 1, "v": 2}', 1, "line 2: overwrote")
+        self.sh(key("d/{id}"), b'{"id": 1}\n{"id": 1, "v": 2}', 1, "line 2: .*same key")
 
     # Regression: a first row with the ID 1 was taken for the header.
     def test_a_forgotten_no_header(self):
         self.sh(key("t/{1}"), b"1,a\n2,b\n", 1, "line 1: .*add --no-header;.*--skip-lines 1")
         self.assertEqual(self.rows(), {})
-        self.sh(IMPORT + "--key-column 1", b"1,a\n2,b\n", says="line 1: .*--no-header")
+        self.sh(IMPORT + "--key-column 1", b"1,a\n2,b\n", 1, "line 1: .*add --no-header")
         self.sh(key("t/{1}") + "--no-header --skip-lines 1", b"1,a\n2,b\n")
         self.sh(key("pandas/{1}"), b",v\n0,c\n")
-        self.assertEqual(self.rows(), {b"2": b"b", b"t/2": b"b", b"pandas/0": b"c"})
+        self.assertEqual(self.rows(), {b"t/2": b"b", b"pandas/0": b"c"})
 
     # Regression: they counted as the same row.
     def test_different_fields_make_the_same_key(self):
-        self.sh(key("a/{user}/{tag}"), b"user,tag\nann,a/b\nann/a,b\n", 1, "line 3: overwrote")
+        self.sh(key("a/{user}/{tag}"), b"user,tag\nann,a/b\nann/a,b\n", 1, "line 3: .*same key")
         self.sh(key("b/{user}/{tag}"), b"user,tag\nann,a/b\nann,a/b\n")
 
     def test_a_field_keeps_one_type(self):
@@ -95,9 +91,8 @@ class TemplateTest(CommandCase):
         self.assertEqual(self.rows(), {b"copy/k": b"v", b"row/k": b'{"key":"k","value":"v","n":1}'})
 
     def test_quiet_keeps_the_warning_in_the_summary(self):
-        self.sh(IMPORT, b"id\n1\n")
-        summary = json.loads(self.sh("lightcone --quiet --format json kv import $KS - 2>&1", b"id\n1\n"))
-        self.assertRegex(*summary["warnings"], "already has keys")
+        summary = json.loads(self.sh("lightcone --quiet --format json kv import $KS - 2>&1", b"id\n42.0\n"))
+        self.assertRegex(*summary["warnings"], "reformatted")
 
     def test_refusals(self):
         for template, text, code, says in [
@@ -138,8 +133,8 @@ class OutageTest(unittest.TestCase):
         row = next(it["start"] for it in shards if it["leader"] != dead.number)
         dead.stop()
         alive = next(node for node in cluster.nodes if node is not dead)
-        done = cli("--timeout", "1h", "kv", "import", "s", "-", address=alive.rpc, stdin=f"id\n{row}\n")
-        self.assertIn("cannot check for existing keys", done.stderr)
+        for _ in "first run", "rerun":
+            cli("--timeout", "1h", "kv", "import", "s", "-", address=alive.rpc, stdin=f"id\n{row}\n")
 
 
 class CopyTest(CommandCase):
@@ -161,8 +156,8 @@ class CopyTest(CommandCase):
             self.sh(IMPORT + "--backslashes copy", line, 1, "line 1: expected one JSON object")
         self.assertEqual(self.rows(), {b"t/1": row, b"t/2": b'{"id":\n2}'})
 
-    def test_another_delimiter_is_warned_of(self):
-        self.sh(IMPORT, b"id|v\n1|\\N\n", says="line 2: .*--backslashes copy")
+    def test_another_delimiter_is_recognized(self):
+        self.sh(IMPORT, b"id|v\n1|\\N\n", 1, "line 2: .*--backslashes copy")
 
     def test_a_null_value_is_empty(self):
         self.sh(IMPORT + "--backslashes copy --delimiter '|'", b"id|v\na\\|b|\\N\n", says='line 2: "v" is NULL')
@@ -175,10 +170,12 @@ class CopyTest(CommandCase):
         self.assertEqual(self.rows(), {})
 
     def test_other_files_keep_their_backslashes(self):
-        for value, options, says in ((b"a\\\\b", "", "line 2: .*--backslashes copy"), (b"\\N", "--format tsv", "--backslashes copy"),
-                                     (b"a\\\\b", "--backslashes literal", r"\A\Z"), (b"C:\\temp\\docs", "", r"\A\Z")):
+        for value in b"a\\\\b", b"\\N":
+            self.sh(IMPORT, b"id\tv\n1\t" + value, 1, "line 2: .*--backslashes copy.*--backslashes literal")
+        self.assertEqual(self.rows(), {})
+        for value, options in ((b"a\\\\b", "--backslashes literal"), (b"C:\\temp\\docs", "")):
             self.renew()
-            self.sh(IMPORT + options, b"id\tv\n1\t" + value, says=says)
+            self.sh(IMPORT + options, b"id\tv\n1\t" + value)
             self.assertEqual(self.rows(), {b"1": value})
 
 

@@ -165,7 +165,7 @@ class CommandTest(CounterCase):
 
     def test_the_user_is_told_where_a_ttl_does_not_apply(self):
         self.sh("lightcone kv incr $KS a; lightcone kv export $KS a.jsonl; lightcone keyspace alter $KS --ttl 2h")
-        for line in "kv incr $KS a", "kv add $KS s x", "kv register $KS r x", "kv import $KS a.jsonl", "shell $KS", "txn run $KS -":
+        for line in "kv incr $KS a", "kv add $KS s x", "kv register $KS r x", "kv import $KS a.jsonl --replace", "shell $KS", "txn run $KS -":
             self.sh(f"lightcone {line}", b"incr a\n", says=f'TTL of keyspace "{self.keyspace}" does not apply')
         self.sh("lightcone kv incr $KS a --quiet; lightcone kv import $KS a.jsonl --replace --ttl never")
         self.sh("lightcone kv incr $KS a --format json", says=r'\A\{"warnings":\["the default TTL')

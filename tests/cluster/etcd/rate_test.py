@@ -159,7 +159,7 @@ class RateTest(unittest.TestCase):
         for job in jobs:
             job.result()
         self.limit("bulk", "100")
-        self.cluster.lightcone("kv", "import", "bulk", f"{folder}/rows.jsonl")
+        self.cluster.lightcone("kv", "import", "bulk", f"{folder}/rows.jsonl", "--replace")
         self.assertEqual(len((folder / "rows.jsonl").read_text().splitlines()), len(ROWS))
         self.limit("bulk", "none")
         self.assertGreaterEqual(len({row.version for row in db.scan()}), 10)  # A large commit would block the application.

@@ -71,10 +71,13 @@ class BackupTest(FilledCase):
 
     def test_an_import_refuses_counters_and_expiry_before_it_writes(self) -> None:
         file = self.folder / "rows.jsonl"
-        self.assertIn(OMITTED, self.cli("kv", "export", self.name, file))
+        self.assertIn("has concurrent values", self.cli("kv", "export", self.name, file, code=1))
+        self.assertFalse(file.exists())
+        self.assertIn(OMITTED, self.cli("kv", "export", self.name, file, "--lossy"))
         exported = file.read_text()
         # Regression: this warning was plain text among the JSON.
-        done = cli("--format", "json", "--quiet", "kv", "export", self.name, str(self.folder / "again.jsonl"), address=self.nodes["eu"].rpc)
+        done = cli("--format", "json", "--quiet", "kv", "export", self.name, str(self.folder / "again.jsonl"), "--lossy",
+                   address=self.nodes["eu"].rpc)
         self.assertIn(OMITTED, json.loads(done.stderr)["warnings"][0])
         plain = "".join(line for line in exported.splitlines(True) if "counter" not in line)
         self.eu.commit(lightcone.delete("k"), lightcone.delete("set"))
@@ -85,5 +88,10 @@ class BackupTest(FilledCase):
             self.assertIsNone(self.eu.get("k"))
         self.assertIn("rows before that line were imported", self.cli("kv", "import", self.name, "-", stdin=exported, code=1))
         self.cli("kv", "import", self.name, file)
+        updates = "".join(json.dumps({"key": "new", "value": str(number)}) + "\n" for number in range(3))
+        self.cli("kv", "import", self.name, "-", "--outstanding", "1", stdin=updates)
+        self.assertEqual(self.eu.get("new"), b"2")
+        self.assertIn("already exists", self.cli("kv", "import", self.name, "-", stdin='{"key": "new", "value": "other"}', code=1))
+        self.eu.commit(lightcone.delete("new"))
         self.converge()
         self.assertEqual(dict(self.us.scan()), ROWS)
