@@ -294,6 +294,16 @@ static enum cli_exit create_etcd_keyspace(struct cli *cli, struct dev_cluster *c
     return cli_fail_err(cli, &err, "run the command again");
 }
 
+static void warn_of_other_target(struct cli *cli, const struct dev_cluster *cluster) {
+    char addresses[LC_URL_ADDRESSES_SIZE];
+    if (!dev_cluster_running_addresses(cluster->dir, addresses, sizeof(addresses))) { return; }
+    const char *name = target_overriding_variable(addresses);
+    if (name == NULL) { return; }
+    cli_warn(cli,
+             "warning: %s is set, so commands go to the cluster that it names, not to this one",
+             name);
+}
+
 static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
     enum cli_exit exit = choose_security(cli, cluster);
     if (exit == CLI_OK) { exit = choose_addresses(cli, cluster); }
@@ -312,6 +322,7 @@ static enum cli_exit bring_up(struct cli *cli, struct dev_cluster *cluster) {
         cli_warn(cli, "warning: cannot start the job runner: %s", err.message);
     }
     dev_ask_print(cli, cluster);
+    warn_of_other_target(cli, cluster);
     if (cluster->secure) {
         cli_note(cli, "development cluster with TLS, loopback only; data and logs in %s",
                  cluster->dir);

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 static enum cli_exit delete_key(struct cli *cli) {
-    range_warn_of_wildcard(cli, args_operand(&cli->args, 1));
+    if (range_check_match(cli, args_operand(&cli->args, 1)) != CLI_OK) { return CLI_USAGE; }
     return write_run(cli, (struct write){.mutation = {.kind = LC_DELETE},
                                          .condition = {.kind = LC_EXISTS},
                                          .conditional = args_flag(&cli->args, "if-exists")});

@@ -5,7 +5,6 @@
 // is reported and not tried again.
 #include "api/cli/base/key.h"
 #include "api/cli/base/text.h"
-#include "api/cli/bulk/bulk.h"
 #include "api/cli/commands.h"
 #include "api/cli/dispatch.h"
 #include "api/cli/formats/lines.h"
@@ -174,22 +173,6 @@ static enum status run_single(struct lc_txn *txn, void *ctx) {
     return statement_run(single->statement, txn, &sink, single->err);
 }
 
-static enum cli_exit delete_in_parts(struct shell *self, const struct statement *statement) {
-    struct range range;
-    uint64_t count = 0;
-    buf_init(&range.start, TEXT_BUF_MAX);
-    buf_init(&range.end, TEXT_BUF_MAX);
-    text_add(&range.start, statement->words[1]);
-    text_add(&range.end, statement->words[2]);
-    const enum cli_exit exit = bulk_delete(self->cli, &self->session, &range, &count);
-    if (exit == CLI_OK) {
-        cli_warn(self->cli, "%" PRIu64 " keys deleted in batches: too many for one transaction",
-                 count);
-    }
-    range_deinit(&range);
-    return exit;
-}
-
 static enum cli_exit run_alone(struct shell *self, const struct statement *statement,
                                struct buf *out) {
     struct err err = {0};
@@ -201,7 +184,9 @@ static enum cli_exit run_alone(struct shell *self, const struct statement *state
     enum cli_exit exit = CLI_OK;
     if (statement->kind == STATEMENT_DELETE_RANGE &&
         reply.result.status == STATUS_RESOURCE_EXHAUSTED) {
-        exit = delete_in_parts(self, statement);
+        exit = session_fail(self->cli, &reply.result,
+                            "nothing was deleted; `kv delete KEYSPACE --start KEY --end KEY` "
+                            "deletes a large range in batches, which is not atomic");
     } else if (reply.result.status != STATUS_OK && err.status == reply.result.status) {
         exit = cli_fail_err(self->cli, &err, NULL);
     } else {
@@ -239,6 +224,14 @@ static enum cli_exit run_data(struct shell *self, const struct statement *statem
 
 // --- Commands of the program
 
+// Returns whether the command reads or writes keys or messages.
+static bool uses_data(const struct statement *statement) {
+    const char *noun = (const char *)statement->words[0].data;
+    const char *verb = statement->word_count > 1 ? (const char *)statement->words[1].data : "";
+    return strcmp(noun, "kv") == 0 || (strcmp(noun, "txn") == 0 && strcmp(verb, "run") == 0) ||
+           (strcmp(noun, "outbox") == 0 && strcmp(verb, "cancel") == 0);
+}
+
 static enum cli_exit run_command(struct shell *self, const struct statement *statement) {
     struct cli *cli = self->cli;
     const char *noun = (const char *)statement->words[0].data;
@@ -254,8 +247,10 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
     }
-    if (self->txn != NULL && args_is_choice("kv|txn|outbox", noun)) {
-        cli_warn(cli, "warning: %s commands run outside the open transaction", noun);
+    if (self->txn != NULL && uses_data(statement)) {
+        return complain(self, STATUS_FAILED_PRECONDITION,
+                        "this command would run outside the open transaction; use a statement "
+                        "such as get or put, or run the command after commit");
     }
     char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
     char certs[PATH_MAX + 16];

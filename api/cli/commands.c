@@ -11,8 +11,8 @@ static const struct args_option global_options[COMMANDS_GLOBAL_COUNT] = {
          .kind = ARGS_TEXT,
          .placeholder = "HOST:PORT[,...]|URL",
          .help = "nodes to connect to, or a lightcone:// URL, whose keyspace you can then write as "
-                 "a dot (default: $LIGHTCONE_ADDRESS, then a running development cluster, then a "
-                 "node at 127.0.0.1:7401, then $LIGHTCONE_URL)"},
+                 "a dot (default: $LIGHTCONE_ADDRESS, then $LIGHTCONE_URL, then a running "
+                 "development cluster, then 127.0.0.1:7401)"},
     [COMMANDS_GLOBAL_CERTS] =
         {.name = "certs",
          .kind = ARGS_TEXT,

@@ -106,8 +106,9 @@ static enum status take_text(struct cutting *self, struct err *err) {
             st = take_escape(self, err);
         } else {
             if (ahead(self, 0) == ';' && json_text_is_blank(ahead(self, 1))) {
-                self->out->warning = "a semicolon does not end a statement, and is part of the "
-                                     "word; quote the word if you mean that";
+                return err_set(err, STATUS_INVALID_ARGUMENT,
+                               "a semicolon does not end a statement; remove it, or quote the "
+                               "word if it is part of it");
             }
             text_add(&self->raw, slice_make(self->line.data + self->at++, 1));
         }
@@ -146,12 +147,10 @@ static enum status take_word(struct cutting *self, struct err *err) {
     if (self->tuples && wants_key) {
         return err_set(err, st, "%s; put a text key in single quotes", problem.message);
     }
-    const enum status taken = take_text(self, err);
-    if (st == STATUS_OK) {
-        self->out->warning = "the key is read as text; use --tuples to read it as a tuple, or "
-                             "single quotes if you mean the text";
-    }
-    return taken;
+    if (st != STATUS_OK) { return take_text(self, err); }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the key looks like a tuple; use --tuples to read it as one, or single quotes "
+                   "if you mean the text");
 }
 
 // Notes positions first: the text moves while it grows.

@@ -65,7 +65,7 @@ static enum cli_exit run_add(struct cli *cli) {
     if (text[0] == '\0') {
         return cli_usage(cli, "--prefix is empty: omit it to grant access to all keys");
     }
-    range_warn_of_wildcard(cli, text);
+    if (range_check_match(cli, text) != CLI_OK) { return CLI_USAGE; }
     struct buf prefix;
     buf_init(&prefix, TEXT_BUF_MAX);
     exit = session_key(cli, text, args_flag(&cli->args, "literal"), &prefix);

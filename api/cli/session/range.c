@@ -20,24 +20,22 @@ void range_prefix_end(struct slice prefix, struct buf *out) {
     out->data[out->size - 1]++;
 }
 
-void range_warn_of_wildcard(struct cli *cli, const char *text) {
+enum cli_exit range_check_match(struct cli *cli, const char *text) {
     if (text == NULL || text[0] == '\0' || args_flag(&cli->args, "literal") ||
         key_is_tuple(cli, text, false)) {
-        return;
+        return CLI_OK;
     }
     const bool has_star = strchr(text, '*') != NULL;
-    if (has_star || text[strlen(text) - 1] == '%') {
-        cli_warn(
-            cli,
-            "in \"%.80s\", %c is not a wildcard and matches only itself; --prefix TEXT matches "
-            "every key that starts with TEXT",
-            text, has_star ? '*' : '%');
-    }
+    if (!has_star && text[strlen(text) - 1] != '%') { return session_check_key(cli, text); }
+    return cli_usage(cli,
+                     "in \"%.80s\", %c is not a wildcard; --prefix TEXT matches every key that "
+                     "starts with TEXT, and --literal matches the character itself",
+                     text, has_star ? '*' : '%');
 }
 
 static enum cli_exit add_option(struct cli *cli, const char *name, struct buf *out) {
     const char *text = args_text(&cli->args, name);
-    range_warn_of_wildcard(cli, text);
+    if (strcmp(name, "prefix") == 0 && range_check_match(cli, text) != CLI_OK) { return CLI_USAGE; }
     return text == NULL ? CLI_OK : session_key(cli, text, args_flag(&cli->args, "literal"), out);
 }
 
@@ -70,7 +68,7 @@ static enum cli_exit read_key(struct cli *cli, const char *text, struct range *o
         return cli_usage(cli, "KEY cannot be used with --prefix, --start or --end");
     }
     if (text[0] == '\0') { return cli_usage(cli, "KEY is empty"); }
-    range_warn_of_wildcard(cli, text);
+    if (range_check_match(cli, text) != CLI_OK) { return CLI_USAGE; }
     const enum cli_exit exit = session_key(cli, text, args_flag(args, "literal"), &out->start);
     if (exit == CLI_OK) { range_key_end(buf_slice(&out->start), &out->end); }
     return exit;

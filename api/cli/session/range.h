@@ -24,8 +24,9 @@ void range_deinit(struct range *self);
 void range_prefix_end(struct slice prefix, struct buf *out);
 // The end of the range that holds only `key`.
 void range_key_end(struct slice key, struct buf *out);
-// Warns if a key or prefix looks like a pattern, unless --literal is set. `text` may be NULL.
-void range_warn_of_wildcard(struct cli *cli, const char *text);
+// Refuses a key or prefix that looks like a pattern or a tuple, and so would silently match
+// nothing, unless --literal is set. `text` may be NULL.
+NODISCARD enum cli_exit range_check_match(struct cli *cli, const char *text);
 
 // Called for each row; another code than CLI_OK ends the walk and is returned by it.
 typedef enum cli_exit (*range_row_fn)(void *ctx, const struct lc_row *row);

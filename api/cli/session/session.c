@@ -234,6 +234,17 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
     return CLI_OK;
 }
 
+enum cli_exit session_check_key(struct cli *cli, const char *text) {
+    if (args_flag(&cli->args, "literal") || key_is_tuple(cli, text, false) ||
+        !tuple_text_is_valid(text_trim(slice_from_string(text)))) {
+        return CLI_OK;
+    }
+    return cli_usage(cli,
+                     "%.80s looks like a tuple; add --tuples to read it as one, or --literal if "
+                     "you mean the text",
+                     text);
+}
+
 enum cli_exit session_txn_id(struct cli *cli, const char *text, uint8_t out[LC_TXN_ID_SIZE]) {
     static const uint8_t zero[LC_TXN_ID_SIZE];
     struct buf bytes;

@@ -106,6 +106,9 @@ NODISCARD enum cli_exit session_number(struct cli *cli, size_t operand, const ch
 // A key with escapes, a tuple with --tuples, or the text as it is when `literal`. Appended.
 NODISCARD enum cli_exit session_key(struct cli *cli, const char *text, bool literal,
                                     struct buf *out);
+// Refuses a key that looks like a tuple, unless --tuples or --literal says what it is. For commands
+// that would otherwise succeed on the wrong key.
+NODISCARD enum cli_exit session_check_key(struct cli *cli, const char *text);
 #define SESSION_OPTION_LITERAL                                                   \
     {                                                                            \
         .name = "literal", .kind = ARGS_FLAG,                                    \
@@ -130,8 +133,7 @@ void session_note_certificate(struct cli *cli, const struct lc_certificate *cert
 void session_txn_text(const uint8_t txn[LC_TXN_ID_SIZE], char out[2 * LC_TXN_ID_SIZE + 1]);
 
 // --- Which cluster a command talks to, and the keyspace of its URL.
-// Invariants: $LIGHTCONE_URL comes last, because releases ignored it: a command that reached a
-//             cluster then still reaches the same one. Only the KEYSPACE operand "." changes that.
+// Invariants: a cluster that the user has named wins over one that happens to run on this machine.
 // Ownership:  results point into the caller's struct, the command line or the environment.
 // Thread:     any.
 // See:        docs/how-to/use-the-cli.md "Connect"; tests/cluster/cli/url_test.py
@@ -147,10 +149,12 @@ struct target {
     char dev_certs[PATH_MAX];
 };
 
-// Tries --address, $LIGHTCONE_ADDRESS, a running development cluster, a listener on 127.0.0.1:7401
-// and $LIGHTCONE_URL. Certificates come from --certs, the URL, $LIGHTCONE_CERTS or the development
-// cluster. Warns once if it passes over $LIGHTCONE_URL for a cluster that the user did not name.
+// Takes the first of --address, $LIGHTCONE_ADDRESS, $LIGHTCONE_URL, a running development cluster
+// and 127.0.0.1:7401. Certificates come from --certs, the URL in use, $LIGHTCONE_CERTS or the
+// development cluster.
 NODISCARD enum cli_exit target_choose(struct cli *cli, struct target *out);
+// Returns the variable that sends commands to other nodes than these, or NULL.
+const char *target_overriding_variable(const char *addresses);
 // Call before the command runs. Replaces a KEYSPACE operand of "." with the URL's keyspace, and
 // warns about one that differs from it.
 NODISCARD enum cli_exit target_resolve_keyspace(struct cli *cli);

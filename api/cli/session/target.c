@@ -3,7 +3,6 @@
 #include "api/cli/session/session.h"
 #include "dataplane/base/mem.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,32 +24,8 @@ static const char *given_address(const struct cli *cli) {
     return cli->address != NULL ? cli->address : variable("LIGHTCONE_ADDRESS");
 }
 
-// Asks the kernel, because a trial connection would show up in the node's log and metrics. The
-// tables start with the listening sockets.
-static bool default_address_listens(void) {
-    static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
-    // 127.0.0.1, 0.0.0.0, :: and ::ffff:127.0.0.1, each with port 7401.
-    static const char *const sockets[] = {": 0100007F:1CE9 ", ": 00000000:1CE9 ",
-                                          ": 00000000000000000000000000000000:1CE9 ",
-                                          ": 0000000000000000FFFF00000100007F:1CE9 "};
-    bool found = false;
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        char line[256];
-        FILE *table = fopen(tables[i], "re");
-        if (table == NULL) { continue; }
-        const bool has_heading = fgets(line, sizeof(line), table) != NULL;
-        while (has_heading && fgets(line, sizeof(line), table) && strstr(line, " 0A ") != NULL) {
-            for (size_t k = 0; k < sizeof(sockets) / sizeof(sockets[0]); k++) {
-                found = found || strstr(line, sockets[k]) != NULL;
-            }
-        }
-        (void)fclose(table);
-    }
-    return found;
-}
-
-// Whether the URL lists one of the local addresses.
-static bool overlaps(const struct lc_url *url, const char *local) {
+// Returns whether every address of the URL is in the list.
+static bool is_within(const struct lc_url *url, const char *local) {
     char copy[LC_URL_ADDRESSES_SIZE];
     char list[LC_URL_ADDRESSES_SIZE + 2];
     memcpy(copy, url->addresses, sizeof(copy));
@@ -61,9 +36,9 @@ static bool overlaps(const struct lc_url *url, const char *local) {
         const bool by_name = strncmp(address, "localhost:", strlen("localhost:")) == 0;
         (void)snprintf(wanted, sizeof(wanted), ",%s%s,", by_name ? "127.0.0.1" : "",
                        by_name ? strchr(address, ':') : address);
-        if (strstr(list, wanted) != NULL) { return true; }
+        if (strstr(list, wanted) == NULL) { return false; }
     }
-    return false;
+    return true;
 }
 
 static enum cli_exit take_url(struct cli *cli, const char *text, struct target *self) {
@@ -77,46 +52,36 @@ static enum cli_exit take_url(struct cli *cli, const char *text, struct target *
     return CLI_OK;
 }
 
-static bool take_dev_cluster(struct target *self) {
+// A running development cluster is the target unless a URL names one. It lends its certificates
+// only for its own nodes, and only if the user has given none.
+static void consider_dev_cluster(struct target *self) {
     char dir[DEV_PATH_SIZE];
     struct dev_cluster cluster;
     if (dev_cluster_directory(NULL, dir, NULL) != STATUS_OK ||
         !dev_cluster_running_addresses(dir, self->dev_addresses, sizeof(self->dev_addresses))) {
-        return false;
+        return;
     }
-    self->addresses = self->dev_addresses;
-    if (variable("LIGHTCONE_CERTS") == NULL && dev_cluster_load(&cluster, dir, NULL) == STATUS_OK &&
-        cluster.secure) {
+    if (self->keyspace == NULL) {
+        self->addresses = self->dev_addresses;
+    } else if (!is_within(&self->url, self->dev_addresses)) {
+        return;
+    }
+    if (self->certs == NULL && variable("LIGHTCONE_CERTS") == NULL &&
+        dev_cluster_load(&cluster, dir, NULL) == STATUS_OK && cluster.secure) {
         // With a token, the user is the token's and not root.
         dev_cluster_certs(&cluster, variable("LIGHTCONE_TOKEN") != NULL ? "" : DEV_ROOT,
                           self->dev_certs);
         self->certs = self->dev_certs;
     }
-    return true;
 }
 
 static enum cli_exit choose_implicitly(struct cli *cli, struct target *self) {
-    static atomic_bool warned;
-    const bool is_dev = take_dev_cluster(self);
     const char *url = variable(URL_VARIABLE);
-    if (url == NULL) { return CLI_OK; }
-    if (!is_dev && !default_address_listens()) {
+    if (url != NULL) {
         self->origin = URL_VARIABLE;
-        return take_url(cli, url, self);
+        if (take_url(cli, url, self) != CLI_OK) { return CLI_USAGE; }
     }
-    if (lc__url_parse(url, &self->url, NULL) == STATUS_OK &&
-        overlaps(&self->url, self->addresses)) {
-        // The same cluster. Keep the nodes and the user that work without the URL.
-        self->keyspace = self->url.keyspace;
-        if (!is_dev && variable("LIGHTCONE_CERTS") == NULL && self->url.certs[0] != '\0') {
-            self->certs = self->url.certs;
-        }
-    } else if (!atomic_exchange(&warned, true)) {
-        cli_warn(cli,
-                 "warning: using %s, not LIGHTCONE_URL; to use the URL, pass . as the keyspace or "
-                 "--address \"$LIGHTCONE_URL\"",
-                 is_dev ? "the running development cluster" : "the node at 127.0.0.1:7401");
-    }
+    consider_dev_cluster(self);
     return CLI_OK;
 }
 
@@ -134,6 +99,17 @@ enum cli_exit target_choose(struct cli *cli, struct target *out) {
     out->certs = cli->certs;
     // An empty value is most likely a variable that a script forgot to set.
     return cli->certs[0] != '\0' ? CLI_OK : cli_usage(cli, "--certs: expected a directory");
+}
+
+const char *target_overriding_variable(const char *addresses) {
+    const char *name = variable("LIGHTCONE_ADDRESS") != NULL ? "LIGHTCONE_ADDRESS" : URL_VARIABLE;
+    const char *text = variable(name);
+    struct lc_url url = {0};
+    if (text == NULL) { return NULL; }
+    if (!is_url(text) || lc__url_parse(text, &url, NULL) != STATUS_OK) {
+        (void)snprintf(url.addresses, sizeof(url.addresses), "%s", text);
+    }
+    return is_within(&url, addresses) ? NULL : name;
 }
 
 // Returns NULL if there is none. In DIR|KEYSPACE, a dot is a directory.
@@ -161,11 +137,7 @@ enum cli_exit target_resolve_keyspace(struct cli *cli) {
                          : cli->address != NULL ? "--address is not a URL"
                                                 : "LIGHTCONE_ADDRESS is set and is not a URL");
     }
-    struct target target = {.origin = URL_VARIABLE};
-    if (is_dot && given == NULL) {
-        if (take_url(cli, url, &target) != CLI_OK) { return CLI_USAGE; }
-        cli->address = url;
-    }
+    struct target target;
     const enum cli_exit exit = target_choose(cli, &target);
     if (exit != CLI_OK || target.keyspace == NULL) { return exit; }
     if (is_dot) {

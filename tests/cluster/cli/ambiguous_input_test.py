@@ -12,8 +12,9 @@ class TimesTest(CommandCase):
                            ("2090010112", "Unix time"), ("2912312359", "Unix time")]:
             self.sh(f"lightcone kv put $KS a 1 --expires-at {time}", says=f"--expires-at .*read as (a )?{says}")
             self.sh("lightcone txn run $KS -", f"put a 1 expires-at {time}".encode(), says=f"line 1: .*read as (a )?{says}")
-            self.sh("lightcone kv import $KS -", b'{"key": "a", "value": "1", "expires_at": "%s"}' % time.encode(), says="line 1: .*ambiguous")
-            self.sh("lightcone kv import $KS -", f"key,value,expires_at,lightcone_base64\na,1,{time},".encode(), says="line 2: .*ambiguous")
+            self.sh("lightcone kv import $KS - --replace", b'{"key": "a", "value": "1", "expires_at": "%s"}' % time.encode(),
+                    says="line 1: .*ambiguous")
+            self.sh("lightcone kv import $KS - --replace", f"key,value,expires_at,lightcone_base64\na,1,{time},".encode(), says="line 2: .*ambiguous")
         self.sh("lightcone watch $KS --after 0 --until 2020-01-01T00:00:00Z+01", says="--until .*read as UTC")
         self.sh("lightcone report --from 2020-01-01T00:00:00Z+01", says="--from .*read as UTC")
 
@@ -59,11 +60,17 @@ class StatementsTest(CommandCase):
             terminal.expect(b"Quote words")
             self.assertEqual(self.rows(), {}, line)
 
-    def test_a_command_is_not_part_of_the_transaction(self) -> None:
-        self.sh("lightcone shell $KS", f"begin\nkv put {self.keyspace} a 1\nrollback\n".encode(), says="outside the open transaction")
+    def test_a_data_command_is_refused_in_a_transaction(self) -> None:
+        for command in "kv put KS a 1", "kv get KS a", "txn run KS -":
+            script = f"begin\nput b 1\n{command.replace('KS', self.keyspace)}\ncommit\n"
+            self.sh("lightcone shell $KS", script.encode(), 1, "outside the open transaction")
+        self.assertEqual(self.rows(), {})
+        self.sh("lightcone shell $KS", b"begin\ntxn list\ncommit\n")
 
     def test_a_semicolon_does_not_separate_statements(self) -> None:
-        self.sh("lightcone txn run $KS -", b"delete a; delete b", says="semicolon")
+        self.sh("lightcone txn run $KS -", b"delete a; delete b", 2, "semicolon")
+        self.sh("lightcone txn run $KS -", b"put a 1;", 2, "semicolon")
+        self.assertEqual(self.rows(), {})
         self.sh("lightcone txn run $KS -", b"put a 'x;'\nput b x;y")
 
     def test_a_range_that_cannot_hold_a_key_is_refused(self) -> None:

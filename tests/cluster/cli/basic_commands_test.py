@@ -78,8 +78,8 @@ class EverydayTest(CommandCase):
         for wrong in ("--prefix ''", "", "k --all", "--start 1 --end ''"):
             self.sh(f"lightcone kv delete $KS {wrong}", code=2, says="--all")
         self.sh("echo delete-range 10 12 | lightcone txn run $KS -", code=1, says="kv delete")
-        self.sh("echo delete-range 10 12 | lightcone shell $KS", says="20000 keys deleted in batches")
-        self.assertEqual((self.sh("lightcone kv delete $KS --all"), self.rows()), (b"20000 keys deleted\n", {}))
+        self.sh("echo delete-range 10 12 | lightcone shell $KS", code=1, says="nothing was deleted.*kv delete")
+        self.assertEqual((self.sh("lightcone kv delete $KS --all"), self.rows()), (b"40000 keys deleted\n", {}))
         self.sh("lightcone shell $KS", b"".join(b"put %d %s\n" % (i, b"x" * 1000000) for i in range(9)))
         self.assertEqual(self.sh("echo scan limit 8 | lightcone shell $KS | wc -l"), b"8\n")
 

@@ -77,7 +77,8 @@ class ImportTest(CommandCase):
             with self.subTest(text=text):
                 self.sh(IMPORT, text, 1, says)
                 self.assertEqual(self.rows(), {})
-        self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: overwrote.*--last-wins")
+        self.sh(IMPORT, b'id,v\n1,"x\ny"\n1,z\n', 1, "(?s)line 4: .*same key '1'.*--last-wins")
+        self.assertEqual(self.rows(), {b"1": b"x\ny"})
 
     # Regression: damaged rows overwrote live keys before the checksum at the end of the file failed.
     def test_a_damaged_gzip_file_imports_nothing(self):
@@ -143,7 +144,7 @@ class ImportTest(CommandCase):
                 self.renew()
                 self.sh(IMPORT + options, text.encode(), says=says)
                 self.assertEqual(self.rows(), rows)
-        self.sh(IMPORT, b"id,v\n1,x\n1 ,y\n", 1, "line 3: overwrote")
+        self.sh(IMPORT, b"id,v\n1,x\n1 ,y\n", 1, "line 3: .*same key")
 
     # Regression: these keys were imported silently.
     def test_suspicious_keys_are_imported_with_a_warning(self):
@@ -186,8 +187,8 @@ class ImportTest(CommandCase):
     def test_rows_that_expire_in_flight_are_skipped(self):
         for key in (b"a", b"b", b"z"):
             put(self.node, self.keyspace, key, b"live")
-        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-", "--replace"], env=self.environment,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+        with subprocess.Popen([LIGHTCONE, "--format", "json", "kv", "import", self.keyspace, "-", "--replace", "--last-wins"],
+                              env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
             process.stdin.write(EXPORT_HEADER + b"first,new,,2090-01-01T00:00:00Z,\n")
             wait(lambda: b"first" in self.rows())
             self.node.pause()
@@ -319,7 +320,39 @@ class ExportTest(CommandCase):
         self.addCleanup(csv.field_size_limit, csv.field_size_limit(1 << 23))
         for name, delimiter in ("out.csv", ","), ("out.csv", ";"), ("out.tsv", "\t"):
             with open(self.folder / name, newline="", encoding="utf-8") as file:
-                self.assertEqual([cell for row in csv.reader(file, delimiter=delimiter) for cell in row if re.match(" *[-=+@＝]", cell)], [])
+                signed = {cell for row in csv.reader(file, delimiter=delimiter) for cell in row if re.match(" *[-=+@＝]", cell)}
+                self.assertEqual(signed, set() if delimiter == ";" else {"-1"})  # the counter
+
+    # Regression: other programs read -5 as '-5.
+    def test_a_plain_number_is_not_escaped(self):
+        numbers, others = ["-5", "+49301234", "-1.25", "-1e-9", "+2.5E3"], ["-", "-5-1", "-1e", "-.", "-5 ", "-A1", "-1;-2", "'-5"]
+        self.commit([pb.Mutation(put=pb.Put(key=it.encode(), value=it.encode())) for it in numbers + others])
+        wanted = self.rows()
+        text = self.sh("lightcone kv export $KS --format csv")
+        cells = [row[:2] for row in csv.reader(io.StringIO(text.decode()))][1:]
+        self.assertCountEqual([row for row in cells if row[0][0] != "'"], [[it, it] for it in numbers])
+        self.assertIn(b'\n-5,"-5",', text)  # which is no formula where the delimiter is a semicolon
+        self.renew()
+        self.sh("lightcone kv import $KS -", text)
+        self.assertEqual(self.rows(), wanted)
+
+    # Regression: permanent keys came back with the keyspace's default TTL.
+    def test_permanent_keys_stay_permanent(self):
+        names = "out.jsonl", "out.json", "out.csv", "out.tsv.gz"
+        self.sh("lightcone kv put $KS forever v; lightcone kv put $KS later v --ttl 5h; lightcone kv incr $KS n; lightcone kv add $KS set x")
+        wanted = self.sh("lightcone kv export $KS")
+        for name in names:
+            self.sh(f"lightcone kv export $KS unmarked-{name}")
+        self.sh("lightcone keyspace alter $KS --ttl 1h")
+        for name in names:
+            self.sh(f"lightcone kv export $KS {name}")
+        for name in names:
+            with self.subTest(name):
+                self.renew()
+                self.sh("lightcone keyspace alter $KS --ttl 1h")
+                self.sh(f"lightcone kv import $KS unmarked-{name}", code=1, says="(?s)--ttl never.*--ttl 1h.*nothing was imported")
+                self.sh(f"lightcone kv import $KS {name} --quiet; lightcone kv import $KS unmarked-{name} --ttl never")
+                self.assertEqual(self.sh("lightcone keyspace alter $KS --ttl never >/dev/null; lightcone kv export $KS"), wanted)
 
     # Regression: an export mixed rows from several snapshots.
     def test_one_snapshot_for_a_slow_reader(self):
@@ -351,10 +384,10 @@ class MessageTest(CommandCase):
             self.sh(f"lightcone {line} 2090-01-01T00:00:00Z", code=1, says=f"next: {line.split()[-1]} is in the future")
 
     # Regression: a pattern silently matched nothing.
-    def test_a_wildcard_is_named(self):
+    def test_a_wildcard_is_refused(self):
         put(self.node, self.keyspace, b"eu/1", b"v")
         for line in "kv delete $KS --prefix 'eu/*'", "kv delete $KS 'eu/*'", "kv scan $KS --prefix eu/%", "grant add ada reader $KS --prefix 'eu/*'":
-            self.sh(f"lightcone {line}", says="is not a wildcard")
+            self.sh(f"lightcone {line}", code=2, says="is not a wildcard")
         self.sh("lightcone kv delete $KS --prefix 'eu/*' --literal")
         self.assertEqual(self.rows(), {b"eu/1": b"v"})
 

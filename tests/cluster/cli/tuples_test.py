@@ -88,15 +88,20 @@ class TuplesTest(CommandCase):
         self.sh("lightcone kv delete $KS --tuples --prefix '[\"a\"]'")
         self.assertEqual(list(self.rows()), [pack(("a\0b",)), pack(("ab",))])
 
-    def test_without_the_option_a_key_is_text(self) -> None:
-        self.sh("lightcone kv put $KS '[1]' a", says="add --tuples")
+    def test_a_key_that_looks_like_a_tuple_must_be_marked(self) -> None:
+        self.sh("lightcone kv put $KS '[1]' a", code=2, says="add --tuples")
+        self.sh("lightcone kv delete $KS '[1]'", code=2, says="add --tuples")
+        self.sh("lightcone shell $KS", b"put [4] e\n", 2, "use --tuples")
+        self.sh("lightcone kv import $KS -", b"key,value\n[6],g\n", 1, "add --tuples")
+        self.assertEqual(self.rows(), {})
+        self.sh(r"lightcone kv put $KS '\x5b1]' a")
         self.sh("lightcone kv put $KS '[2]' b --literal; lightcone kv put $KS '[3]' c --literal --tuples; lightcone kv put $KS '(x)' d")
-        self.sh("lightcone shell $KS", b"put [4] e\n", says="use --tuples")
+        self.sh("lightcone shell $KS", b"put '[4]' e\n")
         self.sh("lightcone shell $KS --tuples", b"put '[5]' f\n")
-        self.sh("lightcone kv import $KS - --replace", b"key,value\n[6],g\n", says="add --tuples")
+        self.sh("lightcone kv import $KS - --key '{key}'", b"key,value\n[6],g\n")
         self.sh("lightcone kv import $KS - --replace --tuples", b'{"key": "[7]", "value": "h"}')
         self.assertEqual(list(self.rows()), [b"(x)", b"[1]", b"[2]", b"[3]", b"[4]", b"[5]", b"[6]", b"[7]"])
-        self.assertEqual(self.sh("lightcone kv scan $KS --prefix '(\"link\",)'", says="add --tuples"), b"")
+        self.sh("lightcone kv scan $KS --prefix '(\"link\",)'", code=2, says="add --tuples")
 
     def test_files_from_other_programs(self) -> None:
         self.sh("lightcone kv import $KS - --replace --tuples", b'key,value\n"(\'a\', 1)",x\nplain,y\n')

@@ -79,7 +79,7 @@ class UrlTest(CommandCase):
         self.assertIn(b"root", self.sh(f"lightcone whoami --address '{url}?tls=missing' --certs 'a&b'"))
         self.assertIn(b"root", self.sh(f"LIGHTCONE_CERTS='a&b' lightcone whoami --address '{url}'"))
 
-    def test_the_variable_does_not_redirect_a_command_that_reaches_a_local_cluster(self) -> None:
+    def test_the_variable_wins_over_a_local_cluster(self) -> None:
         """Needs its own network namespace, because it uses the default port."""
         if subprocess.run(["unshare", "-rn", "ip", "link", "set", "lo", "up"], capture_output=True, check=False).returncode != 0:
             self.skipTest("cannot create a network namespace")
@@ -92,17 +92,28 @@ class UrlTest(CommandCase):
                 lightcone kv put shop name "$2 " --address 127.0.0.1:$1
             } >/dev/null 2>&1
             start() { $LIGHTCONED dev --rpc 127.0.0.1:$1 --peer 127.0.0.1:$(($1 + 1)) --http 127.0.0.1:$(($1 + 2)) >/dev/null 2>&1 & fill $1 $2; }
-            start 8401 url; export LIGHTCONE_URL=lightcone://127.0.0.1:8401/shop
-            lightcone kv get shop name
+            start 8401 url; url=lightcone://127.0.0.1:8401/shop
             start 7401 default
-            lightcone kv get shop name; lightcone kv get . name
-            LIGHTCONE_URL=lightcone://localhost/shop lightcone kv get shop name
+            lightcone kv get shop name; LIGHTCONE_URL=$url lightcone kv get shop name
             lightcone dev up --nodes 1 --port 9401 >/dev/null 2>&1; fill 9401 dev
+            lightcone kv get shop name; export LIGHTCONE_URL=$url
             lightcone kv get shop name; lightcone kv get . name
             LIGHTCONE_ADDRESS=127.0.0.1:7401 lightcone kv get shop name
+            LIGHTCONE_URL=lightcone://127.0.0.1:8499/shop lightcone kv get shop name 2>/dev/null || printf 'down '
+            LIGHTCONE_URL=127.0.0.1:8401 lightcone kv get shop name 2>/dev/null || printf invalid
         """
-        says = r"\Awarning: using the node at 127.0.0.1:7401, not LIGHTCONE_URL.*\nwarning: using the running development cluster, not.*\n\Z"
-        self.assertEqual(self.sh("unshare -rn bash -e", script, says=says), b"url default url default dev url default ")
+        self.assertEqual(self.sh("unshare -rn bash -e", script), b"default url dev url url default down invalid")
+
+    def test_a_development_cluster_lends_its_certificates_only_for_its_own_nodes(self) -> None:
+        port = dev_port()
+        del self.environment["LIGHTCONE_ADDRESS"]
+        self.environment.update(LIGHTCONED=os.fspath(LIGHTCONED), LIGHTCONE_DEV_DIR=str(self.folder / "dev"))
+        self.addCleanup(self.sh, "lightcone dev down", says=".*")
+        self.sh(f"LIGHTCONE_URL=$URL lightcone dev up --nodes 1 --secure --port {port}", says="LIGHTCONE_URL is set")
+        self.assertIn(b"root", self.sh(f"LIGHTCONE_URL=lightcone://localhost:{port}/shop lightcone whoami"))
+        self.sh(f"LIGHTCONE_URL=lightcone://localhost:{port}/shop?tls=missing lightcone whoami", code=1, says="missing")
+        self.sh("LIGHTCONE_URL=$URL lightcone kv put $KS a 1")
+        self.assertEqual(self.rows(), {b"a": b"1"})
 
 
 if __name__ == "__main__":
