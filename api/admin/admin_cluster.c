@@ -164,20 +164,22 @@ static void add_finding(void *ctx, const struct node_finding *finding) {
     self->response->findings[self->response->n_findings++] = out;
 }
 
+// Every caller learns that the node is isolated, so that it can turn to another.
 static void fill_verdict(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *out) {
     const Lightcone__V1__ClusterStatusRequest *request = (const void *)call->request;
-    if (request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_UNSPECIFIED) { return; }
     struct findings findings = {call, out};
-    struct node_verdict verdict = {.local = request->health ==
-                                            LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE,
-                                   .asked_ns = call->asked_ns,
-                                   .found = add_finding,
-                                   .ctx = &findings};
+    struct node_verdict verdict = {
+        .local = request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_NODE,
+        .is_brief = request->health == LIGHTCONE__V1__HEALTH_SCOPE__HEALTH_SCOPE_UNSPECIFIED ||
+                    !admin__oversees(call),
+        .asked_ns = call->asked_ns,
+        .found = add_finding,
+        .ctx = &findings};
     struct node_survey survey;
-    node_survey_all(admin__core(call), &survey);
+    if (!verdict.is_brief) { node_survey_all(admin__core(call), &survey); }
     out->findings = admin__alloc(call, NODE_FINDINGS_MAX * sizeof(*out->findings));
     node_verdict_check(&verdict, call->admin->node, &survey);
-    out->health = admin__text(call, node_verdict_name(&verdict));
+    if (!verdict.is_brief) { out->health = admin__text(call, node_verdict_name(&verdict)); }
 }
 
 static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResponse *out) {
@@ -199,7 +201,6 @@ static void fill_state(struct admin_call *call, Lightcone__V1__ClusterStatusResp
     fill_liveness(call, catalog, out);
     fill_incomplete(call, admin__core(call), out);
     admin__remarks(call, out);
-    fill_verdict(call, out);
 }
 
 // Every command begins with this call, so any user learns the versions. The rest is an operator's.
@@ -213,6 +214,7 @@ static void reply_status(struct admin_call *call) {
         response.initialized = true;
         response.cluster_version = catalog_cluster_version(catalog);
         if (admin__oversees(call)) { fill_state(call, &response); }
+        fill_verdict(call, &response);
         response.hlc = hlc_peek(node_core_hlc(core), node_core_wall_us(core)).v;
         response.served_by = node_self(call->admin->node)->id.v;
     }

@@ -124,7 +124,8 @@ static enum cli_exit export_to(struct cli *cli, const struct range *range, uint6
     const bool rescues = args_flag(&cli->args, "rescue");
     struct export export = {cli, file, .is_lossy = rescues || args_flag(&cli->args, "lossy")};
     enum cli_exit exit =
-        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+        session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0),
+                                                       .keeps_node = rescues});
     if (exit == CLI_OK) { exit = check_home(cli, export.is_lossy); }
     if (exit != CLI_OK) { return exit; }
     const bool has_records = shard_has_records(cli->session->keyspace);

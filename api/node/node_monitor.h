@@ -16,6 +16,7 @@
 
 enum node_check {
     NODE_CHECK_NODES,
+    NODE_CHECK_ISOLATION,
     NODE_CHECK_REGIONS,
     NODE_CHECK_LEADERS,
     NODE_CHECK_REPLICATION,
@@ -51,6 +52,7 @@ struct node_finding {
 
 struct node_verdict {
     bool local;         // check only this node, and the shards that it leads
+    bool is_brief;      // check only whether the node is isolated; needs no survey
     uint64_t asked_ns;  // unless 0, a peer that was not heard since then is a finding
     void (*found)(void *ctx, const struct node_finding *finding);  // may be NULL
     void *ctx;
@@ -73,6 +75,10 @@ const char *node_check_name(enum node_check check);
 bool node_verdict_is_fresh(struct node *node, uint64_t asked_ns);
 // Returns whether that node is heard, over a connection that is still open.
 bool node_verdict_is_alive(struct node *node, struct node_id id);
+enum { NODE_ISOLATION_TEXT_SIZE = 192 };
+// Returns whether the node reaches neither a majority of all nodes nor a quorum of the catalog. If
+// so, writes the text of the finding.
+bool node_isolation_describe(struct node *node, char out[NODE_ISOLATION_TEXT_SIZE]);
 // Any thread. Returns the seconds until the node's certificate or its CA expires; negative
 // afterwards, INT64_MAX without TLS.
 int64_t node_verdict_certificate_s(const struct node *node);

@@ -38,6 +38,7 @@ static const struct {
     const char *command;
 } CHECKS[NODE_CHECK_COUNT] = {
     [NODE_CHECK_NODES] = {"nodes", "node list"},
+    [NODE_CHECK_ISOLATION] = {"isolation", "cluster status --address ANOTHER_NODE"},
     [NODE_CHECK_REGIONS] = {"regions", "node list"},
     [NODE_CHECK_LEADERS] = {"leaders", "shard list --worst"},
     [NODE_CHECK_REPLICATION] = {"replication", "shard list --worst"},
@@ -319,12 +320,20 @@ static void check_shards(struct node_verdict *self, const struct catalog *catalo
     }
 }
 
+// Returns whether the node is isolated.
+static bool check_isolation(struct node_verdict *self, struct node *node) {
+    char text[NODE_ISOLATION_TEXT_SIZE];
+    if (self->local || !node_isolation_describe(node, text)) { return false; }
+    report(self, NODE_CHECK_ISOLATION, NODE_CRITICAL, "%s", text);
+    return true;
+}
+
 // The missing leader is the critical finding; this one only shows the way out.
 static void check_quorum(struct node_verdict *self, struct node_core *core) {
     const struct shard_descriptor *group = catalog_shard(node_core_catalog(core), SHARD_CATALOG);
     if (self->local || group == NULL || !node_health_is_lost(core, group)) { return; }
     report(self, NODE_CHECK_NODES, NODE_NOTICE,
-           "the catalog has no quorum; if the other nodes are permanently lost, see `lightcone "
+           "the catalog has no quorum; if its other voters are permanently lost, see `lightcone "
            "help cluster unsafe-recover`");
 }
 
@@ -556,15 +565,17 @@ void node_verdict_check(struct node_verdict *self, struct node *node,
                         const struct node_survey *survey) {
     const struct catalog *catalog = node_core_catalog(node->core);
     self->catalog = catalog;
+    const bool is_isolated = check_isolation(self, node);
+    if (self->is_brief) { return; }
     if (catalog_node_count(catalog) == 0) {
         report(self, NODE_CHECK_NODES, NODE_CRITICAL,
                "node %" PRIu32 " has not received the catalog yet", node->self.id.v);
     }
-    if (!self->local) { check_peers(self, node); }
+    if (!self->local && !is_isolated) { check_peers(self, node); }
     check_node(self, node->core, node->self.id);
     if (!self->local) { check_shards(self, catalog, survey); }
-    if (!self->local) { check_catalog_region(self, catalog); }
-    check_quorum(self, node->core);
+    if (!self->local && !is_isolated) { check_catalog_region(self, catalog); }
+    if (!is_isolated) { check_quorum(self, node->core); }
     check_replicas(self, node, survey);
     check_rebuild(self, node, survey);
     check_fences(self, catalog, survey);

@@ -83,13 +83,12 @@ static void report_text(struct cli *cli, const struct cli_error *error, const ch
         text_add_string(&text, error->hint);
         text_add_string(&text, "\n");
     }
-    if (cli->quorum_lost && !exceeds_read_age(error) &&
+    if (cli->isolation[0] != '\0' && !exceeds_read_age(error) &&
         (error->status == STATUS_UNAVAILABLE || error->status == STATUS_DEADLINE_EXCEEDED ||
          error->status == STATUS_UNKNOWN_OUTCOME)) {
-        text_add_string(
-            &text,
-            "  note: the node cannot reach a quorum. If the other nodes are permanently lost, see: "
-            "lightcone help cluster unsafe-recover\n");
+        text_add_string(&text, "  note: ");
+        text_escape(&text, slice_from_string(cli->isolation), TEXT_LINE);
+        text_add_string(&text, "\n");
     }
     (void)fwrite(text.data, 1, text.size, cli->err);
     buf_deinit(&text);

@@ -63,19 +63,19 @@ struct cli {
     bool quiet;
     bool verbose;  // set by commands that have --verbose
     uint32_t timeout_ms;
-    const char *address;     // as given; NULL = not given
-    const char *certs;       // likewise
-    bool cut_off;            // the command has stopped because out is broken
-    bool quorum_lost;        // the node that was asked hears no majority, and no catalogue leader
-    bool escapes;            // --escape
-    uint64_t escaped_count;  // fields for a pipe that held a separator
-    int write_error;         // errno of the first write to out that failed; 0 = none did
-    const char *future_option;  // an option whose time is not in the past; NULL = none
-    bool holds_reports;         // the JSON error and warnings wait for cli_release_reports
-    struct session *session;    // see session_connect; closed when the command ends
-    enum cli_exit failure;      // the exit code after ASK has returned NULL
-    bool tuples;                // --tuples
-    _Atomic uint64_t stale_ns;  // when a CALL_PREFERS_FRESH last fell back; 0 = never
+    const char *address;               // as given; NULL = not given
+    const char *certs;                 // likewise
+    bool cut_off;                      // the command has stopped because out is broken
+    char isolation[ERR_MESSAGE_SIZE];  // what the node in use says if it is isolated, or empty
+    bool escapes;                      // --escape
+    uint64_t escaped_count;            // fields for a pipe that held a separator
+    int write_error;                   // errno of the first write to out that failed; 0 = none did
+    const char *future_option;         // an option whose time is not in the past; NULL = none
+    bool holds_reports;                // the JSON error and warnings wait for cli_release_reports
+    struct session *session;           // see session_connect; closed when the command ends
+    enum cli_exit failure;             // the exit code after ASK has returned NULL
+    bool tuples;                       // --tuples
+    _Atomic uint64_t stale_ns;         // when a CALL_PREFERS_FRESH last fell back; 0 = never
 };
 
 // --- For commands

@@ -7,16 +7,18 @@
 #include "api/cli/base/text.h"
 #include "api/cli/session/call.h"
 #include "api/cli/session/home.h"
+#include "api/cli/session/quorum.h"
 #include "api/client/lightcone_warning.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { SESSION_NOTE_SIZE = 384 };
+enum { SESSION_NOTE_SIZE = 384, LOCATE_TIMEOUT_MS = 1000 };
 
 // --- Addresses
 
@@ -66,6 +68,18 @@ enum cli_exit session_addresses(struct cli *cli, struct session_addresses *out) 
     return CLI_OK;
 }
 
+static enum cli_exit take_addresses(struct cli *cli) {
+    if (cli->session->addresses != NULL) { return CLI_OK; }
+    struct session_addresses *addresses = mem_alloc(sizeof(*addresses));
+    const enum cli_exit exit = session_addresses(cli, addresses);
+    if (exit == CLI_OK) {
+        cli->session->addresses = addresses;
+    } else {
+        mem_free(addresses);
+    }
+    return exit;
+}
+
 // --- Connections
 
 enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
@@ -80,15 +94,15 @@ enum cli_exit session_try_failed(struct cli *cli, const struct err *err) {
 
 // lc_connect waits for nodes that may be on their way, up to the timeout. This call reports at once
 // that no node listens, or that the node has no cluster.
-static enum cli_exit probe(struct cli *cli, uint32_t *out_version) {
+static enum cli_exit probe(struct cli *cli, const struct session_options *options,
+                           uint32_t *out_version) {
     const size_t mark = arena_mark();
     const Lightcone__V1__ClusterStatusResponse *status =
         ASK(cli, ClusterStatus, NULL, NULL, .direct = true);
     if (status == NULL) { return cli->failure; }
     const bool initialized = status->initialized != 0;
     *out_version = status->cluster_version;
-    cli->quorum_lost = status->catalog_leader == 0 && status->n_away > 0 &&
-                       status->n_away >= status->node_live_count;
+    if (!options->keeps_node) { quorum_prefer(cli, status, options->keyspace); }
     arena_release(mark, NULL);
     if (initialized) { return CLI_OK; }
     return cli_fail_text(cli, STATUS_FAILED_PRECONDITION, "the node has not joined a cluster yet",
@@ -123,7 +137,7 @@ static enum cli_exit keyspace_failed(struct cli *cli, const struct session *sess
 
 enum cli_exit session_open(struct cli *cli, const struct session_options *options,
                            struct session *out) {
-    enum cli_exit exit = session_locate(cli);
+    enum cli_exit exit = take_addresses(cli);
     if (exit != CLI_OK) { return exit; }
     struct session_addresses *addresses = cli->session->addresses;
     struct lc_config config = {
@@ -137,7 +151,7 @@ enum cli_exit session_open(struct cli *cli, const struct session_options *option
     };
     struct session session = {.addresses = addresses, .cli = cli};
     struct err err = {0};
-    exit = options->patient ? CLI_OK : probe(cli, &session.cluster_version);
+    exit = options->patient ? CLI_OK : probe(cli, options, &session.cluster_version);
     if (exit != CLI_OK) { return exit; }
     for (enum status st; (st = lc_connect_tls(&config, addresses->certs, NULL, &session.client,
                                               &err)) != STATUS_OK;) {
@@ -166,14 +180,15 @@ void session_close(struct session *self) {
 
 enum cli_exit session_locate(struct cli *cli) {
     if (cli->session->addresses != NULL) { return CLI_OK; }
-    struct session_addresses *addresses = mem_alloc(sizeof(*addresses));
-    const enum cli_exit exit = session_addresses(cli, addresses);
-    if (exit == CLI_OK) {
-        cli->session->addresses = addresses;
-    } else {
-        mem_free(addresses);
-    }
-    return exit;
+    const enum cli_exit exit = take_addresses(cli);
+    if (exit != CLI_OK || cli->session->addresses->count == 1) { return exit; }
+    ARENA_SCOPE;
+    // If this fails, the command's own call reports why.
+    const Lightcone__V1__ClusterStatusResponse *status =
+        CALL(cli->session, ClusterStatus, NULL, NULL, .direct = true,
+             .timeout_ms = (uint32_t)min_u64(cli->timeout_ms, LOCATE_TIMEOUT_MS));
+    if (status != NULL) { quorum_prefer(cli, status, NULL); }
+    return CLI_OK;
 }
 
 enum cli_exit session_connect(struct cli *cli, const struct session_options *options) {

@@ -47,6 +47,7 @@ struct session_options {
     bool patient;          // waits for as long as no node answers
     bool needs_full_name;  // rejects the bare name of an active-active keyspace
     bool raw;              // see lc_set_raw
+    bool keeps_node;       // even an isolated one, because the command is about its own copy
 };
 
 // What a command prints when it first retries a request.
@@ -67,7 +68,8 @@ struct session {
     struct cli *cli;                      // for CALL_PREFERS_FRESH
 };
 
-// Finds the addresses of cli->session, once. Direct calls need no more than that.
+// Finds the addresses of cli->session, once, and puts those of nodes with a quorum first. Direct
+// calls need no more than that.
 NODISCARD enum cli_exit session_locate(struct cli *cli);
 // Connects cli->session, unless it is connected. NULL means the default options.
 NODISCARD enum cli_exit session_connect(struct cli *cli, const struct session_options *options);

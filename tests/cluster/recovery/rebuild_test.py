@@ -76,9 +76,9 @@ class RebuildTest(unittest.TestCase):
             wait(lambda: bank.committed > 200, 60, "transfers")
             self.lose_others(caught_up=False)
         plan = self.plan()
-        self.refused("kv get t key --timeout 1000", "cluster unsafe-recover")
+        self.refused("kv get t key --timeout 1000", "node 1 is isolated")
         self.refused("shard unsafe-recover --gone 2,3", "cluster unsafe-recover")
-        self.assertIn("cluster unsafe-recover", self.command("cluster status", check=False).stdout)
+        self.assertIn("node 1 is isolated", self.command("cluster status", check=False).stdout)
         confirm = f"--gone 2,3 --confirm {plan['token']} --reason fire"
         for options, text in (("", "--gone 2,3"), ("--gone 2", "--gone 2,3"), ("--gone 1,2,3", "the survivor"), ("--gone 2,", "node ids"),
                               ("--confirm yes", "the token"), (confirm, "--force")):

@@ -306,24 +306,24 @@ static void test_cli_json_keeps_bytes_and_timestamps(void **state) {
     json_decref(object);
 }
 
-static bool suggests_recovery(const char *message) {
+static bool names_isolation(const char *message) {
     char *text = NULL;
     size_t size = 0;
-    struct cli cli = {.out = stdout, .err = open_memstream(&text, &size), .quorum_lost = true};
+    struct cli cli = {
+        .out = stdout, .err = open_memstream(&text, &size), .isolation = "node 1 is isolated"};
     assert_non_null(cli.err);
     (void)cli_fail_text(&cli, STATUS_DEADLINE_EXCEEDED, message, NULL);
     assert_int_equal(fclose(cli.err), 0);
-    const bool found = strstr(text, "unsafe-recover") != NULL;
+    const bool found = strstr(text, "note: node 1 is isolated") != NULL;
     mem_free(text);
     return found;
 }
 
-static void test_cli_fail_does_not_suggest_recovery_for_a_stale_replica(void **state) {
+static void test_cli_fail_names_isolation_except_for_a_stale_replica(void **state) {
     (void)state;
-    assert_true(suggests_recovery("shard 16 has no known leader"));
-    assert_false(
-        suggests_recovery("the replica may be older than the keyspace's maximum read age"));
-    assert_false(suggests_recovery(
+    assert_true(names_isolation("shard 16 has no known leader"));
+    assert_false(names_isolation("the replica may be older than the keyspace's maximum read age"));
+    assert_false(names_isolation(
         "a:1: shard 16: the replica may be older than the keyspace's maximum read age"));
 }
 
@@ -349,7 +349,7 @@ int main(void) {
         cmocka_unit_test(test_cli_run_prints_json),
         cmocka_unit_test(test_cli_run_reports_an_unreachable_node),
         cmocka_unit_test(test_cli_run_names_bad_files),
-        cmocka_unit_test(test_cli_fail_does_not_suggest_recovery_for_a_stale_replica),
+        cmocka_unit_test(test_cli_fail_names_isolation_except_for_a_stale_replica),
         cmocka_unit_test(test_reason_is_prefers_the_reason_to_the_message),
         cmocka_unit_test(test_cli_exit_of_tells_unknown_from_failed),
         cmocka_unit_test(test_cli_json_keeps_bytes_and_timestamps),

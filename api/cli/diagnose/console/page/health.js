@@ -59,6 +59,7 @@ function verdict() {
   if (!source.data.node_count) return only('unknown', 'Status incomplete', 'The node has not received the catalog yet.');
   const levels = ['bad', 'warn', 'unknown', 'note'];
   const list = [...findings(source.data)].sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
+  if (source.data.findings.some(it => it.check === 'isolation')) return { level: 'bad', title: 'This node is isolated', list };
   if (list[0]?.level in TITLES) return { level: list[0].level, title: TITLES[list[0].level], list };
   if (judged.some(it => !it.data)) return only('unknown', 'Loading…');
   return { level: 'good', title: 'Healthy', list: [finding('note', 'All nodes are up, clocks are in sync, and every shard has a quorum.'), ...list] };
