@@ -169,6 +169,16 @@ class LineTest(unittest.TestCase):
         holder.release(held)
         self.assertEqual(copy.result(60).token, original.result().token)
 
+    def test_all_waiters_leave_a_node_that_has_lost_the_shard(self):
+        cluster = self.enterContext(Cluster(3, http=True)).found()
+        cluster.create("t", shards=1)
+        holder, *contenders = (Contender(self, cluster.nodes[0], b"k") for _ in range(40))
+        holder.take()
+        calls = [self.enqueue(it, it.ask) for it in contenders]
+        for node in cluster.nodes[1:]:
+            node.kill()
+        self.assertEqual({call.code() for call in calls}, {grpc.StatusCode.UNAVAILABLE})
+
 
 class LaggingReplicaTest(unittest.TestCase):
     def test_a_release_is_heard_from_the_leader(self):
