@@ -145,20 +145,21 @@ class LineTest(unittest.TestCase):
                 turns.append(response.token)
                 done.wait(0.1)
                 contender.release(response)
-                if len(turns) > 100:
+                if len(turns) > 30:
                     done.set()
         hasty, *patient = self.contenders(7)
         done, turns = threading.Event(), []
         with concurrent.futures.ThreadPoolExecutor(len(patient)) as pool:
             futures = [pool.submit(hog, it) for it in patient]
             wait(lambda: len(turns) > 2, 60, "contention")
+            before = len(turns)
             response = hasty.take(wait_ms=250)
-            was_starved = done.is_set()
+            passed = len(turns) - before
             done.set()
             hasty.release(response)
             for future in futures:
                 future.result()
-        self.assertFalse(was_starved)
+        self.assertLessEqual(passed, 2 * len(patient))
 
     def test_a_resent_request_behind_others_learns_that_it_has_won(self):
         holder, resender, other = self.contenders(3)
