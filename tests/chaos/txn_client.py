@@ -14,7 +14,6 @@ says that it was certainly not applied.
 """
 from __future__ import annotations
 
-import os
 import random
 import threading
 import time
@@ -22,7 +21,7 @@ import time
 import grpc
 
 from cluster import channel
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 from txn_history import FAIL, INFO, OK
 from txn_stream import Stream
 from txn_workloads import Aborted, Again, key_bytes
@@ -143,7 +142,7 @@ class Transaction:
     def __init__(self, client, read_only, follower, token):
         self.client, self.chance = client, client.chance
         self.read_only, self.follower, self.token = read_only, follower, token
-        self.txn_id = os.urandom(16)
+        self.txn_id = generated_id()
         self.tries = 0
         self.at_once = read_only or self.chance.random() < 0.5
         self.by_conditions = self.chance.random() < 0.25
@@ -293,7 +292,7 @@ class Transaction:
         if answer.result == pb.COMMIT_RESULT_CONDITION_FAILED:
             if not request.conditions:
                 self.client.shared.fault(f"a condition failed, and there was none: {request} was answered by {answer}")
-            self.txn_id = os.urandom(16)  # this outcome is kept for good
+            self.txn_id = generated_id()  # this outcome is kept for good
             raise Again("a condition does not hold")
         if answer.timestamp <= self.snapshot:
             self.client.shared.fault(f"committed at {answer.timestamp}, and read at {self.snapshot}")

@@ -4,13 +4,12 @@
 Until its commit has been sent, nothing of a stream can happen: whatever breaks it, it begins again at another gateway,
 under the same id. A commit that was not answered is in doubt. Some streams hold what they read (`for_update`).
 """
-import os
 import queue
 import time
 
 import grpc
 
-from stubs import pb
+from stubs import generated_id, pb
 from txn_history import OK
 from txn_workloads import Aborted, Again, key_bytes
 
@@ -24,7 +23,7 @@ PAGE = 1000
 class Stream:
     def __init__(self, client, read_only, token):
         self.client, self.chance, self.read_only, self.token = client, client.chance, read_only, token
-        self.txn_id, self.begin = os.urandom(16), 0
+        self.txn_id, self.begin = generated_id(), 0
         self.tries, self.begun = 0, time.monotonic()
         self.at_once = read_only or self.chance.random() < 0.5
         self.holds = not read_only and self.chance.random() < 0.4

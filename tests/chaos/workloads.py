@@ -6,7 +6,6 @@ certainly not applied: `fail`. Everything else (UNKNOWN_OUTCOME, and errors of t
 `unknown`; half of the time the commit is then sent again under its id, and only a decided answer ends the doubt: a
 refusal of the repeat says nothing about the first copy.
 """
-import os
 import random
 import threading
 import time
@@ -16,7 +15,7 @@ import grpc
 import judges
 from cluster import channel
 from history import FAIL, OK, UNKNOWN, History
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 CALL_TIMEOUT = 2
 FIRST_BYTES = (0x20, 0x60, 0xa0, 0xe0)  # one a shard of four
@@ -86,7 +85,7 @@ class Workload:
 
     def commit(self, chance, conditions, mutation):
         """(outcome, more for the record)."""
-        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16), conditions=conditions,
+        request = pb.CommitRequest(keyspace=self.keyspace, txn_id=generated_id(), conditions=conditions,
                                    mutations=[mutation])
         doubt, text = False, ""
         for _ in range(3):

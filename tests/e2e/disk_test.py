@@ -21,7 +21,7 @@ import grpc
 from cluster import Cluster, cli, get, put, put_request, serves, table_megabytes, wait
 from load import Load
 from slow_sync import slow_sync_library
-from stubs import pb
+from stubs import generated_id, pb
 
 STOP_EXIT_STATUS = 70
 # Shorter than the defaults, so that the test is; the watchdog's unit test has the others.
@@ -276,7 +276,7 @@ class FullDiskTest(unittest.TestCase):
         self.start()
         nodes = self.cluster.nodes
         self.cluster.create("wide", 2, splits=[b"m"])
-        retry = put_request("wide", b"a", self.VALUE, txn_id=os.urandom(16))
+        retry = put_request("wide", b"a", self.VALUE, txn_id=generated_id())
         retry.mutations.extend(put_request("wide", b"z", self.VALUE).mutations)
         nodes[0].data_service.Commit(retry, timeout=30)
         wait(lambda: all((node.data / "data/ballast").exists() for node in nodes), 60, "the ballasts")

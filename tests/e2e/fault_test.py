@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Real processes under load: killed, paused and cut off nodes, a stranger's node, a control plane without majority."""
-import os
 import time
 import unittest
 
@@ -8,7 +7,7 @@ import grpc
 
 from cluster import Cluster, cli, get, put, put_request, wait
 from load import FIRST_BYTES, Load
-from stubs import pb
+from stubs import generated_id, pb
 
 
 class FaultTest(unittest.TestCase):
@@ -103,13 +102,13 @@ class FaultTest(unittest.TestCase):
         shard = Cluster.shards("t", cluster.nodes[0])[0].id
         leader = cluster.leader_of(shard, cluster.nodes[0])
         others = [node for node in cluster.nodes if node is not leader]
-        txn = os.urandom(16)
+        txn = generated_id()
         request = put_request("t", b"\x20-deadline", b"after", txn_id=txn)
         for node in others:
             node.pause()
         try:
             # The earlier item has a longer timeout, so it is still waiting when the other one ends.
-            items = [pb.BatchItem(tag=6, timeout_ms=50000, commit=put_request("t", b"\x20-patient", b"v", txn_id=os.urandom(16))),
+            items = [pb.BatchItem(tag=6, timeout_ms=50000, commit=put_request("t", b"\x20-patient", b"v", txn_id=generated_id())),
                      pb.BatchItem(tag=7, timeout_ms=500, commit=request)]
             stream = leader.data_service.Batch(iter([pb.BatchRequest(items=items)]), timeout=60)
             replies = next(stream).replies
@@ -134,14 +133,14 @@ class FaultTest(unittest.TestCase):
     def test_the_word_of_a_node_comes_before_the_clients_own_deadline(self):
         """gRPC's libraries make DEADLINE_EXCEEDED up: without an ErrorDetail nobody knows how a commit stands."""
         cluster = self.cluster()
-        key, txn = b"\x20-word", os.urandom(16)
+        key, txn = b"\x20-word", generated_id()
         put(cluster.nodes[0], "t", key, b"before")
         leader = cluster.leader_of(Cluster.shards("t", cluster.nodes[0])[0].id, cluster.nodes[0])
         others = [node for node in cluster.nodes if node is not leader]
         service = leader.data_service
         calls = {"Commit": (service.Commit, put_request("t", key, b"after", txn_id=txn)),
                  "Read": (service.Read, pb.ReadRequest(keyspace="t", keys=[key])),
-                 "TxnStatus": (service.TxnStatus, pb.TxnStatusRequest(keyspace="t", key=key, txn_id=os.urandom(16)))}
+                 "TxnStatus": (service.TxnStatus, pb.TxnStatusRequest(keyspace="t", key=key, txn_id=generated_id()))}
         words = {}
         for node in others:
             node.pause()

@@ -8,7 +8,7 @@ import unittest
 import grpc
 
 from cluster import Cluster
-from stubs import pb
+from stubs import generated_id, pb
 
 # A key in each of four shards.
 SHARDS = {name: bytes([64 * i + 32]) for i, name in enumerate("abcd")}
@@ -39,10 +39,10 @@ class IdentityTest(unittest.TestCase):
         rows = self.data.Read(pb.ReadRequest(keyspace="t", keys=keys), timeout=10).rows
         return "".join(name for name, row in zip(SHARDS, rows) for _ in range(int(row.value or 0)))
 
-    def test_another_request_under_an_id_is_refused_where_they_share_a_shard(self):
+    def test_another_request_under_an_id_is_refused(self):
         for number, (first, second) in enumerate(
                 (("a", "ab"), ("a", "ba"), ("ab", "a"), ("ab", "b"), ("ab", "bc"), ("ab", "cb"), ("ab", "cab"),
-                 ("abc", "cb"), ("abcd", "dc"))):
+                 ("abc", "cb"), ("abcd", "dc"), ("a", "b"), ("ab", "cd"))):
             with self.subTest(first=first, second=second):
                 case, txn_id = b"other%d" % number, os.urandom(16)
                 self.assertIsNotNone(self.add(txn_id, first, case))
@@ -80,7 +80,7 @@ class IdentityTest(unittest.TestCase):
         self.assertEqual(told[0], told[1])
 
     def test_what_committed_is_never_called_anything_else(self):
-        txn_id = os.urandom(16)
+        txn_id = generated_id()
         told = self.add(txn_id, "ba", b"status")
         for name, first in SHARDS.items():
             for settle in (False, True):

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, cli, wait
-from stubs import pb
+from stubs import generated_id, pb
 
 OK, FAILED, USAGE = 0, 1, 2
 SHARDS = 9
@@ -39,7 +39,7 @@ class Stuck:
         led = {shard.leader: shard for shard in Cluster.shards(keyspace, self.witness)}
         self.shard, self.other = led[ids[self.witness]], led[ids[self.silent]]
         self.held, self.gone = self.shard.start[4:] + b"\x01held", self.other.start[4:] + b"\x01gone"
-        self.txn = os.urandom(16)
+        self.txn = generated_id()
 
     def commit(self, value=b"stuck", home=None):
         keys = [self.held, self.gone] if home in (None, self.held) else [self.gone, self.held]
@@ -102,7 +102,7 @@ class TxnCommandTest(unittest.TestCase):
         stuck = Stuck(self.cluster)
         stuck.begin()
         witness = stuck.witness.rpc
-        waiting = stuck.write(os.urandom(16))
+        waiting = stuck.write(generated_id())
         wait(stuck.is_waited_for, 20, "a waiter")
         told = self.json("txn", "list", address=witness)
         self.assertEqual(told["prepared_count"], 1)
@@ -143,7 +143,7 @@ class TxnCommandTest(unittest.TestCase):
         def why(*options):
             """A commit queues for only a second, so each poll sends new ones."""
             for _ in range(2):
-                stuck.txn = os.urandom(16)
+                stuck.txn = generated_id()
                 commits[stuck.txn.hex()] = stuck.commit()
             return cli(*options, "txn", "why", stuck.txn.hex(), address=stuck.gateway.rpc, check=False).stdout
 
@@ -164,7 +164,7 @@ class TxnCommandTest(unittest.TestCase):
     def test_why_it_is_stuck(self):
         stuck = Stuck(self.cluster)
         stuck.begin()
-        witness, txn, waiter = stuck.witness.rpc, stuck.txn.hex(), os.urandom(16)
+        witness, txn, waiter = stuck.witness.rpc, stuck.txn.hex(), generated_id()
         waiting = stuck.write(waiter)
         wait(stuck.is_waited_for, 20, "a waiter")
         told = self.json("txn", "why", txn, address=witness)
@@ -202,7 +202,7 @@ class TxnCommandTest(unittest.TestCase):
         first, last = [shard.start[4:] + b"\x01k" for shard in Cluster.shards("t", self.cluster.nodes[0])][::SHARDS - 1]
 
         def commit(*mutations, **more):
-            txn = os.urandom(16)
+            txn = generated_id()
             answer = data.Commit(pb.CommitRequest(keyspace="t", txn_id=txn, mutations=mutations, **more), timeout=10)
             return txn.hex(), answer
         two, answer = commit(put(first, b"1"), put(last, b"1"))
@@ -228,7 +228,7 @@ class TxnCommandTest(unittest.TestCase):
         for bad in ("12", "0" * 32, "x" * 32, two + "00"):
             self.assertIn("transaction id", self.cli("txn", "why", bad, code=USAGE).stderr)
         self.cli("txn", "why", code=USAGE)
-        unknown = self.cli("txn", "why", os.urandom(16).hex(), code=FAILED)
+        unknown = self.cli("txn", "why", generated_id().hex(), code=FAILED)
         self.assertIn("no reachable node knows this transaction", unknown.stderr)
         self.assertEqual(unknown.stdout, "")
 
@@ -385,7 +385,7 @@ class TxnCommandTest(unittest.TestCase):
         gateway = ids[self.cluster.nodes[0]]
         leaders = [number for number in found if number != gateway]
         shards = [found[number][1] for number in leaders]
-        txn = os.urandom(16)
+        txn = generated_id()
         request = pb.CommitRequest(keyspace="t", txn_id=txn, mutations=[put(found[number][0], b"v") for number in leaders])
         answer = self.cluster.nodes[0].data_service.Commit(request, timeout=10)
         events = self.traced(txn.hex(), "ended")
@@ -429,7 +429,7 @@ class TxnCommandTest(unittest.TestCase):
         self.assertTrue(all(f"NODE {number}" in shown[2] for number in found))
         for text in ("prepare -> shard", "proposes prepare", "prepared, p +", "decided: committed, c +", "replied to the client: OK"):
             self.assertTrue(any(text in line for line in shown), (text, shown))
-        one = os.urandom(16)
+        one = generated_id()
         request = pb.CommitRequest(keyspace="t", txn_id=one, mutations=[put(found[leaders[0]][0], b"w")])
         self.cluster.nodes[0].data_service.Commit(request, timeout=10)
         events = self.traced(one.hex(), "told", "applied")
@@ -439,7 +439,7 @@ class TxnCommandTest(unittest.TestCase):
     def test_the_trace_of_what_waits_and_is_refused(self):
         stuck = Stuck(self.cluster)
         stuck.begin()
-        waiter = os.urandom(16)
+        waiter = generated_id()
         waiting = stuck.write(waiter)
         witness = stuck.witness.rpc
         wait(stuck.is_waited_for, 20, "a waiter")
@@ -450,7 +450,7 @@ class TxnCommandTest(unittest.TestCase):
             return [event for event in events if event["event"] == "recovering"]
         wait(recovers, 30, "a recovery in the trace")
         # Younger than the holder: refused where it is locked.
-        younger = os.urandom(16)
+        younger = generated_id()
         request = pb.CommitRequest(keyspace="one", txn_id=younger, mutations=[put(stuck.held, b"y"), put(stuck.held + b"2", b"y"),
                                                                               put(stuck.gone, b"y")])
         future = stuck.witness.data_service.Commit.future(request, timeout=20)
@@ -468,9 +468,9 @@ class TxnCommandTest(unittest.TestCase):
         for bad in ("12", "0" * 32, "x" * 32):
             self.assertIn("transaction id", self.cli("trace", bad, code=USAGE).stderr)
         self.cli("trace", code=USAGE)
-        unknown = self.cli("trace", os.urandom(16).hex(), code=FAILED)
+        unknown = self.cli("trace", generated_id().hex(), code=FAILED)
         self.assertIn("has trace events", unknown.stderr)
-        error = self.cli("--format", "json", "trace", os.urandom(16).hex(), code=FAILED)
+        error = self.cli("--format", "json", "trace", generated_id().hex(), code=FAILED)
         self.assertEqual(json.loads(error.stdout or error.stderr)["error"]["status"], "NOT_FOUND")
 
 

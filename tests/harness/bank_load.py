@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Transfers between counters in different shards: every snapshot of them sums to zero."""
 import json
-import os
 import random
 import threading
 import time
@@ -10,7 +9,7 @@ from typing import Any
 import grpc
 
 from cluster import Cluster, channel
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 ACCOUNTS = [f"{letter}-account-{number}" for letter in "0Az" for number in range(4)]
 
@@ -44,7 +43,7 @@ class Transfers:
             moves = [pb.Mutation(merge=pb.Merge(key=key.encode(), type=pb.MERGE_TYPE_COUNTER, amount=sign * amount))
                      for key, sign in zip(random.sample(ACCOUNTS, 2), (1, -1))]
             try:
-                data.Commit(pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16), mutations=moves), timeout=2)
+                data.Commit(pb.CommitRequest(keyspace=self.keyspace, txn_id=generated_id(), mutations=moves), timeout=2)
                 self.committed += 1
             except grpc.RpcError:
                 time.sleep(0.05)

@@ -5,14 +5,13 @@ Each key has one writer, which counts up: every commit demands the value before 
 until its outcome is known. So a commit can only fail if a write was lost or applied twice. Readers, one a node,
 note what was acknowledged or read before they ask: an answer below that is stale.
 """
-import os
 import threading
 import time
 
 import grpc
 
 from cluster import channel
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 FIRST_BYTES = (0x20, 0x60, 0xa0, 0xe0)  # one a shard of four
 
@@ -83,7 +82,7 @@ class Load:
             condition = pb.Condition(key=key.name, value_equals=b"%d" % key.tried) if key.tried else \
                 pb.Condition(key=key.name, absent=True)
             key.tried = value
-            request = pb.CommitRequest(keyspace=self.keyspace, txn_id=os.urandom(16), conditions=[condition],
+            request = pb.CommitRequest(keyspace=self.keyspace, txn_id=generated_id(), conditions=[condition],
                                        mutations=[pb.Mutation(put=pb.Put(key=key.name, value=b"%d" % value))])
             answer = self._until_known(request, turn)
             if answer is None:

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Python stubs of the schema, generated into a temporary directory at import."""
 import atexit
+import os
 import pathlib
 import py_compile
 import shutil
 import sys
 import tempfile
+import time
 
 import fixture_cache
 
@@ -28,4 +30,9 @@ sys.path.insert(0, _OUT)
 import lightcone_pb2 as pb  # noqa: E402
 import lightcone_pb2_grpc as rpc  # noqa: E402
 
-__all__ = ["pb", "rpc"]
+__all__ = ["generated_id", "pb", "rpc"]
+
+
+def generated_id(age_s: float = 0) -> bytes:
+    """Returns a transaction ID in the form that the libraries generate, which adds no shard to a commit."""
+    return int((time.time() - age_s) * 1000).to_bytes(6, "big") + b"\x0c\x1d" + os.urandom(8)

@@ -9,7 +9,7 @@ from typing import Any
 import grpc
 
 from cluster import Node, put_request
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 KEYS = [b"alice", b"zoe"]  # one in each shard: "old" before the cut, "newest" after it
 ADDED = b"bob"  # written after the cut
@@ -79,7 +79,7 @@ def read(side: Side, method: str, mode: str) -> str:
 
 def commit(side: Side, method: str, mode: str) -> str:
     """Writes to other keyspaces, so that the reads of `shop` stay as they are."""
-    request = put_request("lonely" if "only voter" in mode else "notes", b"a%d" % side.node.number, b"v", txn_id=os.urandom(16))
+    request = put_request("lonely" if "only voter" in mode else "notes", b"a%d" % side.node.number, b"v", txn_id=generated_id())
     if mode == "several shards":
         request.mutations.add(put={"key": b"z%d" % side.node.number})
     response = batch(side, commit=request).commit if method == "Batch" else side.node.data_service.Commit(request, timeout=side.timeout)
@@ -87,7 +87,7 @@ def commit(side: Side, method: str, mode: str) -> str:
 
 
 def txn_status(side: Side, method: str, mode: str) -> str:
-    fields = {"keyspace": "shop", "key": KEYS[0], "txn_id": os.urandom(16), "settle": "settle" in mode}
+    fields = {"keyspace": "shop", "key": KEYS[0], "txn_id": generated_id(), "settle": "settle" in mode}
     response = batch(side, txn_status=fields).txn_status if method == "Batch" else side.call("Data", method, **fields)
     return "works" if response.known == fields["settle"] else str(response)
 
@@ -121,7 +121,7 @@ def subscribe(side: Side) -> str:
 
 def acquire(side: Side) -> str:
     response = side.call("Data", "Acquire", keyspace="notes", key=b"lock%d" % side.node.number, owner=os.urandom(10), ttl_ms=1000,
-                         txn_id=os.urandom(16))
+                         txn_id=generated_id())
     return "works" if response.token else str(response)
 
 
@@ -179,8 +179,8 @@ def admin(side: Side, method: str) -> str:
         "ShardMerge": {"shard": 24, "right": 25},
         "ShardRetain": {"keyspace_id": 1},
         "ShardTransferLeader": {"shard": 16, "target_node": 2},
-        "TxnWhy": {"txn_id": os.urandom(16)},
-        "TxnTrace": {"txn_id": os.urandom(16)},
+        "TxnWhy": {"txn_id": generated_id()},
+        "TxnTrace": {"txn_id": generated_id()},
         "NodeRescue": {"keyspace": "shop"},
         "KeyHistory": {"keyspace": "shop", "key": KEYS[0]},
         "RecordExport": {"keyspace_id": 1, "at": 1},

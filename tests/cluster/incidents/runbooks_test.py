@@ -3,7 +3,6 @@
 import contextlib
 import datetime
 import json
-import os
 import pathlib
 import queue
 import re
@@ -17,7 +16,7 @@ import grpc
 from cluster import Cluster, cli, get, put, wait
 from page import PATIENCE_S, Reader, section
 from stage import command, cut_off_node_3, hold_syncs, network, open_shop, with_slow_disks
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 FOLLOWED = []
 
@@ -67,7 +66,7 @@ def writers(node, key_sets):
 
     def write(keys):
         while not over.wait(0.05):
-            request = pb.CommitRequest(keyspace="shop", txn_id=os.urandom(16), mutations=[pb.Mutation(put=pb.Put(key=key)) for key in keys])
+            request = pb.CommitRequest(keyspace="shop", txn_id=generated_id(), mutations=[pb.Mutation(put=pb.Put(key=key)) for key in keys])
             results.append((keys, node.data_service.Commit.future(request, timeout=1).code().name))
     threads = [threading.Thread(target=write, args=(keys,)) for keys in key_sets]
     for thread in threads:
@@ -156,7 +155,7 @@ class RunbooksTest(unittest.TestCase):
             one = cluster.nodes[0]
             command(cluster, "kv incr shop balance 10")
             hold_syncs(cluster.nodes, 300000)
-            book.variables["TXN"] = txn = os.urandom(16).hex()
+            book.variables["TXN"] = txn = generated_id().hex()
 
             def times_out_in_the_log():
                 done = cli("kv", "incr", "shop", "balance", "10", "--txn-id", txn, "--timeout", "500", address=one.rpc, check=False)

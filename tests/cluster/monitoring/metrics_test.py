@@ -14,7 +14,7 @@ import grpc
 import procfs
 from cluster import LIGHTCONE, Cluster, cli, get, put, put_request, wait
 from scrape import page, series, total
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WAIT_FOR_THREADS = 0x4206, 0x4207, 17, 0x40000000
 
@@ -52,7 +52,7 @@ class CountTest(unittest.TestCase):
             self.assertRaises(grpc.RpcError, get, self.node, "none", b"a")
 
     def test_requests_in_streams_count_by_their_own_answers(self):
-        items = [pb.BatchItem(tag=1, commit=put_request("t", b"b", b"v", txn_id=os.urandom(16))),
+        items = [pb.BatchItem(tag=1, commit=put_request("t", b"b", b"v", txn_id=generated_id())),
                  pb.BatchItem(tag=2, read=pb.ReadRequest(keyspace="t", keys=[b"b"]))]
         with self.moves({requests("Data.Commit"): 1, requests("Data.Read"): 1, requests("Data.Batch"): 1,
                          requests("Data.Transact", "NOT_FOUND"): 1, requests("Data.Transact"): 0}):

@@ -14,7 +14,7 @@ import grpc
 from cluster import Cluster, put, put_request, transfer, wait
 from log_lines import line, lines
 from slow_sync import slow_sync_library
-from stubs import pb
+from stubs import generated_id, pb
 
 SLOW_MS, HELD_S = 300, 1.0
 # The disks of these tests are slow on purpose, and their leaders are to stay.
@@ -73,7 +73,7 @@ class SlowTest(unittest.TestCase):
 
     def lock(self, key):
         """Returns the id of a transaction that holds the key, and what ends it."""
-        requests, holder = queue.SimpleQueue(), os.urandom(16)
+        requests, holder = queue.SimpleQueue(), generated_id()
         self.addCleanup(requests.put, None)
         requests.put(pb.TransactRequest(begin=pb.TransactBegin(keyspace="t", txn_id=holder)))
         requests.put(pb.TransactRequest(get=pb.TransactGet(keys=[key], for_update=True)))
@@ -83,7 +83,7 @@ class SlowTest(unittest.TestCase):
 
     def test_a_lock_and_its_holder(self):
         holder, release = self.lock(b"x")
-        item = pb.BatchItem(commit=put_request("t", b"x", b"v", txn_id=os.urandom(16)))
+        item = pb.BatchItem(commit=put_request("t", b"x", b"v", txn_id=generated_id()))
         talk = [pb.TransactRequest(begin=pb.TransactBegin(keyspace="t")), pb.TransactRequest(get=pb.TransactGet(keys=[b"x"], for_update=True))]
         for gateway in (1, 2):
             self.commit(gateway, b"x")
@@ -116,7 +116,7 @@ class SlowTest(unittest.TestCase):
         time.sleep(HELD_S)
         release()
         self.expect("replication", shard=self.right)
-        txn_id = os.urandom(16)
+        txn_id = generated_id()
         release = self.hold_up(2)  # the transaction is prepared on the right, and waits on the left
         commit = self.nodes[1].data_service.Commit.future(pb.CommitRequest(keyspace="t", txn_id=txn_id, mutations=writes(b"a", b"z")), timeout=60)
         wait(lambda: self.is_locked(b"z"), what="a prepared transaction")
@@ -146,7 +146,7 @@ class SlowTest(unittest.TestCase):
         node = self.nodes[1]
         text = node.config.read_text()
         for slow_ms, count in ((0, 0), (3600000, 0), (SLOW_MS, 1)):
-            reloads, txn_id = len(lines(node, "daemon.reloaded")), os.urandom(16)
+            reloads, txn_id = len(lines(node, "daemon.reloaded")), generated_id()
             node.config.write_text(text.replace(f"slow_ms: {SLOW_MS}}}", f"slow_ms: {slow_ms}}}"))
             node.process.send_signal(signal.SIGHUP)
             wait(lambda: len(lines(node, "daemon.reloaded")) > reloads)

@@ -9,7 +9,7 @@ import grpc
 from apart import cluster_apart
 from cluster import get, transfer, wait
 from consumer import Consumer
-from stubs import pb
+from stubs import generated_id, pb
 from topic_case import TopicCase, consume, emit, put
 from transaction import Transaction
 
@@ -116,7 +116,7 @@ class DataTest(LoadedCase):
         for verb, key in (("add", "d"), ("register", "x")):
             self.cli("kv", verb, self.name, key, "merged")
             self.assertIn("merged", self.cli("kv", "get", self.name, key).stdout)
-        txn_id = os.urandom(16)
+        txn_id = generated_id()
         self.assertEqual(len({self.commit(put(b"e"), put(b"y"), txn_id=txn_id).timestamp for _ in range(2)}), 1)
         self.assertIn("committed", self.cli("txn", "status", self.name, "y", txn_id.hex(), "--settle").stdout)
         self.assertEqual(self.cli("kv", "put", self.name, "e", "again", "--if-absent", check=False).returncode, 1)
