@@ -131,12 +131,13 @@ static bool may_propose(const struct node_core *self, struct shard_id shard) {
     return count < CHECKS_MAX;
 }
 
-static void propose(struct node_core *self, struct replica *replica, struct hlc_ts want) {
+static void propose(struct node_core *self, struct replica *replica,
+                    enum command_retain_action action, struct hlc_ts want) {
     struct buf payload;
     struct codec_writer w;
     buf_init(&payload, PAYLOAD_SIZE_MAX);
     codec_writer_init(&w, &payload);
-    command_retain_encode(&w, &(struct command_retain){COMMAND_RETAIN_FRONTIER, .at = want});
+    command_retain_encode(&w, &(struct command_retain){action, .at = want});
     ASSERT(w.status == STATUS_OK);
     struct node_frontier *frontier = mem_alloc(sizeof(*frontier));
     *frontier = (struct node_frontier){{.payload = buf_slice(&payload),
@@ -246,10 +247,10 @@ static void check_replica(struct node_core *self, struct replica *replica, uint6
         // Neither writes nor expiries pull the GC threshold into the retention period.
         ASSERT_IF(retention_us == 0 || retention_us > wall_us, want.v == 0);
         ASSERT_IF(want.v != 0, !hlc_before(hlc_from_wall(wall_us - retention_us), want));
-        propose(self, replica, hlc_smaller(want, limit));
+        propose(self, replica, COMMAND_RETAIN_FRONTIER, hlc_smaller(want, limit));
     } else if (needs_renewal(self, replica, wall_us, retention_us) &&
                may_propose(self, shard->id)) {
-        propose(self, replica, HLC_ZERO);
+        propose(self, replica, COMMAND_RETAIN_FRONTIER, HLC_ZERO);
     }
 }
 
@@ -266,9 +267,16 @@ uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica
     if (!replica_is_ready(replica) || !may_propose(self, replica_shard(replica))) { return 0; }
     node_core__skew_turn(self, true);
     if (self->time.confirmed && node_core_may_coordinate(self, why) && node_core_is_current(self)) {
-        propose(self, replica, want);
+        propose(self, replica, COMMAND_RETAIN_FRONTIER, want);
     }
     return 0;
+}
+
+void node_core__widen_receipts(struct node_core *self, struct replica *replica,
+                               struct hlc_ts purged) {
+    if (replica_is_ready(replica) && may_propose(self, replica_shard(replica))) {
+        propose(self, replica, COMMAND_RETAIN_WIDEN, purged);
+    }
 }
 
 // The catalog that a start finds may show a retention that has been made longer since.

@@ -208,9 +208,14 @@ static bool is_too_large(const struct node_splits *self, const struct replica *r
     const uint64_t size_max = catalog_setting(core->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB) << 20;
     struct err err;
     uint64_t size = 0;
-    return node_core__can_split(core, replica) &&
-           apply_recent_size(core->apply, shard->id, &size) && size > size_max &&
-           replica_may_split(replica, &err) == STATUS_OK;
+    if (!node_core__can_split(core, replica) || !apply_recent_size(core->apply, shard->id, &size)) {
+        return false;
+    }
+    // Receipts that both halves would keep are no reason to split: each move would copy them again.
+    if (apply_receipts_follow_keys(core->apply, shard->id)) {
+        size += apply_receipts_size(core->apply, shard->id);
+    }
+    return size > size_max && replica_may_split(replica, &err) == STATUS_OK;
 }
 
 static void halve(struct node_splits *self, struct bytes *key) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the receipts of one transaction id through splits, merges, snapshots and expiry, in every order.
+"""Checks the receipts of one transaction id through splits, merges, snapshots, purges and expiry, in every order.
 
 See docs/internals/protocols/transactions.md, "Receipts". Each shard has two replicas. One keeps everything that it has ever
 written or inherited. The other may at any time keep only what counts, as after a snapshot or a compaction.
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 # Keys and ticks. The first two ticks have a write each, and a receipt expires two ticks after its write.
 SCOPES = ((2, 3), (3, 1))
-MUTANTS = "FIRST_KEY_ONLY NARROW_SETTLE SUPERSEDES_UNCOVERED ONE_PER_ID IGNORES_WATERMARK LOWER_WATERMARK MERGE_REVIVES".split()
+MUTANTS = "FIRST_KEY_ONLY NARROW_SETTLE SUPERSEDES_UNCOVERED ONE_PER_ID IGNORES_WATERMARK LOWER_WATERMARK MERGE_REVIVES PURGE_REVIVES".split()
 
 
 class Violation(Exception):
@@ -90,11 +90,16 @@ class Model:
     def passed_on(self, stored: frozenset[Receipt], shard: Shard) -> frozenset[Receipt]:
         return frozenset(it for it in stored if it.first < shard.end and shard.start <= it.last or self.mutant == "MERGE_REVIVES")
 
+    def widened(self, stored: frozenset[Receipt], shard: Shard) -> frozenset[Receipt]:
+        known = stored if self.mutant == "PURGE_REVIVES" else self.passed_on(stored, shard)
+        return frozenset(it._replace(first=0, last=self.keys - 1) for it in known)
+
     def changes(self, state: State, i: int) -> Iterator[tuple[Shard, ...]]:
         """Yields what may replace the shards from the i-th on, without a write."""
         shard, *rest = state.shards[i:]
         yield (shard._replace(eager=self.visible(shard.eager, shard, state.now)), *rest)
         yield (shard._replace(watermark=state.resolved), *rest)
+        yield (shard._replace(lazy=self.widened(shard.lazy, shard), eager=self.widened(shard.eager, shard)), *rest)
         for key in range(shard.start + 1, shard.end):
             yield (shard._replace(end=key), shard._replace(start=key), *rest)
         if rest:

@@ -94,9 +94,12 @@ uint64_t apply_size(struct apply *self, struct shard_id id);
 // The same without waiting: gives what a job has found since the call before, and asks for the
 // next. Returns false until a job has measured the shard's present range.
 bool apply_recent_size(struct apply *self, struct shard_id id, uint64_t *out_size);
-// Returns what the shard's receipts take besides, as of the same job. A move copies them, but
-// neither splits nor quotas count them, since they expire by themselves.
+// Returns what the shard's receipts take besides, as of the same job. They are part of the shard's
+// size, but quotas do not count them, since they expire by themselves.
 uint64_t apply_receipts_size(struct apply *self, struct shard_id id);
+// Returns whether a split would divide the shard's receipts. Both halves keep most of those from
+// before an upgrade, a purge or a restore.
+bool apply_receipts_follow_keys(struct apply *self, struct shard_id id);
 // Returns the key that halves the shard's size best; NULL when it has fewer than two keys.
 struct bytes *apply_middle_key(struct apply *self, struct shard_id id);
 // Finds the keys at one, two and three quarters of the size; all are NULL in that case. `tell` owns

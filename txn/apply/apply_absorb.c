@@ -187,11 +187,7 @@ static void join_held(const struct pair *self) {
     const struct command_held *right = &self->right->held;
     if (!MUTANT(ABSORB_KEEPS_GC)) { held->gc = hlc_larger(held->gc, right->gc); }
     held->merged = self->now;
-    held->receipts =
-        (struct command_receipts){held->receipts.are_used || right->receipts.are_used,
-                                  hlc_larger(held->receipts.watermark, right->receipts.watermark),
-                                  hlc_larger(held->receipts.awaited, right->receipts.awaited),
-                                  mvcc_sooner(held->receipts.due, right->receipts.due)};
+    apply__receipts_absorb(&held->receipts, &right->receipts, self->now);
     held->gaps = apply__gaps_at(self->apply, further_aged(self), self->now);
     apply__pins_absorb(held, right);
     apply__journal_absorb(self->apply, self->left, self->right, self->now);

@@ -64,7 +64,9 @@ static uint64_t held_digest(const struct command_held *held) {
     uint64_t digest = held->gc.v + held->journal.after.v + held->journal.imported.v +
                       held->journal.moved.v + held->merged.v + held->ceded + held->gaps.older_us +
                       held->gaps.newer_us + held->gaps.due.v + held->receipts.are_used +
-                      held->receipts.watermark.v + held->receipts.awaited.v + held->receipts.due.v;
+                      held->receipts.watermark.v + held->receipts.awaited.v + held->receipts.due.v +
+                      held->receipts.have_keys + held->receipts.coarse.v +
+                      held->receipts.widened.v + held->receipts.purged.v;
     for (uint32_t i = 0; i < held->pin_count; i++) {
         const struct command_pin *pin = &held->pins[i];
         digest = hash64_u64(hash64_u64(hash64_u64(digest + pin->id) + pin->at.v) + pin->until.v);

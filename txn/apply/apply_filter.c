@@ -172,7 +172,7 @@ static void add_space(struct rows *rows, uint8_t kind, uint64_t name, struct app
     struct row *row = add_row(rows, apply__shard_key(kind, (struct shard_id){name}, low),
                               apply__shard_key(kind, (struct shard_id){name + 1}, high));
     row->age = (struct apply__age){age.kept_us, age.now, bytes_ref(age.start), bytes_ref(age.end),
-                                   age.watermark};
+                                   .watermark = age.watermark};
 }
 
 // A dead record may hide an older one in a closed space, so it stays while a crash could bring

@@ -17,6 +17,15 @@ struct apply_purge_shard apply_purge_shard(struct apply *self, struct shard_id i
                                       shard->hollow || shard->staged};
 }
 
+bool apply_purge_receipts(struct apply *self, struct shard_id id) {
+    struct apply_shard *shard = apply__shard(self, id);
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    const struct hlc_ts widened = shard->held.receipts.widened;
+    spaces->is_purging =
+        widened.v != 0 && (spaces->count > 0 || hlc_before(spaces->rewritten, widened));
+    return !spaces->is_purging;
+}
+
 static struct bytes *keyspace_start(uint32_t keyspace) {
     uint8_t prefix[SHARD_KEYSPACE_PREFIX_SIZE];
     uint8_t key[MVCC_KEY_SIZE_MAX];

@@ -152,12 +152,36 @@ static void insert(struct buf *set, const struct apply_receipt *receipt) {
     if (before.size > 0) { buf_deinit(&before); }
 }
 
+static void insert_widened(struct buf *set, struct apply_receipt receipt) {
+    struct buf encoded;
+    buf_init(&encoded, APPLY_RECEIPTS_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&encoded);
+    receipt.first = receipt.last = SLICE_EMPTY;
+    encode(&w, &receipt);
+    if (w.status != STATUS_OK) { FATAL("out of memory for a transaction"); }
+    receipt.encoded = buf_slice(&encoded);
+    insert(set, &receipt);
+    buf_deinit(&encoded);
+}
+
+static bool is_widened(const struct apply_receipt *self, const struct apply__age *age) {
+    const struct hlc_ts written =
+        self->state == COMMAND_TXN_NONE ? self->outcome.timestamp : self->ended;
+    return age->widened.v != 0 && !hlc_before(age->widened, written);
+}
+
 enum status apply__receipts_merge(struct buf *set, struct slice stored,
                                   const struct apply__age *age) {
     struct codec_reader r;
     codec_reader_init(&r, stored);
     for (struct apply_receipt it; apply__receipt_next(&r, &it);) {
-        if (overlaps(&it, age) && !is_expired(&it, age)) { insert(set, &it); }
+        const bool is_wide = is_widened(&it, age);
+        if ((!is_wide && !overlaps(&it, age)) || is_expired(&it, age)) { continue; }
+        if (is_wide || age->widens_all) {
+            insert_widened(set, it);
+        } else {
+            insert(set, &it);
+        }
     }
     return r.status;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // apply_receipt.h - what a participant stores of a finished request.
-// Invariants: a receipt never changes. A shard knows the receipts that it wrote or inherited, while
-//             they overlap its range and have not expired. Their order and location do not matter.
+// Invariants: a receipt never changes, except that a purge widens it to every key. A shard knows
+//             the receipts that it wrote or inherited, while they overlap its range and have not
+//             expired. Their order and location do not matter.
 // Ownership:  a receipt views its encoding; a set is a buffer of encoded receipts of one id.
 // Thread:     sets are pure; the rest runs on the shard loop.
 // See:        docs/internals/protocols/transactions.md "Receipts"; tests/model/receipts.py;
@@ -9,6 +10,7 @@
 #pragma once
 
 #include "txn/apply/apply_record.h"
+#include "txn/command/command_retain.h"
 
 // --- Sets (apply_receipt.c) ---
 
@@ -55,16 +57,20 @@ struct apply_inherited {
     // cross. A merge must not revive what lies outside, because only some replicas still store it.
     struct bytes *start;
     struct bytes *end;
+    struct hlc_ts widened;  // of the shard that closed it
+    bool is_widened;        // by a later purge, which has fixed the range
 };
 
 // Where this store keeps a shard's receipts. It differs between replicas.
 struct apply_receipt_spaces {
     struct apply_inherited *inherited;
     uint32_t count;
-    bool has_own;           // in its open space
-    struct txn_id largest;  // of those
-    bool is_folding;        // the inherited spaces are being copied there
-    struct txn_id folded;   // of the first one, all ids below this
+    bool has_own;             // in its open space
+    struct txn_id largest;    // of those
+    bool is_folding;          // the inherited spaces are being copied there
+    struct txn_id folded;     // of the first one, all ids below this
+    bool is_purging;          // then the open space is rewritten too, with the same position
+    struct hlc_ts rewritten;  // its receipts up to this one store no keys
 };
 
 // Adds the id's receipts from all the shard's spaces to a set. Returns whether there are any.
@@ -78,10 +84,16 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
                         struct apply_receipt receipt, struct slice commit);
 // Returns whether the current entry writes receipts. If so, the shard does from now on.
 bool apply__use_receipts(struct apply *self, struct apply_shard *shard);
+// Applies COMMAND_RETAIN_WIDEN.
+void apply__receipts_widen(struct apply *self, struct apply_shard *shard, struct hlc_ts purged,
+                           struct hlc_ts now);
+// Joins the state of a right neighbor to that of the shard which absorbs it.
+void apply__receipts_absorb(struct command_receipts *state, const struct command_receipts *right,
+                            struct hlc_ts now);
 // Applies a watermark: all commits up to it are resolved on all their participants.
 void apply__raise_watermark(struct apply *self, struct apply_shard *shard, struct hlc_ts watermark);
 
-// Narrows the range of `age` to that of an inherited space, and borrows it.
+// Returns the age at which an inherited space is read. It borrows the range of either.
 struct apply__age apply__age_within(struct apply__age age, const struct apply_inherited *space);
 // These change the list of inherited spaces, in memory and in the batch.
 void apply__receipts_close(struct apply *self, struct apply_shard *shard);

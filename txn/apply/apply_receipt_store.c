@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //   0x1E | be64 space | id -> a set of receipts
 //   0x1F | be64 space | id -> the record of a prepared transaction (apply_record.c)
-//   0x20 | be64 shard      -> (u64 name | largest id | u64 latest | slice start, end)*
+//   0x20 | be64 shard      -> ([u64 0 | u64 widened | u8 is_widened]
+//                              | u64 name | largest id | u64 latest | slice start, end)*
 //
 // A shard writes to the space of its current epoch. A split or merge closes that space, and the
 // resulting shards inherit it, so neither copies anything. A snapshot has only the receipts that
 // count for its shard, and puts them all into the open space. A long list is shortened in the same
 // way, in the background.
+//
+// Keys may be personal data, so a purge widens all receipts to every key. Its log entry only changes
+// how they are read. Each replica then removes the keys at its own pace, by the same copying.
 //
 // Rejected: storing a receipt under its first key. A lookup by id would then need a second record,
 // and ids that begin with the time would no longer be appended in order.
@@ -43,15 +47,23 @@ static void read_space(struct apply *self, const struct apply_shard *shard,
     if (!is_above(txn, space->largest) && apply__space_read(self, APPLY_LOCAL_RECEIPTS, space->name,
                                                             txn, &self->receipts) == STATUS_OK) {
         merge(shard, set, buf_slice(&self->receipts),
-              &(struct apply__age){.start = space->start, .end = space->end});
+              &(struct apply__age){.start = space->start,
+                                   .end = space->end,
+                                   .widened = space->widened,
+                                   .widens_all = space->is_widened});
     }
+}
+
+static struct apply_inherited open_space(const struct apply_shard *shard) {
+    return (struct apply_inherited){shard->space, shard->receipts.largest,
+                                    .widened = shard->held.receipts.widened};
 }
 
 bool apply__receipts_read(struct apply *self, const struct apply_shard *shard, struct txn_id txn,
                           struct buf *set) {
     const struct apply_receipt_spaces *spaces = &shard->receipts;
     if (spaces->has_own) {
-        const struct apply_inherited own = {shard->space, .largest = spaces->largest};
+        const struct apply_inherited own = open_space(shard);
         read_space(self, shard, &own, txn, set);
     }
     for (uint32_t i = 0; i < spaces->count; i++) {
@@ -73,11 +85,17 @@ struct slice apply__receipts_of(struct apply *self, const struct apply_shard *sh
 // --- Writes ---
 
 bool apply__use_receipts(struct apply *self, struct apply_shard *shard) {
-    if (!shard->held.receipts.are_used && self->entry_version >= CLUSTER_VERSION_RECEIPTS) {
-        shard->held.receipts.are_used = true;
+    struct command_receipts *state = &shard->held.receipts;
+    if (!state->have_keys && self->entry_version >= CLUSTER_VERSION_RECEIPT_KEYS) {
+        state->coarse = state->are_used ? self->now : HLC_ZERO;
+        state->are_used = state->have_keys = true;
         apply__held_put(self, shard);
     }
-    return shard->held.receipts.are_used;
+    if (!state->are_used && self->entry_version >= CLUSTER_VERSION_RECEIPTS) {
+        state->are_used = true;
+        apply__held_put(self, shard);
+    }
+    return state->are_used;
 }
 
 // The bound is generous, so that it is rarely stored.
@@ -89,10 +107,11 @@ static void await_watermark(struct apply *self, struct apply_shard *shard, struc
     apply__held_put(self, shard);
 }
 
-// A key may be personal data, and no purge removes a receipt. This keeps enough of it to tell 256
-// parts of a shard apart, even with hexadecimal keys.
-static struct slice coarsened(const struct apply_shard *shard, struct slice key) {
+// Below cluster version 14, no purge removes a key from a receipt. So that keeps only enough of it
+// to tell 256 parts of a shard apart, even with hexadecimal keys.
+static struct slice kept_of(const struct apply_shard *shard, struct slice key) {
     enum { OWN_SIZE = 2 };
+    if (shard->held.receipts.have_keys) { return key; }
     const size_t shared = max_u64(slice_common_prefix_size(key, bytes_slice(shard->range_start)),
                                   slice_common_prefix_size(key, bytes_slice(shard->range_end)));
     const size_t size = max_u64(shared, SHARD_KEYSPACE_PREFIX_SIZE) + OWN_SIZE;
@@ -106,8 +125,8 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
         const enum status st = command_commit_span(commit, &receipt.first, &receipt.last);
         ASSERT(st == STATUS_OK);
         const bool has_one_key = receipt.last.data == receipt.first.data || MUTANT(FIRST_KEY_ONLY);
-        receipt.first = coarsened(shard, receipt.first);
-        receipt.last = has_one_key ? receipt.first : coarsened(shard, receipt.last);
+        receipt.first = kept_of(shard, receipt.first);
+        receipt.last = has_one_key ? receipt.first : kept_of(shard, receipt.last);
     }
     (void)apply__receipts_of(self, shard, txn, self->now);
     apply__receipts_add(&self->receipts, receipt, &self->scratch);
@@ -121,6 +140,30 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
     if (receipt.state == COMMAND_TXN_COMMITTED || hlc_before(self->now, receipt.begin)) {
         await_watermark(self, shard, hlc_larger(receipt.outcome.timestamp, receipt.begin));
     }
+}
+
+void apply__receipts_absorb(struct command_receipts *state, const struct command_receipts *right,
+                            struct hlc_ts now) {
+    const bool is_mixed =
+        state->have_keys != right->have_keys && state->are_used && right->are_used;
+    *state = (struct command_receipts){
+        .are_used = state->are_used || right->are_used,
+        .watermark = hlc_larger(state->watermark, right->watermark),
+        .awaited = hlc_larger(state->awaited, right->awaited),
+        .due = mvcc_sooner(state->due, right->due),
+        .have_keys = state->have_keys || right->have_keys,
+        .coarse = is_mixed ? now : hlc_larger(state->coarse, right->coarse),
+        .widened = hlc_smaller(state->widened, right->widened),
+        .purged = hlc_smaller(state->purged, right->purged)};
+}
+
+bool apply_receipts_follow_keys(struct apply *self, struct shard_id id) {
+    const struct apply_shard *shard = apply__shard(self, id);
+    const struct command_held *held = &shard->held;
+    const struct hlc_ts coarse = hlc_larger(held->receipts.coarse, held->journal.imported);
+    return held->receipts.have_keys &&
+           (coarse.v == 0 ||
+            apply__is_old(self->kept_us, coarse, apply__aging(self, shard, shard->timestamp)));
 }
 
 // --- The watermark ---
@@ -171,13 +214,19 @@ static bool starts_by(const struct bytes *start, const struct bytes *other) {
 }
 
 struct apply__age apply__age_within(struct apply__age age, const struct apply_inherited *space) {
-    if (starts_by(age.start, space->start)) { age.start = space->start; }
-    if (ends_by(space->end, age.end)) { age.end = space->end; }
+    age.widened = space->widened;
+    age.widens_all = space->is_widened;
+    if (space->is_widened || starts_by(age.start, space->start)) { age.start = space->start; }
+    if (space->is_widened || ends_by(space->end, age.end)) { age.end = space->end; }
     return age;
 }
 
+static bool reads_alike(const struct apply_inherited *a, const struct apply_inherited *b) {
+    return a->name == b->name && a->is_widened == b->is_widened;
+}
+
 static bool includes(const struct apply_inherited *self, const struct apply_inherited *other) {
-    return self->name == other->name && starts_by(self->start, other->start) &&
+    return reads_alike(self, other) && starts_by(self->start, other->start) &&
            ends_by(other->end, self->end);
 }
 
@@ -187,7 +236,7 @@ static bool reaches(const struct apply_inherited *self, const struct apply_inher
 
 // A receipt then overlaps the joined range only if it overlaps one of them. Neither may be crossed.
 static bool touches(const struct apply_inherited *a, const struct apply_inherited *b) {
-    return a->name == b->name && reaches(a, a) && reaches(b, b) && reaches(a, b) && reaches(b, a);
+    return reads_alike(a, b) && reaches(a, a) && reaches(b, b) && reaches(a, b) && reaches(b, a);
 }
 
 static void remove_at(struct apply_receipt_spaces *spaces, uint32_t at) {
@@ -237,6 +286,11 @@ static void store(struct apply *self, const struct apply_shard *shard) {
     struct codec_writer w = codec_rewrite(&self->receipts);
     for (uint32_t i = 0; i < shard->receipts.count; i++) {
         const struct apply_inherited *space = &shard->receipts.inherited[i];
+        if (space->widened.v != 0 || space->is_widened) {
+            codec_put_u64(&w, 0);
+            codec_put_u64(&w, space->widened.v);
+            codec_put_u8(&w, space->is_widened);
+        }
         codec_put_u64(&w, space->name);
         codec_put_raw(&w, slice_make(space->largest.v, sizeof(space->largest.v)));
         codec_put_u64(&w, space->latest.v);
@@ -260,6 +314,11 @@ void apply__receipts_load(struct apply *self, struct apply_shard *shard) {
     struct codec_reader r;
     for (codec_reader_init(&r, buf_slice(&value)); st == STATUS_OK && codec_remaining(&r) > 0;) {
         struct apply_inherited space = {.name = codec_get_u64(&r)};
+        if (space.name == 0) {
+            space.widened.v = codec_get_u64(&r);
+            space.is_widened = codec_get_u8(&r) != 0;
+            space.name = codec_get_u64(&r);
+        }
         const struct slice largest = codec_get_raw(&r, sizeof(space.largest.v));
         space.latest.v = codec_get_u64(&r);
         space.start = bytes_copy(codec_get_slice(&r, SHARD_KEY_SIZE_MAX));
@@ -279,10 +338,11 @@ void apply__receipts_load(struct apply *self, struct apply_shard *shard) {
     buf_deinit(&value);
 }
 
-void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
+// Returns the shard's inherited spaces, each within its range.
+static struct apply_receipt_spaces narrowed(struct apply *self, const struct apply_shard *shard,
+                                            bool widens) {
     const struct apply_receipt_spaces *spaces = &shard->receipts;
-    if (!spaces->has_own && spaces->count == 0) { return; }
-    struct apply_receipt_spaces closed = {0};
+    struct apply_receipt_spaces list = {0};
     for (uint32_t i = 0; i < spaces->count; i++) {
         struct apply_inherited space = spaces->inherited[i];
         const struct apply__age age =
@@ -291,12 +351,39 @@ void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
             space.start = age.start;
             space.end = age.end;
         }
-        add(&closed, space);
+        space.is_widened |= widens;
+        add(&list, space);
     }
+    return list;
+}
+
+void apply__receipts_widen(struct apply *self, struct apply_shard *shard, struct hlc_ts purged,
+                           struct hlc_ts now) {
+    struct command_receipts *state = &shard->held.receipts;
+    // Below the threshold, a commit up to `purged` may still be prepared.
+    if (!state->have_keys || !hlc_before(state->purged, purged) ||
+        hlc_before(shard->held.gc, purged)) {
+        return;
+    }
+    state->coarse = state->widened = now;
+    state->purged = shard->held.gc;
+    struct apply_receipt_spaces widened = narrowed(self, shard, true);
+    widened.has_own = shard->receipts.has_own;
+    widened.largest = shard->receipts.largest;
+    apply__receipts_unload(shard);
+    shard->receipts = widened;
+    store(self, shard);
+}
+
+void apply__receipts_close(struct apply *self, struct apply_shard *shard) {
+    const struct apply_receipt_spaces *spaces = &shard->receipts;
+    if (!spaces->has_own && spaces->count == 0) { return; }
+    struct apply_receipt_spaces closed = narrowed(self, shard, false);
     if (spaces->has_own) {
         add(&closed, (struct apply_inherited){shard->space, spaces->largest,
                                               hlc_larger(self->now, shard->held.receipts.awaited),
-                                              shard->range_start, shard->range_end});
+                                              shard->range_start, shard->range_end,
+                                              .widened = shard->held.receipts.widened});
         apply__note_writes(shard, self->now, self->now);  // so that an idle shard ages past it
     }
     apply__receipts_unload(shard);
@@ -372,6 +459,7 @@ static bool is_folding(const struct apply *self, struct apply_shard *shard) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
     // A stage holds the differences from the open space.
     if (shard->staged || shard->hollow || shard_is_remnant(shard->id)) { return false; }
+    if (spaces->is_purging) { return true; }
     if (spaces->count <= INHERITED_MAX) { return spaces->is_folding; }
     uint32_t shares = 0;
     for (uint32_t i = 0; !spaces->is_folding && i < spaces->count; i++) {
@@ -388,7 +476,7 @@ static void fold_one(struct apply *self, struct apply_shard *shard, struct txn_i
     buf_init(&set, APPLY_RECEIPTS_SIZE_MAX);
     merge(shard, &set, stored, age);
     if (set.size > 0 && spaces->has_own) {
-        const struct apply_inherited own = {shard->space, .largest = spaces->largest};
+        const struct apply_inherited own = open_space(shard);
         read_space(self, shard, &own, txn, &set);
     }
     if (set.size > 0 && !apply_lookups_missed(self)) {
@@ -401,20 +489,43 @@ static void fold_one(struct apply *self, struct apply_shard *shard, struct txn_i
     buf_deinit(&set);
 }
 
-// Returns false after a read error.
+// Expired receipts are rewritten too, because a compaction may not drop them yet.
+static void rewrite_one(struct apply *self, const struct apply_shard *shard, struct slice key,
+                        struct slice stored) {
+    buf_reset(&self->receipts);
+    merge(shard, &self->receipts, stored,
+          &(struct apply__age){.widened = shard->held.receipts.widened});
+    if (!slice_equal(stored, buf_slice(&self->receipts))) {
+        engine_put(self->batch, ENGINE_LOCAL, key, buf_slice(&self->receipts));
+    }
+}
+
+static void end_fold(struct apply *self, struct apply_shard *shard) {
+    struct apply_receipt_spaces *spaces = &shard->receipts;
+    if (spaces->count > 0) {
+        MARK("apply.inherited_space_folded");
+        drop(self, shard, 0);
+        return;
+    }
+    spaces->is_purging = false;
+    spaces->rewritten = shard->held.receipts.widened;
+    spaces->folded = (struct txn_id){0};
+}
+
+// Folds the first inherited space, or else rewrites the open one. Returns false after a read error.
 static bool fold_some(struct apply *self, struct apply_shard *shard, uint32_t count) {
     struct apply_receipt_spaces *spaces = &shard->receipts;
-    const struct apply_inherited *space = &spaces->inherited[0];
-    const struct apply__age age = apply__age_within(
-        apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp)), space);
+    const bool is_open = spaces->count == 0;
+    const uint64_t name = is_open ? shard->space : spaces->inherited[0].name;
+    struct apply__age age = apply__age_of(self, shard, apply__aging(self, shard, shard->timestamp));
+    if (!is_open) { age = apply__age_within(age, &spaces->inherited[0]); }
     uint8_t first[APPLY_OUTCOME_KEY_SIZE];
     uint8_t high[APPLY_SHARD_KEY_SIZE];
     const struct slice end =
-        apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){space->name + 1}, high);
+        apply__shard_key(APPLY_LOCAL_RECEIPTS, (struct shard_id){name + 1}, high);
     struct engine_cursor *cursor =
         engine_cursor_create_below(apply_loop_store(self), ENGINE_LOCAL, end);
-    engine_cursor_seek(cursor,
-                       apply__space_key(APPLY_LOCAL_RECEIPTS, space->name, spaces->folded, first));
+    engine_cursor_seek(cursor, apply__space_key(APPLY_LOCAL_RECEIPTS, name, spaces->folded, first));
     apply_lookups_begin(self);
     bool has_more = false;
     for (; engine_cursor_valid(cursor) && slice_compare(engine_cursor_key(cursor), end) < 0;
@@ -426,19 +537,26 @@ static bool fold_some(struct apply *self, struct apply_shard *shard, uint32_t co
         if (!apply_lookups_missed(self)) { spaces->folded = txn; }
         has_more = count-- == 0;
         if (has_more) { break; }
-        fold_one(self, shard, txn, engine_cursor_value(cursor), &age);
+        if (is_open) {
+            rewrite_one(self, shard, engine_cursor_key(cursor), engine_cursor_value(cursor));
+        } else {
+            fold_one(self, shard, txn, engine_cursor_value(cursor), &age);
+        }
     }
     const enum status st = engine_cursor_status(cursor);
     engine_cursor_destroy(cursor);
-    if (apply_lookups_end(self) && !has_more && st == STATUS_OK) {
-        MARK("apply.inherited_space_folded");
-        drop(self, shard, 0);
-    }
+    if (apply_lookups_end(self) && !has_more && st == STATUS_OK) { end_fold(self, shard); }
     apply__write_batch(self);
     return st == STATUS_OK || st == STATUS_NOT_CACHED;
 }
 
 bool apply__receipts_fold(struct apply *self, uint32_t count_max) {
+    // A purge also concerns the shards that have never split or merged.
+    for (struct apply_shard *it = NULL; (it = apply__next(self, it)) != NULL;) {
+        if (it->receipts.is_purging && is_folding(self, it) && fold_some(self, it, count_max)) {
+            return true;
+        }
+    }
     uint32_t *position = &self->flattening.fold_position;
     for (uint32_t i = 0; i < self->ranged_count; i++) {
         struct apply_shard *shard = self->ranged[*position % self->ranged_count];

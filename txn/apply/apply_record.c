@@ -87,8 +87,13 @@ bool apply__record_is_dead(uint64_t kept_us, const struct apply_record *record, 
 
 struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,
                                 struct hlc_ts now) {
-    return (struct apply__age){self->kept_us, now, shard->range_start, shard->range_end,
-                               shard->held.receipts.watermark};
+    return (struct apply__age){self->kept_us,
+                               now,
+                               shard->range_start,
+                               shard->range_end,
+                               shard->held.receipts.watermark,
+                               shard->held.receipts.widened,
+                               .widens_all = false};
 }
 
 bool apply__is_forgotten(const struct apply__age *age, uint8_t kind, struct slice value) {

@@ -63,6 +63,8 @@ struct apply__age {
     struct bytes *start;  // the shard's range; NULL = unknown
     struct bytes *end;
     struct hlc_ts watermark;
+    struct hlc_ts widened;  // receipts up to this one cover every key, whatever they store
+    bool widens_all;        // so do the others, provided that they overlap the range
 };
 // Borrows the range.
 struct apply__age apply__age_of(const struct apply *self, const struct apply_shard *shard,

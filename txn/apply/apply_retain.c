@@ -278,6 +278,9 @@ void apply__retain(struct apply *self, struct apply_shard *shard, const struct l
         out->status = set_backup(held, &order, entry->timestamp);
     }
     if (order.action == COMMAND_RETAIN_UNPIN) { remove_backup(held, order.id); }
+    if (order.action == COMMAND_RETAIN_WIDEN) {
+        apply__receipts_widen(self, shard, order.at, entry->timestamp);
+    }
     drop_inherited_if_followed(held);
     check_gc(held, before, entry);
     apply__journal_follow_pins(self, shard, entry->timestamp);

@@ -76,6 +76,10 @@ struct apply_purge_shard {
 };
 struct apply_purge_shard apply_purge_shard(struct apply *self, struct shard_id id);
 
+// Returns whether the store is rid of the keys of the shard's widened receipts. If not,
+// apply_flatten removes them.
+bool apply_purge_receipts(struct apply *self, struct shard_id id);
+
 struct apply_purge_walk {
     uint64_t segment_size;
     uint32_t done_count;  // read-only: of the scope's keyspaces

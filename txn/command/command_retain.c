@@ -6,6 +6,7 @@
 //          | if it has MERGED: u64 merged
 //          | if it has HAS_BACKUPS: varint count | (u64 id | u64 saved | u64 due)*
 //          | if it has HAS_RECEIPTS: u64 watermark | u64 awaited | u64 due
+//          | if it has RECEIPT_KEYS: u64 coarse | u64 widened | u64 purged
 #include "txn/command/command_retain.h"
 
 #include "dataplane/base/mem.h"
@@ -15,7 +16,7 @@
 
 enum { RETAIN_FORMAT = 0x28 };
 enum { RETAIN_FORMAT_EFFECTS = 0x2D, HAS_JOURNAL = 0x1000, CEDED = 0x2000, MERGED = 0x4000 };
-enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800, HAS_RECEIPTS = 0x400 };
+enum { HAS_GAPS = 0x8000, HAS_BACKUPS = 0x800, HAS_RECEIPTS = 0x400, RECEIPT_KEYS = 0x200 };
 
 static void get_owner(struct codec_reader *r, char out[COMMAND_PIN_OWNER_SIZE]) {
     const struct slice text = codec_get_slice(r, COMMAND_PIN_OWNER_SIZE - 1);
@@ -51,8 +52,10 @@ enum status command_retain_decode(struct slice encoded, struct command_retain *o
     get_owner(&r, out->owner);
     out->until_min.v = codec_remaining(&r) > 0 ? codec_get_u64(&r) : 0;
     const bool is_backup = out->action == COMMAND_RETAIN_BACKUP;
+    const bool needs_id =
+        is_backup || out->action == COMMAND_RETAIN_PIN || out->action == COMMAND_RETAIN_UNPIN;
     if (out->ttl_us > (is_backup ? COMMAND_BACKUP_AGE_US_MAX : COMMAND_PIN_TTL_US_MAX) ||
-        (out->action >= COMMAND_RETAIN_PIN && out->id == 0)) {
+        (needs_id && out->id == 0)) {
         codec_fail(&r);
     }
     return codec_finish(&r);
@@ -122,7 +125,8 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
                             (self->ceded ? CEDED : 0) | (self->merged.v != 0 ? MERGED : 0) |
                             (self->gaps.older_us != 0 ? HAS_GAPS : 0) |
                             (self->backup_count > 0 ? HAS_BACKUPS : 0) |
-                            (self->receipts.are_used ? HAS_RECEIPTS : 0));
+                            (self->receipts.are_used ? HAS_RECEIPTS : 0) |
+                            (self->receipts.have_keys ? RECEIPT_KEYS : 0));
     for (uint32_t i = 0; i < self->pin_count; i++) {
         codec_put_u64(w, self->pins[i].id);
         codec_put_u64(w, self->pins[i].at.v);
@@ -145,14 +149,19 @@ void command_held_encode(struct codec_writer *w, const struct command_held *self
         codec_put_u64(w, self->receipts.awaited.v);
         codec_put_u64(w, self->receipts.due.v);
     }
+    if (self->receipts.have_keys) {
+        codec_put_u64(w, self->receipts.coarse.v);
+        codec_put_u64(w, self->receipts.widened.v);
+        codec_put_u64(w, self->receipts.purged.v);
+    }
 }
 
 void command_held_decode(struct codec_reader *r, struct command_held *out) {
     *out = (struct command_held){.gc = {codec_get_u64(r)}};
     command_fence_decode(r, &out->fence);
     const uint64_t head = codec_get_varint(r);
-    const uint64_t count =
-        head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS | HAS_BACKUPS | HAS_RECEIPTS);
+    const uint64_t count = head & ~(uint64_t)(HAS_JOURNAL | CEDED | MERGED | HAS_GAPS |
+                                              HAS_BACKUPS | HAS_RECEIPTS | RECEIPT_KEYS);
     out->ceded = (head & CEDED) != 0;
     if (count > COMMAND_PINS_MAX) { codec_fail(r); }
     if (r->status != STATUS_OK) { return; }
@@ -181,6 +190,12 @@ void command_held_decode(struct codec_reader *r, struct command_held *out) {
         out->receipts.watermark.v = codec_get_u64(r);
         out->receipts.awaited.v = codec_get_u64(r);
         out->receipts.due.v = codec_get_u64(r);
+    }
+    if ((head & RECEIPT_KEYS) != 0) {
+        out->receipts.have_keys = true;
+        out->receipts.coarse.v = codec_get_u64(r);
+        out->receipts.widened.v = codec_get_u64(r);
+        out->receipts.purged.v = codec_get_u64(r);
     }
 }
 

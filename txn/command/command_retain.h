@@ -24,6 +24,9 @@ enum command_retain_action {
     COMMAND_RETAIN_UNPIN,  // also removes the command_backup with that id
     // Sets a command_backup: saved up to `at`, due `ttl_us` later. CLUSTER_VERSION_BACKUP_ALERT.
     COMMAND_RETAIN_BACKUP,
+    // Makes all receipts cover every key, if the GC threshold has reached `at`. Only for a shard
+    // whose receipts have keys.
+    COMMAND_RETAIN_WIDEN,
     COMMAND_RETAIN_ACTION_COUNT
 };
 
@@ -81,6 +84,11 @@ struct command_receipts {
     struct hlc_ts watermark;  // commits up to this one are resolved in the whole keyspace
     struct hlc_ts awaited;    // at or above the shard's cross-shard commits, and their `begin`
     struct hlc_ts due;        // when it needs a higher watermark; zero = it needs none
+    // New receipts keep their keys (CLUSTER_VERSION_RECEIPT_KEYS). False = the rest is zero.
+    bool have_keys;
+    struct hlc_ts coarse;   // receipts up to this one may cover far more than their keys
+    struct hlc_ts widened;  // receipts up to this one cover every key
+    struct hlc_ts purged;   // the GC threshold at that time
 };
 
 // The GC threshold and the pins of a shard: the same on all replicas at one index.

@@ -73,6 +73,20 @@ static enum status raise_threshold(struct node_core *core, struct replica *repli
         left_us == UINT64_MAX ? "forever" : units_format(keyspace->retention_ms, UNITS_MS, text));
 }
 
+// Call it once the threshold has reached `want`.
+static enum status purge_receipts(struct node_core *core, struct replica *replica,
+                                  struct hlc_ts want, struct err *err) {
+    struct apply *apply = node_host(core)->apply;
+    const struct shard_id id = replica_shard(replica);
+    const struct command_receipts *receipts = &apply_purge_shard(apply, id).held->receipts;
+    if (receipts->have_keys && hlc_before(receipts->purged, want)) {
+        node_core__widen_receipts(core, replica, want);
+    } else if (apply_purge_receipts(apply, id)) {
+        return STATUS_OK;
+    }
+    return wait_for(err, id, "is removing the keys from its transaction outcomes");
+}
+
 static enum status check_leftovers(const struct node_purge *self, struct node_core *core,
                                    struct err *err) {
     const struct node_host *host = node_host(core);
@@ -102,7 +116,8 @@ enum status node_purge_shards(struct node_purge *self, struct node_core *core, s
         const struct catalog_keyspace *keyspace =
             keyspace_of(self, core, bytes_slice(replica_descriptor(replica)->start));
         if (keyspace == NULL) { continue; }
-        if (raise_threshold(core, replica, keyspace, self->scope.before, err) != STATUS_OK) {
+        if (raise_threshold(core, replica, keyspace, self->scope.before, err) != STATUS_OK ||
+            purge_receipts(core, replica, self->scope.before, err) != STATUS_OK) {
             st = STATUS_UNAVAILABLE;
         }
         const struct apply_purge_shard shard =

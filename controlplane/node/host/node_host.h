@@ -89,6 +89,9 @@ void node_core__place_again(struct node_core *self);
 // Returns for how many more microseconds the retention period forbids it; UINT64_MAX = forever.
 uint64_t node_core__retain_up_to(struct node_core *self, struct replica *replica,
                                  struct hlc_ts want);
+// Proposes COMMAND_RETAIN_WIDEN, if this node leads the shard and is not proposing for it already.
+void node_core__widen_receipts(struct node_core *self, struct replica *replica,
+                               struct hlc_ts purged);
 // Returns whether the keyspace is a home that this node reports, and is behind another home.
 bool node_host_home_lags(struct node_core *core, uint32_t keyspace, uint64_t lag_us_max);
 

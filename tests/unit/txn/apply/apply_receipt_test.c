@@ -7,6 +7,7 @@
 #include "txn/apply/apply_absorb.h"
 #include "txn/apply/apply_preview.h"
 #include "txn/apply/apply_reads.h"
+#include "txn/apply/apply_sweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -38,7 +39,7 @@ static bool watermark_is_due(char at) {
 }
 
 static int setup_receipts(void **state) {
-    fixture_version = CLUSTER_VERSION_RECEIPTS;
+    fixture_version = CLUSTER_VERSION_RECEIPT_KEYS;
     return setup(state);
 }
 
@@ -209,16 +210,85 @@ static void test_every_key_of_a_request_keeps_its_outcome(void **state) {
     assert_int_equal(commit(1, OPS(PUT("k", "other"))).status, STATUS_INVALID_ARGUMENT);
 }
 
-// Regression: the name of a purged key stayed in its receipts.
-static void test_a_receipt_keeps_two_bytes_beyond_a_boundary(void **state) {
-    (void)state;
-    (void)commit(1, OPS(PUT("mallory", "1")));
+static bool is_stored(const char *text) {
+    bool found = false;
     struct engine_cursor *cursor = engine_cursor_create(eager.engine, ENGINE_LOCAL);
     engine_cursor_seek(cursor, (struct slice){(const uint8_t[]){RECEIPTS}, 1});
-    const struct slice value = engine_cursor_value(cursor);
-    assert_non_null(memmem(value.data, value.size, "mal", 3));
-    assert_null(memmem(value.data, value.size, "mall", 4));
+    for (; engine_cursor_valid(cursor) && engine_cursor_key(cursor).data[0] == RECEIPTS;
+         engine_cursor_next(cursor)) {
+        const struct slice value = engine_cursor_value(cursor);
+        found |= memmem(value.data, value.size, text, strlen(text)) != NULL;
+    }
     engine_cursor_destroy(cursor);
+    return found;
+}
+
+static void widen(char at) {
+    raise_gc(at);
+    retain(at,
+           (struct command_retain){COMMAND_RETAIN_WIDEN, .at = apply_gc(lazy.apply, shard_of(at))});
+}
+
+static void test_a_purge_removes_the_keys_and_keeps_the_outcomes(void **state) {
+    (void)state;
+    (void)commit(1, OPS(PUT("alice", "1")));
+    (void)commit(2, OPS(PUT("kim", "1")));
+    assert_int_equal(split('f'), STATUS_OK);
+    (void)commit(3, OPS(PUT("bert", "1")));
+    assert_true(is_stored("alice") && is_stored("kim") && is_stored("bert"));
+    assert_true(apply_receipts_follow_keys(eager.apply, shard_of('a')));
+    widen('a');
+    widen('f');
+    restart();
+    (void)commit(4, OPS(PUT("dora", "1")));
+    for (const char *at = "af"; *at != 0; at++) {
+        assert_false(apply_purge_receipts(eager.apply, shard_of(*at)));
+        fold(*at);
+        assert_true(apply_purge_receipts(eager.apply, shard_of(*at)));
+    }
+    assert_false(is_stored("alice") || is_stored("kim") || is_stored("bert"));
+    assert_int_equal(split('c'), STATUS_OK);
+    for (const char *at = "ac"; *at != 0; at++) {
+        assert_int_equal(outcome_of(*at, 1), STATUS_OK);
+        assert_int_equal(outcome_of(*at, 2), STATUS_NOT_FOUND);
+        assert_int_equal(outcome_of(*at, 3), STATUS_OK);
+    }
+    assert_int_equal(outcome_of('a', 4), STATUS_NOT_FOUND);
+    assert_false(apply_receipts_follow_keys(eager.apply, shard_of('a')));
+    pass_hours('a', 25);
+    assert_true(apply_receipts_follow_keys(eager.apply, shard_of('a')));
+}
+
+// Regression: only the shards that had split or merged were rewritten, so a purge never ended.
+static void test_a_purge_rewrites_a_shard_that_never_split(void **state) {
+    (void)state;
+    (void)commit(1, OPS(PUT("alice", "1")));
+    widen('a');
+    assert_false(apply_purge_receipts(eager.apply, shard_of('a')));
+    fold('a');
+    assert_true(apply_purge_receipts(eager.apply, shard_of('a')));
+    assert_false(is_stored("alice"));
+}
+
+// A commit up to the time of the purge may still be prepared, and would keep its keys.
+static void test_a_purge_waits_for_the_gc_threshold(void **state) {
+    (void)state;
+    (void)commit(1, OPS(PUT("alice", "1")));
+    retain('a', (struct command_retain){COMMAND_RETAIN_WIDEN, .at = lazy.clock});
+    assert_int_equal(apply_purge_shard(eager.apply, shard_of('a')).held->receipts.purged.v, 0);
+}
+
+// Regression: the name of a purged key stayed in its receipts.
+static void test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary(void **state) {
+    (void)state;
+    fixture_version = CLUSTER_VERSION_RECEIPT_KEYS - 1;
+    (void)commit(1, OPS(PUT("mallory", "1")));
+    assert_true(is_stored("mal"));
+    assert_false(is_stored("mall"));
+    fixture_version = CLUSTER_VERSION_RECEIPT_KEYS;
+    (void)commit(2, OPS(PUT("mallory", "2")));
+    assert_true(is_stored("mallory"));
+    assert_false(apply_receipts_follow_keys(eager.apply, shard_of('m')));
 }
 
 // The request may still be in flight, and its keys are unknown.
@@ -395,7 +465,7 @@ static void change_range(char at) {
 static void random_step(struct prng *prng, uint64_t attempt) {
     const char key[] = {letters[prng_below(prng, sizeof(letters) - 1)], 0};
     const uint64_t txn = 1 + prng_below(prng, IDS);
-    const uint64_t choice = prng_below(prng, 14);
+    const uint64_t choice = prng_below(prng, 16);
     if (choice < 2 && commit(txn, OPS(PUT(key, "1"))).status == STATUS_OK) {
         assert_int_equal(outcome_of(key[0], txn), STATUS_OK);
     }
@@ -415,6 +485,14 @@ static void random_step(struct prng *prng, uint64_t attempt) {
         send_snapshot(key[0]);
     }
     if (choice == 13) { restart(); }
+    if (choice == 14) { widen(key[0]); }
+    if (choice == 15) {
+        (void)apply_purge_receipts(eager.apply, shard_of(key[0]));
+        for (uint64_t steps = prng_below(prng, 8); steps > 0; steps--) {
+            (void)apply_flatten(eager.apply, 2, true);
+        }
+        expect_equal_stores(shard_of(key[0]));
+    }
 }
 
 static void test_replicas_agree_in_random_histories(void **state) {
@@ -424,7 +502,9 @@ static void test_replicas_agree_in_random_histories(void **state) {
         const uint64_t upgrade = seed % 2 == 0 ? 0 : prng_below(&prng, STEPS);
         assert_int_equal(setup(state), 0);
         for (uint64_t step = 1; step <= STEPS; step++) {
-            fixture_version = step > upgrade ? CLUSTER_VERSION_RECEIPTS : 0;
+            fixture_version = step > upgrade       ? CLUSTER_VERSION_RECEIPT_KEYS
+                              : step > upgrade / 2 ? CLUSTER_VERSION_RECEIPTS
+                                                   : 0;
             random_step(&prng, step);
         }
         for (int day = 0; day < 3; day++) {
@@ -483,7 +563,10 @@ int main(void) {
         TEST(test_a_space_dropped_during_a_flush_survives_a_crash),
         TEST(test_a_legacy_space_dropped_during_a_flush_survives_a_crash),
         TEST(test_every_key_of_a_request_keeps_its_outcome),
-        TEST(test_a_receipt_keeps_two_bytes_beyond_a_boundary),
+        TEST(test_a_purge_removes_the_keys_and_keeps_the_outcomes),
+        TEST(test_a_purge_rewrites_a_shard_that_never_split),
+        TEST(test_a_purge_waits_for_the_gc_threshold),
+        TEST(test_a_receipt_of_version_13_keeps_two_bytes_beyond_a_boundary),
         TEST(test_a_settled_id_stays_settled_in_both_halves),
         TEST(test_a_commit_is_kept_until_the_watermark_passes),
         TEST(test_compactions_drop_expired_receipts),
