@@ -5,6 +5,8 @@
 
 #include "api/data/data.h"
 #include "txn/command/command_context.h"
+#include "txn/command/command_id.h"
+#include "txn/gateway/gateway_rate.h"
 
 // --- Responses, also for api/stream ---
 // Invariants: a gateway result becomes the same error in every method.
@@ -20,23 +22,44 @@ struct rpc_error data_call_error(const struct router_call *call, const struct tx
 // Returns the deadline for one gateway call of a long RPC.
 uint64_t data_step_deadline_ns(uint64_t now_ns, const struct rpc_call *call);
 
-// --- Finding the outcome of a transaction id, and aborting the id if it has none ---
-// Invariants: it never sends a commit. It holds memory only while it is active.
-// Ownership:  the caller owns the struct, which begins zeroed, and the call.
+// --- Finding the outcome of a transaction id, settling it, and keeping users' ids apart ---
+// Invariants: settling never sends a commit. It holds memory only while it is active.
+// Ownership:  the caller owns the struct, which begins zeroed, and the call. A commit's payload
+//             must be writable.
 // Thread:     the loop.
+
+// Who sends a Commit or TxnStatus, and how.
+struct data_asker {
+    uint64_t user;  // as in command_outcome; 0 for a generated id
+    bool sees_all;  // TxnStatus: it finds and settles the transactions of all users
+    bool settles;
+    enum gateway_rate_mode rate_mode;
+};
+
+enum data_settle_step { DATA_FIND_PRIVATE, DATA_COMMIT, DATA_FIND_HOLDER, DATA_ASK, DATA_SETTLE };
 
 struct data_settle {
     bool is_active;  // read-only: the call's `done` must pass its result to data__settle_step
     // Private.
-    struct txn_id txn;
-    struct slice commit;  // empty for TxnStatus
-    struct buf resolution;
+    enum data_settle_step step;
+    enum status refusal;  // of the commit
+    struct data_asker asker;
+    struct txn_id txn;      // as it was sent
+    struct txn_id running;  // the same, or the user's private id
+    struct slice commit;    // empty for TxnStatus
+    struct slice key;
+    struct slice key_high;
+    uint8_t id_key[COMMAND_ID_KEY_SIZE];
+    struct buf payload;  // of the step, if it has more than an id
+    bool has_asked_again;
 };
 
-// Call it just before gateway_start, with a TXN_STATUS or a COMMIT.
-void data__settle_begin(struct data_settle *self, struct router_call *call, struct txn_id txn);
-// Starts the next step, or calls `done` again with the result of the original call. An aborted
-// commit gets STATUS_OK, with an outcome that says so.
+// Call it just before gateway_admit. It turns a COMMIT or TXN_STATUS into its first step, if it
+// takes several, and ignores other calls.
+void data__settle_begin(struct data_settle *self, struct data *data, struct router_call *call,
+                        struct txn_id txn, struct data_asker asker);
+// Starts the next step, or calls `done` again with the result of the original call. A commit that
+// settles gets STATUS_OK if it is aborted, with an outcome that says so.
 void data__settle_step(struct data_settle *self, struct data *data, struct router_call *call,
                        const struct router_result *result);
 

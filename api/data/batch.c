@@ -274,8 +274,8 @@ static void data_item_start(struct data_item *item) {
         data__item_refused(item, &error);
         return;
     }
-    if (item->settles) { data__settle_begin(&item->settle, &item->call, item->txn); }
-    data__count(data, item->call.kind);
+    data__count(data, item->asker.settles ? COMMAND_TXN_STATUS : item->call.kind);
+    data__settle_begin(&item->settle, data, &item->call, item->txn, item->asker);
     item->running = true;
     gateway_admit(data->config.gateway, &item->call, GATEWAY_RATE_NEW);
 }
@@ -514,7 +514,7 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
     if (asked == 3) { return data__decode_read(scratch, request, prepared, refusal); }
     if (asked == 4) { return data__decode_commit(scratch, request, true, prepared, refusal); }
     const enum status st = data__decode_txn_status(scratch, request, prepared, refusal);
-    if (st == STATUS_OK && prepared->settle) {
+    if (st == STATUS_OK && prepared->asker.settles) {
         return data__refuse(refusal, STATUS_INVALID_ARGUMENT, "settle", 0,
                             "use the unary TxnStatus call to settle an outcome");
     }
@@ -525,7 +525,7 @@ static enum status data_item_decode(struct data_scratch *scratch, struct slice m
 static void data_item_prepare(struct data_item *item, const struct data_prepared *prepared) {
     item->txn = prepared->txn;
     item->hlc = prepared->hlc;
-    item->settles = prepared->settle;
+    item->asker = prepared->asker;
     item->skips_default_ttl = prepared->skips_default_ttl;
     item->is_raw = prepared->is_raw;
     item->positions =

@@ -82,7 +82,7 @@ struct data_item {
     uint64_t transaction;   // BatchTransact.id
     bool accepts_parts;
     bool running;
-    bool settles;
+    struct data_asker asker;
     bool skips_default_ttl;
     bool is_raw;
     struct data_settle settle;

@@ -99,11 +99,18 @@ struct data_prepared {
     struct data_span positions;
     struct txn_id txn;
     struct hlc_ts hlc;
-    bool settle;  // TXN_STATUS, or a COMMIT that is then not to be sent
+    struct data_asker asker;  // TXN_STATUS and COMMIT
     bool skips_default_ttl;
     bool is_raw;          // READ, in a record keyspace
     uint32_t partial_ms;  // as in router_call
 };
+
+// Returns the user of a request with this id, as in data_asker.
+uint64_t data__user(const struct data_scratch *scratch, struct txn_id txn);
+// Writes the commit's registration, if its caller has supplied the id. data__settle_begin removes
+// it again below its cluster version, which only the loop knows.
+void data__register_id(struct codec_writer *w, const struct data_scratch *scratch,
+                       const struct command_commit *commit);
 
 // What most requests begin with.
 struct data_common {
@@ -286,6 +293,8 @@ void data__explain_rejection(uint32_t rejection, struct rpc_error *error);
 void data__explain_reuse(const struct data_answer *answer, struct rpc_error *error);
 // Whether the result is a message rather than an error.
 bool data__is_success(const struct data_answer *answer);
+// Returns whether the answer says "not committed" of an id whose outcome may have expired.
+bool data__is_too_old(const struct data_answer *answer);
 // Appends the fields of the response of its method in DATA_METHODS. CORRUPT when the rows do
 // not decode.
 NODISCARD enum status data__encode(struct data *self, struct proto_writer *w,

@@ -159,7 +159,7 @@ enum status data__decode_txn_status(struct data_scratch *scratch, struct slice r
             out->hlc.v = proto_get_fixed64(&r, &field);
             break;
         case 6:
-            out->settle = proto_get_bool(&r, &field);
+            out->asker.settles = proto_get_bool(&r, &field);
             break;
         default:
             break;
@@ -172,8 +172,10 @@ enum status data__decode_txn_status(struct data_scratch *scratch, struct slice r
     if (st == STATUS_OK) { st = data__check_key(key, "key", refusal); }
     if (st != STATUS_OK) { return st; }
     key = data__full_key(scratch, keyspace, key);
-    st = data__permit_key(scratch, key, out->settle ? ACCESS_WRITE : ACCESS_READ, refusal);
+    st = data__permit_key(scratch, key, out->asker.settles ? ACCESS_WRITE : ACCESS_READ, refusal);
     if (st != STATUS_OK) { return st; }
+    out->asker.user = data__user(scratch, out->txn);
+    out->asker.sees_all = access_view_oversees(&scratch->access);
     st =
         data_place_key(scratch, slice_make(out->txn.v, sizeof(out->txn.v)), &out->payload, refusal);
     if (st != STATUS_OK) { return st; }

@@ -563,6 +563,7 @@ static enum status data_commit_encode(struct data_scratch *scratch,
     const size_t traced_at = scratch->encoded.size;
     command_trace_encode(&w, &scratch->trace, commit);
     command_stamp_encode(&w, &scratch->stamp);
+    data__register_id(&w, scratch, commit);
     size_t at = scratch->encoded.size;
     command_commit_encode(&w, commit);
     enum status st = data__span_since(scratch, traced_at, &w, &out->payload, refusal);
@@ -650,7 +651,8 @@ enum status data__decode_commit(struct data_scratch *scratch, struct slice reque
         if (st != STATUS_OK) { return st; }
     }
     out->hlc = fields.common.hlc;
-    out->settle = fields.settle;
+    out->asker.settles = fields.settle;
+    out->asker.user = data__user(scratch, out->txn);
     out->skips_default_ttl = scratch->skips_default_ttl;
     return data_commit_admit(scratch, &commit, fields.in_order, out, refusal);
 }

@@ -116,6 +116,7 @@ enum status data__encode_txn_status(struct data *self, struct proto_writer *w,
 // (certified: without a certificate it was the shard that was not found).
 bool data__is_success(const struct data_answer *answer) {
     const struct router_result *result = answer->result;
+    if (data__is_too_old(answer)) { return false; }
     if (result->status == STATUS_OK) { return true; }
     if (result->certificate.method == COMMAND_METHOD_NONE) { return false; }
     return (answer->kind == COMMAND_COMMIT && result->status == STATUS_CONDITION_FAILED) ||
@@ -147,6 +148,16 @@ static void data_conflict(const struct data_answer *answer, struct rpc_error *er
 }
 
 struct rpc_error data__result_error(const struct data_answer *answer) {
+    if (data__is_too_old(answer)) {
+        return (struct rpc_error){
+            .status = STATUS_UNKNOWN_OUTCOME,
+            .message = SLICE_LITERAL(
+                "too old to know: the transaction ID is about a day old or more, and outcomes "
+                "are kept for 24 hours; read the keys to find out whether it applied"),
+            .txn_id = slice_make(answer->txn.v, sizeof(answer->txn.v)),
+            .action = PROTO_ACTION_GIVE_UP,
+            .reason = PROTO_REASON_OUTCOME_EXPIRED};
+    }
     struct rpc_error error = {.status = answer->result->status, .message = answer->result->detail};
     if (error.status == STATUS_INVALID_ARGUMENT) { data__explain_reuse(answer, &error); }
     const bool settled = error.status == STATUS_CANCELLED && answer->kind == COMMAND_COMMIT &&

@@ -179,7 +179,10 @@ void data__transact_start(struct data_transact *state, enum command_kind kind, s
     }
     state->running = true;
     data__count(state->data, kind);
-    gateway_admit(state->data->config.gateway, &state->call, rate_mode(state));
+    const struct data_asker asker = {.user = data__user(state->scratch, state->txn),
+                                     .rate_mode = rate_mode(state)};
+    data__settle_begin(&state->settle, state->data, &state->call, state->txn, asker);
+    gateway_admit(state->data->config.gateway, &state->call, asker.rate_mode);
 }
 
 static bool data_transact_resize(struct data_transact *state, enum rpc_pool pool, uint64_t *charged,
@@ -307,6 +310,7 @@ static enum status data_transact_encode_commit(struct data_transact *state) {
     struct codec_writer w = codec_rewrite(&scratch->encoded);
     command_trace_encode(&w, &state->trace, &commit);
     command_stamp_encode(&w, &scratch->stamp);
+    data__register_id(&w, scratch, &commit);
     const size_t at = scratch->encoded.size;
     command_commit_encode(&w, &commit);
     if (w.status != STATUS_OK) {
@@ -348,6 +352,10 @@ static void data_transact_answer_error(struct data_transact *state, enum command
 
 static void data_transact_done(struct router_call *call, const struct router_result *result) {
     struct data_transact *state = data__transact_of(call, offsetof(struct data_transact, call));
+    if (state->settle.is_active) {
+        data__settle_step(&state->settle, state->data, call, result);
+        return;
+    }
     const struct data_answer answer = {call->kind, state->txn, .result = result};
     state->running = false;
     if (state->ended[DATA_TRANSACT_CANCELLED]) {

@@ -70,6 +70,7 @@ struct data_transact {
     // Of the transaction.
     uint32_t keyspace;  // 0 = not begun
     struct txn_id txn;
+    struct data_settle settle;  // of its commit
     struct hlc_ts begin;
     struct hlc_ts snapshot;  // zero = not chosen yet
     struct data_transact_recency recency;

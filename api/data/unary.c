@@ -23,7 +23,7 @@ struct data_unary {
     struct txn_id txn;
     struct hlc_ts hlc;
     struct slice positions;  // see data_prepared
-    bool settles;
+    struct data_asker asker;
     bool skips_default_ttl;
     bool is_raw;
     struct data_settle settle;
@@ -94,8 +94,8 @@ static void data_unary_run(struct loop_task *task) {
         rpc_fail(rpc_call_of(state), &error);
         return;
     }
-    if (state->settles) { data__settle_begin(&state->settle, &state->call, state->txn); }
-    data__count(state->data, state->call.kind);
+    data__count(state->data, state->asker.settles ? COMMAND_TXN_STATUS : state->call.kind);
+    data__settle_begin(&state->settle, state->data, &state->call, state->txn, state->asker);
     gateway_admit(state->data->config.gateway, &state->call, GATEWAY_RATE_NEW);
 }
 
@@ -111,7 +111,7 @@ static bool data_unary_place(struct data_unary *state, const struct data_prepare
     data__timer_begin(&state->timer, loop_monotonic_ns());
     state->txn = prepared->txn;
     state->hlc = prepared->hlc;
-    state->settles = prepared->settle;
+    state->asker = prepared->asker;
     state->skips_default_ttl = prepared->skips_default_ttl;
     state->is_raw = prepared->is_raw;
     state->positions = slice_make(base + prepared->positions.at, prepared->positions.size);

@@ -34,6 +34,7 @@ enum proto_action proto_action_of(enum status st, bool has_txn_id, bool has_home
 #define PROTO_REASON_STREAM_STALLED      "STREAM_STALLED"
 #define PROTO_REASON_WRONG_TYPE          "WRONG_TYPE"
 #define PROTO_REASON_COUNTER_OVERFLOW    "COUNTER_OVERFLOW"
+#define PROTO_REASON_OUTCOME_EXPIRED     "OUTCOME_EXPIRED"
 #define PROTO_REASON_SET_FULL            "SET_FULL"
 #define PROTO_REASON_QUOTA_EXCEEDED      "QUOTA_EXCEEDED"
 #define PROTO_REASON_RATE_LIMITED        "RATE_LIMITED"

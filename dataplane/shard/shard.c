@@ -22,16 +22,31 @@ bool txn_id_is_zero(struct txn_id id) {
     return txn_id_equal(id, (struct txn_id){{0}});
 }
 
+enum { TXN_TIME_SIZE = 6, TXN_TIME_BITS = 42 };  // the time has that many bits until 2109
+static const uint8_t generated_mark[] = {0x0C, 0x1D};
+
 struct txn_id txn_id_make(uint64_t wall_ms, const uint64_t random[2]) {
-    enum { TIME_SIZE = 6 };
     struct txn_id id;
     static_assert(sizeof(id.v) == 2 * sizeof(random[0]), "a transaction id is 128 bits");
     memcpy(id.v, random, sizeof(id.v));
-    for (unsigned i = 0; i < TIME_SIZE; i++) {
-        id.v[i] = (uint8_t)(wall_ms >> (8 * (TIME_SIZE - 1 - i)));
+    for (unsigned i = 0; i < TXN_TIME_SIZE; i++) {
+        id.v[i] = (uint8_t)(wall_ms >> (8 * (TXN_TIME_SIZE - 1 - i)));
     }
-    id.v[sizeof(id.v) - 1] |= 1;  // never all zero
+    memcpy(id.v + TXN_TIME_SIZE, generated_mark, sizeof(generated_mark));
     return id;
+}
+
+bool txn_id_is_generated(struct txn_id id) {
+    return memcmp(id.v + TXN_TIME_SIZE, generated_mark, sizeof(generated_mark)) == 0 &&
+           txn_id_time_ms(id) >> TXN_TIME_BITS == 0;
+}
+
+uint64_t txn_id_time_ms(struct txn_id id) {
+    uint64_t ms = 0;
+    for (unsigned i = 0; i < TXN_TIME_SIZE; i++) {
+        ms = ms << 8 | id.v[i];
+    }
+    return ms;
 }
 
 static struct slice start_of(const struct shard_descriptor *self) {

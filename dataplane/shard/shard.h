@@ -79,12 +79,13 @@ static inline bool node_id_equal(struct node_id a, struct node_id b) {
 bool cluster_id_equal(struct cluster_id a, struct cluster_id b);
 bool txn_id_equal(struct txn_id a, struct txn_id b);
 bool txn_id_is_zero(struct txn_id id);
-// An id that begins with the time: 48 bits of milliseconds, big-endian, then 80 of the random bits.
-// Ids
-// made around the same time lie beside one another in the store, which makes keeping outcomes
-// cheap;
-// that the clock may be wrong or repeat costs nothing else.
+// Generates an id: 48 bits of milliseconds, big-endian, the bytes 0x0C 0x1D, and the 64 bits of
+// random[1]. Ids of about the same time are adjacent in the store, which makes outcomes cheap.
 struct txn_id txn_id_make(uint64_t wall_ms, const uint64_t random[2]);
+// Returns whether the id has that form, which promises that only one request uses it. No UUID has.
+bool txn_id_is_generated(struct txn_id id);
+// Returns the first 48 bits, which are the time of a generated id, a ULID or a UUID of version 7.
+uint64_t txn_id_time_ms(struct txn_id id);
 
 // What a member is in the newer configuration; raft_member_role as the catalogue tells it.
 enum shard_role {

@@ -7,6 +7,7 @@
 #include "dataplane/base/checksum.h"
 #include "tests/sim/actor.h"
 #include "tests/sim/world.h"
+#include "txn/command/command_id.h"
 
 #include <string.h>
 
@@ -68,6 +69,15 @@ static void encode_commit(struct sim_ids *self, uint32_t which) {
         puts[at] = (struct command_mutation){COMMAND_PUT, key, .value = SLICE_LITERAL("id")};
     }
     sim_call_set_commit(call, &commit);
+    if (!self->pairs[pair].is_registered) { return; }
+    uint8_t id_key[COMMAND_ID_KEY_SIZE];
+    struct codec_writer w = codec_rewrite(&call->payload);
+    command_registration_encode(
+        &w,
+        &(struct command_registration){
+            .user = 1 + which, .key = command_id_key(self->world->keyspace, commit.txn, id_key)});
+    command_commit_encode(&w, &commit);
+    ASSERT(w.status == STATUS_OK);
 }
 
 static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
@@ -78,6 +88,9 @@ static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
         pair->shards[i] = 1 + (uint32_t)prng_below(&self->prng, all);
     }
     if (pair->same) { pair->shards[1] = pair->shards[0]; }
+    // The others stand for requests from before an upgrade.
+    pair->is_registered = self->count % 4 != 0 &&
+                          node_core_cluster_version(gateway->core) >= CLUSTER_VERSION_REQUEST_IDS;
     self->settling = false;
     self->begun_ns = self->world->now_ns;
     for (uint32_t i = 0; i < SIM_IDS_REQUESTS; i++) {
@@ -100,6 +113,7 @@ static void settle(struct sim_ids *self, struct sim_node *gateway) {
     command_resolve_begin(&w, 1);
     command_resolution_encode(&w, &item);
     ASSERT(w.status == STATUS_OK);
+    call->call.settles_everywhere = true;
     send(self, 0, gateway);
 }
 
@@ -206,11 +220,10 @@ static const char *judge(const struct sim_ids_pair *pair, const struct found fou
     if (pair->mistaken) { return "was taken for another request"; }
     const bool there[] = {found[0].shards != 0, found[1].shards != 0};
     for (uint32_t i = 0; i < SIM_IDS_REQUESTS; i++) {
-        const bool named = (pair->shards[i] >> pair->settled_at & 1) != 0;
         if (there[i] && found[i].shards != pair->shards[i]) { return "is there by half"; }
         if (!there[i] && pair->told[i] == SIM_IDS_COMMITTED) { return "was acknowledged"; }
         if (there[i] && pair->told[i] == SIM_IDS_REFUSED && !pair->same) { return "was refused"; }
-        if (there[i] && pair->settled == SIM_IDS_REFUSED && named) { return "was settled"; }
+        if (there[i] && pair->settled == SIM_IDS_REFUSED) { return "was settled"; }
     }
     if (pair->settled == SIM_IDS_COMMITTED && !there[0] && !there[1]) {
         return "was settled as committed";
@@ -219,8 +232,8 @@ static const char *judge(const struct sim_ids_pair *pair, const struct found fou
     if (pair->same) {
         return both && !hlc_equal(pair->at[0], pair->at[1]) ? "committed twice" : NULL;
     }
-    const bool share = (pair->shards[0] & pair->shards[1]) != 0;
-    return share && there[0] && there[1] ? "committed for two requests" : NULL;
+    const bool meet = pair->is_registered || (pair->shards[0] & pair->shards[1]) != 0;
+    return meet && there[0] && there[1] ? "committed for two requests" : NULL;
 }
 
 void sim_ids_audit(struct sim_ids *self) {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // clients_ids.h - the load that uses one transaction id for two requests, at once and through any
 // gateways, and settles some of them.
-// Invariants: of two requests under one id that have a shard in common at most one commits; each is
-//             there as a whole or not at all; what was told of an id is true.
+// Invariants: of two requests under one id that are registered or share a shard, at most one
+//             commits; each is there as a whole or not at all; what was told of an id is true.
 // Ownership:  the world owns the load.
 // Thread:     confined to the world.
 // See:        tests/sim/README.md;
@@ -18,6 +18,7 @@ enum sim_ids_told { SIM_IDS_UNKNOWN, SIM_IDS_COMMITTED, SIM_IDS_REFUSED };
 
 struct sim_ids_pair {
     uint32_t shards[SIM_IDS_REQUESTS];  // a bit for each shard that the request writes
+    bool is_registered;                 // both carry the ID key
     bool same;                          // the second is the first in another order
     bool mistaken;                      // and was taken for another one
     enum sim_ids_told told[SIM_IDS_REQUESTS];

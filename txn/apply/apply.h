@@ -143,6 +143,9 @@ bool apply_lookups_missed(const struct apply *self);
 // Outcome of a transaction on a shard: STATUS_NOT_FOUND when none is kept.
 NODISCARD enum status apply_outcome(struct apply *self, struct shard_id shard, struct txn_id txn,
                                     struct command_outcome *out);
+// Returns whether a commit with this id has a receipt that covers the key.
+bool apply_commit_covers(struct apply *self, struct shard_id shard, struct txn_id txn,
+                         struct slice key);
 // If the id of a verified commit has an outcome, returns true and the result of applying it again.
 // The payload is valid until the next call into `self`.
 bool apply_retry_result(struct apply *self, struct shard_id shard, struct slice commit,

@@ -19,6 +19,7 @@
 #include "txn/apply/apply_range.h"
 #include "txn/command/command_act.h"
 #include "txn/command/command_context.h"
+#include "txn/command/command_id.h"
 #include "txn/command/command_spans.h"
 
 enum { DELETE_COST = 64 };  // of a key that a range delete finds, in bytes of the turn's budget
@@ -565,6 +566,7 @@ static void commit_at_once(struct apply *self, struct apply_shard *shard,
         .failed_condition = verdict.status == STATUS_FAILED_PRECONDITION ? verdict.rejection
                                                                          : verdict.failed_condition,
         .counters = verdict.counters,
+        .user = command_registration_of(request.commit).user,
         .request_hash =
             request.name != 0 ? request.name : command_commit_sent_hash(request.commit)};
     const bool committed = verdict.status == STATUS_OK;

@@ -227,6 +227,19 @@ bool apply__receipts_outcome(struct slice set, const struct apply__age *age, boo
     return found;
 }
 
+bool apply__receipts_commit_covers(struct slice set, struct slice key) {
+    struct codec_reader r;
+    codec_reader_init(&r, set);
+    for (struct apply_receipt it; apply__receipt_next(&r, &it);) {
+        if (has_outcome(&it) && it.outcome.status == STATUS_OK &&
+            slice_compare(it.first, key) <= 0 &&
+            slice_compare(cut(key, it.last.size), it.last) <= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool apply__receipts_record(struct slice set, const struct apply__age *age, bool found,
                             struct apply_record *best) {
     struct codec_reader r;

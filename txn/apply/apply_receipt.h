@@ -46,6 +46,8 @@ bool apply__receipts_outcome(struct slice set, const struct apply__age *age, boo
 bool apply__receipts_record(struct slice set, const struct apply__age *age, bool found,
                             struct apply_record *best);
 
+bool apply__receipts_commit_covers(struct slice set, struct slice key);
+
 // --- Storage (apply_receipt_store.c) ---
 
 // A space whose receipts a shard has inherited in a split or merge. Nothing is added to it.
@@ -79,7 +81,8 @@ bool apply__receipts_read(struct apply *self, const struct apply_shard *shard, s
 // Returns the id's receipts that count for an entry at `now`, valid until the next call.
 struct slice apply__receipts_of(struct apply *self, const struct apply_shard *shard,
                                 struct txn_id txn, struct hlc_ts now);
-// Adds a receipt to the batch. It covers the keys of `commit`, or all keys if that is empty.
+// Adds a receipt to the batch. It covers the keys of `commit`, or all keys if that is empty. A
+// commit with an ID key gets a second receipt, which covers that.
 void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct txn_id txn,
                         struct apply_receipt receipt, struct slice commit);
 // Returns whether the current entry writes receipts. If so, the shard does from now on.

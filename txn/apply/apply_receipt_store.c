@@ -9,8 +9,8 @@
 // count for its shard, and puts them all into the open space. A long list is shortened in the same
 // way, in the background.
 //
-// Keys may be personal data, so a purge widens all receipts to every key. Its log entry only changes
-// how they are read. Each replica then removes the keys at its own pace, by the same copying.
+// Keys may be personal data, so a purge widens all receipts to every key. Its log entry only
+// changes how they are read. Each replica then removes the keys at its own pace, by copying.
 //
 // Rejected: storing a receipt under its first key. A lookup by id would then need a second record,
 // and ids that begin with the time would no longer be appended in order.
@@ -22,6 +22,7 @@
 #include "dataplane/base/mutant.h"
 #include "dataplane/shard/shard_recovery.h"
 #include "txn/apply/apply_internal.h"
+#include "txn/command/command_id.h"
 
 #include <string.h>
 
@@ -82,6 +83,13 @@ struct slice apply__receipts_of(struct apply *self, const struct apply_shard *sh
     return buf_slice(&self->receipts);
 }
 
+bool apply_commit_covers(struct apply *self, struct shard_id id, struct txn_id txn,
+                         struct slice key) {
+    const struct apply_shard *shard = apply__shard(self, id);
+    return apply__receipts_commit_covers(apply__receipts_of(self, shard, txn, shard->timestamp),
+                                         key);
+}
+
 // --- Writes ---
 
 bool apply__use_receipts(struct apply *self, struct apply_shard *shard) {
@@ -130,6 +138,12 @@ void apply__receipt_put(struct apply *self, struct apply_shard *shard, struct tx
     }
     (void)apply__receipts_of(self, shard, txn, self->now);
     apply__receipts_add(&self->receipts, receipt, &self->scratch);
+    // One receipt for both would also cover all the keys between them.
+    const struct slice id_key = command_registration_of(commit).key;
+    if (id_key.size > 0) {
+        receipt.first = receipt.last = id_key;
+        apply__receipts_add(&self->receipts, receipt, &self->scratch);
+    }
     uint8_t key[APPLY_OUTCOME_KEY_SIZE];
     engine_put(self->batch, ENGINE_LOCAL,
                apply__space_key(APPLY_LOCAL_RECEIPTS, shard->space, txn, key),

@@ -17,6 +17,7 @@
 #include "txn/apply/apply_garbage.h"
 #include "txn/apply/apply_internal.h"
 #include "txn/apply/apply_preview.h"
+#include "txn/command/command_id.h"
 
 // One resolution on its way: what the shard holds of the transaction, and what is to be told.
 struct resolving {
@@ -62,7 +63,8 @@ static void keep_refusal(struct resolving *self) {
     const struct command_outcome outcome = {.status = item->outcome,
                                             .timestamp = self->now,
                                             .failed_condition = item->failed_condition,
-                                            .request_hash = item->request_hash};
+                                            .request_hash = item->request_hash,
+                                            .user = item->user};
     keep_outcome(self, &outcome);
 }
 
@@ -87,7 +89,8 @@ static void commit_prepared(struct resolving *self) {
     const struct command_outcome outcome = {.status = STATUS_OK,
                                             .timestamp = commit,
                                             .request_hash = prepare.request_hash,
-                                            .counters = self->item->counters};
+                                            .counters = self->item->counters,
+                                            .user = command_registration_of(prepare.part).user};
     if (apply__keeps_outcome(holder)) {
         self->answer.has_outcome = true;
         self->answer.outcome = outcome;
@@ -214,7 +217,8 @@ static void on_settle(struct resolving *self) {
     }
     MARK("apply.settled");
     tell(self, COMMAND_TXN_ABORTED, COMMAND_REASON_SETTLED);
-    const struct command_outcome outcome = {.status = STATUS_CANCELLED, .timestamp = self->now};
+    const struct command_outcome outcome = {
+        .status = STATUS_CANCELLED, .timestamp = self->now, .user = self->item->user};
     keep_outcome(self, &outcome);
 }
 

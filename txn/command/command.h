@@ -186,6 +186,7 @@ struct command_outcome {
                                 // of cluster version 1
     struct command_counters counters;  // OK: of the whole commit, on every shard
     struct command_origin origin;      // OK: under whose ids `request_hash` was computed
+    uint64_t user;  // who supplied or settled the id (command_id.h); 0 = it is every user's
 };
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self);
 // More may follow in r; STATUS_CORRUPT.

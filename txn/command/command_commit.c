@@ -7,7 +7,8 @@
 // What stands in brackets about reads is there in format 2, which has at least one.
 // The format byte is there because these bytes lie in logs that outlive a release.
 // The commit of a restore begins with u8 format | u32 restore | u64 run.
-// A trace (command_trace.c) and a stamp (command_stamp.c) may precede it. Readers skip both.
+// A trace (command_trace.c), a stamp (command_stamp.c) and a registration (command_id.c) may
+// precede it. Readers skip them.
 //
 // Disjointness of the mutations is checked by sorting pointers: 10^4 operations are some 10^5
 // comparisons. A hash would find equal keys as fast, but not a key inside a range.
@@ -695,6 +696,7 @@ enum status command_commit_span(struct slice encoded, struct slice *out_low,
 }
 
 void command_outcome_encode(struct codec_writer *w, const struct command_outcome *self) {
+    command__put_user(w, self->user);
     if (self->origin.keyspace != 0) {
         codec_put_u8(w, COMMAND_WITH_ORIGIN);
         codec_put_raw(w,
@@ -707,7 +709,7 @@ void command_outcome_encode(struct codec_writer *w, const struct command_outcome
 }
 
 enum status command_outcome_decode(struct codec_reader *r, struct command_outcome *out) {
-    struct command_outcome outcome = {0};
+    struct command_outcome outcome = {.user = command__get_user(r)};
     struct codec_reader ahead = *r;
     if (codec_get_u8(&ahead) == COMMAND_WITH_ORIGIN) {
         *r = ahead;

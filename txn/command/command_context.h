@@ -40,12 +40,14 @@ static inline void command_stamp_encode(struct codec_writer *w, const struct com
 }
 // Returns the bytes of a commit's stamp; empty = none.
 struct slice command_stamp_of(struct slice commit);
-// Returns the commit without its trace and stamp.
+// Returns the commit without its trace, stamp and registration (command_id.h).
 struct slice command_commit_bare(struct slice commit);
+// Returns the size of its stamp and registration, which count toward no limit.
+size_t command_commit_extra_size(struct slice commit);
 // Whether the commit, with its trace, exceeds SHARD_COMMIT_SIZE_MAX.
 static inline bool command_commit_is_too_large(struct slice commit) {
     return commit.size > SHARD_COMMIT_SIZE_MAX &&
-           commit.size - command_stamp_of(commit).size > SHARD_COMMIT_SIZE_MAX;
+           commit.size - command_commit_extra_size(commit) > SHARD_COMMIT_SIZE_MAX;
 }
 
 // --- Writers ---

@@ -7,6 +7,8 @@
 #pragma once
 
 #include "txn/command/command.h"
+#include "txn/command/command_context.h"
+#include "txn/command/command_id.h"
 
 // Returns st. If it is a failure, prefixes err with the item that was checked ("mutation 3: ").
 static inline enum status command__at(enum status st, const char *field, uint32_t position,
@@ -28,9 +30,23 @@ bool command__get_bool(struct codec_reader *r);
 enum { COMMAND_OK_WITH_COUNTERS = 0x80 };
 // Precedes the status of a restored outcome, together with its origin.
 enum { COMMAND_WITH_ORIGIN = 0x81 };
+// Precedes an outcome or a decision that belongs to one user, together with that user.
+enum { COMMAND_WITH_USER = 0x82 };
+// Writes nothing for 0, which is what the reader returns then.
+void command__put_user(struct codec_writer *w, uint64_t user);
+uint64_t command__get_user(struct codec_reader *r);
 void command__put_status(struct codec_writer *w, enum status status,
                          const struct command_counters *counters);
 enum status command__get_status(struct codec_reader *r, struct command_counters *out_counters);
+
+// Most commits begin with their own format, which is lower than that of any prefix.
+static inline bool command__may_have_prefix(struct slice commit) {
+    return commit.size > 0 && commit.data[0] >= COMMAND_TRACE_FORMAT;
+}
+// Returns a commit without its trace and stamp.
+struct slice command__after_stamp(struct slice commit);
+// Returns the size of the registration with which the bytes begin; 0 = there is none.
+size_t command__registration_decode(struct slice bytes, struct command_registration *out);
 
 // Writes nothing for a put that never ends.
 void command__expiry_encode(struct codec_writer *w, struct command_expiry self);

@@ -14,12 +14,14 @@ enum command_kind {
     COMMAND_COMMIT = 1,
     COMMAND_READ,
     COMMAND_SCAN,
-    COMMAND_TXN_STATUS,  // payload: the 16 bytes of a transaction id; asks for its outcome
-    COMMAND_CATALOG,     // payload: a catalogue command, for SHARD_CATALOG only
-    COMMAND_PREPARE,     // payload: command_prepare; answered by a command_txn_answer
-    COMMAND_RESOLVE,     // payload: resolutions; answered by one command_txn_answer each
-    COMMAND_VERSIONS,    // payload: command_versions; answered by rows of versions
-    COMMAND_CLAIM,       // payload: command_claim; changes no shard, and is never certified
+    // Asks for an outcome. Payload: the 16 bytes of a transaction id. With
+    // CLUSTER_VERSION_REQUEST_IDS a key may follow; a commit that covers it then names no user.
+    COMMAND_TXN_STATUS,
+    COMMAND_CATALOG,   // payload: a catalogue command, for SHARD_CATALOG only
+    COMMAND_PREPARE,   // payload: command_prepare; answered by a command_txn_answer
+    COMMAND_RESOLVE,   // payload: resolutions; answered by one command_txn_answer each
+    COMMAND_VERSIONS,  // payload: command_versions; answered by rows of versions
+    COMMAND_CLAIM,     // payload: command_claim; changes no shard, and is never certified
     // COMMAND_PREPARE of an attempt that is nowhere else yet: it holds nothing, so it may wait for
     // whoever is in the way.
     COMMAND_PREPARE_ALONE,

@@ -3,6 +3,7 @@
 #include "txn/command/command_reach.h"
 
 #include "dataplane/base/assert.h"
+#include "txn/command/command_id.h"
 #include "txn/command/command_merge.h"
 #include "txn/command/command_meta.h"
 
@@ -20,7 +21,13 @@ static bool mutation_fits(const struct command_mutation *mutation,
                : shard_descriptor_contains(descriptor, mutation->key);
 }
 
+bool command_id_key_fits(struct slice payload, const struct shard_descriptor *descriptor) {
+    const struct slice key = command_registration_of(payload).key;
+    return key.size == 0 || shard_descriptor_contains(descriptor, key);
+}
+
 bool command_commit_fits(struct slice payload, const struct shard_descriptor *descriptor) {
+    if (!command_id_key_fits(payload, descriptor)) { return false; }
     struct command_commit_reader reader;
     enum status st = command_commit_open(&reader, payload);
     for (uint32_t i = 0; st == STATUS_OK && i < reader.read_count; i++) {

@@ -16,6 +16,8 @@
 // Returns whether every key of the commit lies in the descriptor's range, and every range as a
 // whole.
 bool command_commit_fits(struct slice payload, const struct shard_descriptor *descriptor);
+// The same for its ID key alone (command_id.h); true if it has none.
+bool command_id_key_fits(struct slice payload, const struct shard_descriptor *descriptor);
 // Returns whether a verified commit has a mutation other than a delete, a consume, or the
 // bookkeeping of etcd's compaction.
 bool command_commit_adds_data(struct slice payload);

@@ -3,6 +3,7 @@
 // writer: 16 bytes transaction id | u8 size, user | u8 size, note
 #include "dataplane/base/assert.h"
 #include "txn/command/command_context.h"
+#include "txn/command/command_internal.h"
 
 #include <string.h>
 
@@ -32,14 +33,9 @@ void command_stamp_init(struct command_stamp *self, struct slice user, struct sl
     self->size = (uint8_t)(append(at, note) - self->bytes);
 }
 
-// Most commits begin with their own format, which is lower than that of a trace or stamp.
-static bool may_have_prefix(struct slice commit) {
-    return commit.size > 0 && commit.data[0] >= COMMAND_TRACE_FORMAT;
-}
-
 // An invalid stamp counts as none, so the commit then fails to open.
 struct slice command_stamp_of(struct slice commit) {
-    if (!may_have_prefix(commit)) { return SLICE_EMPTY; }
+    if (!command__may_have_prefix(commit)) { return SLICE_EMPTY; }
     const struct slice rest = command_trace_skip(commit);
     struct codec_reader r;
     codec_reader_init(&r, rest);
@@ -49,15 +45,25 @@ struct slice command_stamp_of(struct slice commit) {
     return slice_make(rest.data, r.status == STATUS_OK ? rest.size - codec_remaining(&r) : 0);
 }
 
-// Not inlined, so that a commit without a prefix needs no stack frame.
-__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
+struct slice command__after_stamp(struct slice commit) {
     const struct slice rest = command_trace_skip(commit);
     const size_t size = command_stamp_of(commit).size;
     return slice_make(rest.data + size, rest.size - size);
 }
 
+// Not inlined, so that a commit without a prefix needs no stack frame.
+__attribute__((noinline)) static struct slice skip_prefix(struct slice commit) {
+    const struct slice rest = command__after_stamp(commit);
+    const size_t size = command__registration_decode(rest, &(struct command_registration){0});
+    return slice_make(rest.data + size, rest.size - size);
+}
+
 struct slice command_commit_bare(struct slice commit) {
-    return may_have_prefix(commit) ? skip_prefix(commit) : commit;
+    return command__may_have_prefix(commit) ? skip_prefix(commit) : commit;
+}
+
+size_t command_commit_extra_size(struct slice commit) {
+    return command_trace_skip(commit).size - command_commit_bare(commit).size;
 }
 
 // --- Writers ---

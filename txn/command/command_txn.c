@@ -210,6 +210,7 @@ void command_resolution_encode(struct codec_writer *w, const struct command_reso
     put_id(w, self->txn);
     put_attempt(w, self->attempt);
     codec_put_u64(w, self->begin.v);
+    command__put_user(w, self->user);
     codec_put_u8(w, (uint8_t)self->decision);
     codec_put_u64(w, self->commit.v);
     command__put_status(w, self->outcome, &self->counters);
@@ -237,6 +238,7 @@ enum status command_resolve_next(struct command_resolve_reader *self,
     struct command_resolution item = {.txn = get_id(r)};
     item.attempt = get_attempt(r);
     item.begin.v = codec_get_u64(r);
+    item.user = command__get_user(r);
     item.decision =
         (enum command_decision)command__get_enum(r, COMMAND_DECIDE_COMMIT, COMMAND_DECISION_COUNT);
     item.commit.v = codec_get_u64(r);

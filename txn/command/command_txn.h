@@ -109,6 +109,7 @@ struct command_resolution {
     uint32_t failed_condition;
     uint64_t request_hash;
     struct command_counters counters;  // COMMIT: of all participants
+    uint64_t user;                     // SETTLE, and ABORT with an outcome: as in command_outcome
 };
 void command_resolve_begin(struct codec_writer *w, uint32_t count);
 void command_resolution_encode(struct codec_writer *w, const struct command_resolution *self);

@@ -116,9 +116,13 @@ bool gateway__may_be_many(const struct gateway *self, const struct router_call *
     const enum command_reach reach = command_traits(call->kind).reach;
     if (reach != COMMAND_KEY_SHARDS) { return reach == COMMAND_RANGE_SHARDS; }
     if (call->partial_ms != 0) { return true; }
-    if (call->key_high.size == 0) { return false; }
+    const struct slice id_key =
+        call->kind == COMMAND_COMMIT ? command_registration_of(call->payload).key : SLICE_EMPTY;
+    if (call->key_high.size == 0 && id_key.size == 0) { return false; }
     const struct shard_descriptor *descriptor = shard_map_find(self->config.map, call->key);
-    return descriptor == NULL || !shard_descriptor_contains(descriptor, call->key_high);
+    return descriptor == NULL ||
+           (call->key_high.size > 0 && !shard_descriptor_contains(descriptor, call->key_high)) ||
+           (id_key.size > 0 && !shard_descriptor_contains(descriptor, id_key));
 }
 
 static bool needs_coordination(const struct router_call *call) {

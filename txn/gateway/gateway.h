@@ -71,7 +71,8 @@ struct gateway *gateway_create(const struct gateway_config *config);
 void gateway_destroy(struct gateway *self);
 
 // Takes what router_start takes: COMMIT, READ, SCAN, TXN_STATUS, CATALOG, and a RESOLVE that
-// settles one id: the other shards of the keyspace are asked before. A commit's key and
+// settles one id: the other shards of the keyspace are asked before, and with `settles_everywhere`
+// they abort the id too. A commit's key and
 // key_high span its keys; so do a read's. Results of commits over several shards: payload is the
 // command_outcome, the certificate is that of the home (method LOG) with timestamp = c.
 void gateway_start(struct gateway *self, struct router_call *call);

@@ -145,6 +145,7 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
         out->failed_condition = txn->why_place;
     }
     out->request_hash = txn->request_hash;
+    out->user = txn->user;
 }
 
 static struct command_resolution make_resolution(const struct gateway_txn *txn, uint32_t member,

@@ -74,6 +74,7 @@ struct gateway_txn {
     struct hlc_ts begin;
     struct hlc_ts first_attempt;  // when it began here; `begin` may be the client's
     uint64_t request_hash;
+    uint64_t user;  // as in command_outcome
     uint64_t sent_hash;
     bool known_everywhere;  // by each participant: command_prepare
     bool relays;            // see command_prepare

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// Settling an id: the shard that was named makes it aborted, if it knows nothing of it. The caller
-// may have named another key than the transaction's first, and then that shard never heard of what
-// committed elsewhere. So all shards of the keyspace are asked before, some at a time; what one of
-// them knows is the answer, and nothing is settled. That includes the named one, which may split.
+// Settling an id. All shards of the keyspace are asked first, some at a time, and what one of them
+// knows is the answer. Otherwise the id is aborted where its request would have to pass: on the
+// shard of the key, or on every shard if that key may be unrelated.
 //
-//   ASKING --- all know nothing ---> the call goes to the shard that it names
-//      +------ an outcome, or prepared, or silence ---> told
+//   ASKING --- no outcome, key of the request ---> the call goes to the shard of the key
+//      +------ no outcome, any key ---> ABORTING --.
+//      '------ an outcome, prepared, or silence ---+--> told
 //
-// Rejected: to settle the id on every shard. That would write as many entries, and a key of the
-// transaction is what the caller is to name.
+// The transaction may commit between the two walks. The second one then finds it, but leaves aborts
+// on shards that it did not touch. So one shard's abort proves nothing to a caller with any key.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mark.h"
 #include "dataplane/base/mem.h"
@@ -32,10 +32,13 @@ struct gateway_settling {
     struct router_call *call;  // NULL: it was cancelled
     struct gateway_settling *next;
     struct txn_id txn;
+    uint64_t user;                   // as in command_resolution
     uint8_t at[SHARD_KEY_SIZE_MAX];  // first key of the next shard
     size_t at_size;                  // 0 = all were asked
     uint32_t running;
     bool driving;
+    bool is_aborting;     // the second walk
+    bool is_open;         // a shard has no outcome
     bool pending;         // it is prepared somewhere
     bool known;           // `outcome` is one
     enum status problem;  // a shard could not say
@@ -44,9 +47,20 @@ struct gateway_settling {
     struct asked asked[ASKED_AT_ONCE];
 };
 
+static bool is_committed(const struct gateway_settling *self) {
+    return self->known && self->outcome.status == STATUS_OK;
+}
+
+// A rejection is stored on one shard, where it stops only the request that it belongs to.
+static bool is_decided(const struct gateway_settling *self) {
+    const uint64_t user = self->outcome.user;
+    const bool is_own = self->user == 0 || user == 0 || user == self->user;
+    return is_committed(self) ||
+           (self->known && self->outcome.status != STATUS_CANCELLED && is_own);
+}
+
 static bool is_over(const struct gateway_settling *self) {
-    const bool committed = self->known && self->outcome.status == STATUS_OK;
-    return self->call == NULL || committed || self->pending || self->problem != STATUS_OK;
+    return self->call == NULL || is_committed(self) || self->pending || self->problem != STATUS_OK;
 }
 
 static void leave(struct gateway_settling *self) {
@@ -79,7 +93,8 @@ static void conclude(struct gateway_settling *self) {
     leave(self);
     if (call == NULL) {
         // Nobody is told.
-    } else if (self->pending || self->known) {
+    } else if (self->pending || is_decided(self) ||
+               (call->settles_everywhere && self->problem == STATUS_OK)) {
         MARK("gateway.settled_elsewhere");
         tell(gateway, call, self);
     } else if (self->problem != STATUS_OK) {
@@ -114,16 +129,48 @@ static bool next_key(struct gateway_settling *self, struct asked *asked) {
 
 static void drive(struct gateway_settling *self);
 
+static int rank_of(const struct command_outcome *outcome) {
+    return outcome->status == STATUS_OK ? 2 : outcome->status != STATUS_CANCELLED;
+}
+
+// A commit wins over a rejection, and that over an abort. The id is aborted as of the latest abort.
+static void note_outcome(struct gateway_settling *self, const struct command_outcome *outcome,
+                         const struct router_result *result) {
+    const int order = self->known ? rank_of(outcome) - rank_of(&self->outcome) : 1;
+    if (order > 0 || (order == 0 && hlc_before(self->outcome.timestamp, outcome->timestamp))) {
+        self->known = true;
+        self->outcome = *outcome;
+        self->certificate = result->certificate;
+    }
+}
+
+static enum status note_result(struct gateway_settling *self, const struct router_result *result) {
+    struct codec_reader r;
+    struct command_txn_answer answer = {.has_outcome = true};
+    codec_reader_init(&r, result->payload);
+    if (result->certificate.method == COMMAND_METHOD_NONE) {
+        return result->status != STATUS_OK ? result->status : STATUS_CORRUPT;
+    }
+    if (result->status == STATUS_NOT_FOUND && !self->is_aborting) {
+        self->is_open = true;
+        self->pending = self->pending || result->payload.size > 0;
+        return STATUS_OK;
+    }
+    if (result->status != STATUS_OK) { return result->status; }
+    const enum status st = self->is_aborting ? command_txn_answer_decode(&r, &answer)
+                                             : command_outcome_decode(&r, &answer.outcome);
+    if (st != STATUS_OK) { return st; }
+    self->pending = self->pending || !answer.has_outcome;
+    if (answer.has_outcome) { note_outcome(self, &answer.outcome, result); }
+    return STATUS_OK;
+}
+
 static void on_answer(struct router_call *call, const struct router_result *result) {
     struct asked *asked = (struct asked *)(void *)((char *)call - offsetof(struct asked, call));
     struct gateway_settling *self = asked->of;
-    struct codec_reader r;
-    struct command_outcome outcome;
     ASSERT(asked->running && self->running > 0);
     asked->running = false;
     self->running--;
-    codec_reader_init(&r, result->payload);
-    const bool certified = result->certificate.method != COMMAND_METHOD_NONE;
     if (result->status == STATUS_STALE_SHARD_MAP) {
         // The shard has been split: the walk goes back to its first key.
         if (self->at_size == 0 ||
@@ -131,23 +178,30 @@ static void on_answer(struct router_call *call, const struct router_result *resu
             self->at_size = call->key.size;
             memcpy(self->at, call->key.data, call->key.size);
         }
-    } else if (certified && result->status == STATUS_NOT_FOUND) {
-        self->pending = self->pending || result->payload.size > 0;
-    } else if (!certified || result->status != STATUS_OK ||
-               command_outcome_decode(&r, &outcome) != STATUS_OK) {
-        self->problem = result->status != STATUS_OK ? result->status : STATUS_CORRUPT;
-    } else if (outcome.status != STATUS_CANCELLED &&
-               (!self->known || outcome.status == STATUS_OK)) {
-        // Settled under a key that is not its own says nothing.
-        self->known = true;
-        self->outcome = outcome;
-        self->certificate = result->certificate;
+    } else {
+        const enum status st = note_result(self, result);
+        if (st != STATUS_OK) { self->problem = st; }
     }
     drive(self);
 }
 
-static void drive(struct gateway_settling *self) {
-    if (self->driving) { return; }
+static void begin_walk(struct gateway_settling *self, enum command_kind kind,
+                       struct slice payload) {
+    const struct router_call *call = self->call;
+    self->is_aborting = kind == COMMAND_RESOLVE;
+    self->at_size = SHARD_KEYSPACE_PREFIX_SIZE;
+    memcpy(self->at, call->key.data, SHARD_KEYSPACE_PREFIX_SIZE);
+    for (uint32_t i = 0; i < ASKED_AT_ONCE; i++) {
+        self->asked[i].of = self;
+        self->asked[i].call = (struct router_call){.kind = kind,
+                                                   .payload = payload,
+                                                   .deadline_ns = call->deadline_ns,
+                                                   .privileged = call->privileged,
+                                                   .done = on_answer};
+    }
+}
+
+static void start_calls(struct gateway_settling *self) {
     self->driving = true;  // answers may come before router_start returns
     for (uint32_t i = 0; i < ASKED_AT_ONCE && !is_over(self); i++) {
         struct asked *asked = &self->asked[i];
@@ -158,6 +212,16 @@ static void drive(struct gateway_settling *self) {
         }
     }
     self->driving = false;
+}
+
+static void drive(struct gateway_settling *self) {
+    if (self->driving) { return; }
+    start_calls(self);
+    if (self->running == 0 && !is_over(self) && !is_decided(self) && self->is_open &&
+        !self->is_aborting && self->call->settles_everywhere) {
+        begin_walk(self, COMMAND_RESOLVE, self->call->payload);
+        start_calls(self);
+    }
     if (self->running == 0) { conclude(self); }
 }
 
@@ -174,17 +238,8 @@ void gateway__settle_start(struct gateway *self, struct router_call *call) {
     settling->gateway = self;
     settling->call = call;
     settling->txn = item.txn;
-    settling->at_size = SHARD_KEYSPACE_PREFIX_SIZE;
-    memcpy(settling->at, call->key.data, SHARD_KEYSPACE_PREFIX_SIZE);
-    for (uint32_t i = 0; i < ASKED_AT_ONCE; i++) {
-        settling->asked[i].of = settling;
-        settling->asked[i].call =
-            (struct router_call){.kind = COMMAND_TXN_STATUS,
-                                 .payload = slice_make(settling->txn.v, sizeof(settling->txn.v)),
-                                 .deadline_ns = call->deadline_ns,
-                                 .privileged = call->privileged,
-                                 .done = on_answer};
-    }
+    settling->user = item.user;
+    begin_walk(settling, COMMAND_TXN_STATUS, slice_make(settling->txn.v, sizeof(settling->txn.v)));
     settling->next = self->settling;
     self->settling = settling;
     story_turn(call->story, gateway__now(self), COMMAND_WAIT_RESOLVE);

@@ -165,6 +165,17 @@ static enum status walk_mutation(struct walk *walk, const struct command_mutatio
     return st;
 }
 
+static enum status walk_id_key(struct walk *walk) {
+    struct gateway_split *self = walk->split;
+    const struct slice key = self->registration.key;
+    if (key.size == 0) { return STATUS_OK; }
+    const struct shard_descriptor *descriptor = shard_map_find(walk->map, key);
+    if (descriptor == NULL) { return nowhere(walk->err); }
+    struct gateway_part *part = NULL;
+    self->id_shard = descriptor->id;
+    return take(walk, descriptor, key, &part);
+}
+
 // The home is the first part that the counting walk makes of writes, else of emits and consumes,
 // else of conditions, else of reads; it is put first afterwards.
 struct homes {
@@ -209,7 +220,7 @@ static enum status walk_all(struct walk *walk, struct slice encoded, struct home
         if (home->size == 0) { *home = mutation.key; }
         if (st == STATUS_OK) { st = walk_mutation(walk, &mutation); }
     }
-    return st;
+    return st == STATUS_OK ? walk_id_key(walk) : st;
 }
 
 // --- Between the walks ---
@@ -278,6 +289,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
                                  struct slice encoded, struct err *err) {
     self->part_count = 0;
     self->last = 0;
+    self->registration = command_registration_of(encoded);
     struct homes homes = {0};
     struct walk walk = {.split = self, .map = map, .err = err};
     enum status st = walk_all(&walk, encoded, &homes);
@@ -303,7 +315,7 @@ enum status gateway_split_commit(struct gateway_split *self, const struct shard_
 void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct codec_writer *w) {
     ASSERT(self->part_count > 1 && i < self->part_count);
     const struct gateway_part *part = &self->parts[i];
-    const struct command_commit commit = {
+    struct command_commit commit = {
         .txn = self->txn,
         .snapshot = part->read_count > 0 ? self->snapshot : HLC_ZERO,
         .read_count = part->read_count,
@@ -314,7 +326,17 @@ void gateway_split_encode(const struct gateway_split *self, uint32_t i, struct c
         .mutations = part->mutation_count > 0 ? self->mutations + part->mutation_at : NULL,
         .restore = self->restore,
     };
+    struct command_registration registration = self->registration;
+    if (!shard_id_equal(part->shard, self->id_shard)) { registration.key = SLICE_EMPTY; }
+    // A part needs an operation, and this condition always holds.
+    const struct command_condition always = {COMMAND_TIMESTAMP_AT_MOST, registration.key,
+                                             .ts = HLC_MAX};
+    if (part->read_count + part->condition_count + part->mutation_count == 0) {
+        commit.condition_count = 1;
+        commit.conditions = &always;
+    }
     command_trace_encode(w, &self->trace, &commit);
     codec_put_raw(w, self->stamp);
+    command_registration_encode(w, &registration);
     command_commit_encode(w, &commit);
 }

@@ -2,7 +2,8 @@
 // gateway_split.h - which part of a commit lies on which shard.
 // Invariants: every operation lies in exactly one part, spans cut at the borders of shards; parts
 //             keep the order of the request; part 0 is the home: the shard of the first mutation,
-//             else of the first condition, else of the first read.
+//             else of the first condition, else of the first read. The shard of an ID key has a
+//             part even if it has no operation.
 // Ownership:  the arrays are the split's and live until the next split; slices are views into the
 //             commit and the map.
 // Thread:     confined to its owner.
@@ -12,6 +13,7 @@
 
 #include "dataplane/shard/shard_map.h"
 #include "txn/command/command_context.h"
+#include "txn/command/command_id.h"
 #include "txn/command/command_txn.h"
 
 enum { GATEWAY_OPS_MAX = 4 * COMMAND_OPS_MAX };  // of all parts, after cutting
@@ -36,9 +38,11 @@ struct gateway_split {
     bool home_by_first_key;
     struct txn_id txn;
     struct hlc_ts snapshot;
-    struct command_trace trace;      // goes with each part that emits
-    struct command_restore restore;  // goes with each part
-    struct slice stamp;              // the same
+    struct command_trace trace;                // goes with each part that emits
+    struct command_restore restore;            // goes with each part
+    struct slice stamp;                        // the same
+    struct command_registration registration;  // the same, but only one part gets its key
+    struct shard_id id_shard;                  // that holds this key
     uint32_t part_count;
     struct gateway_part parts[COMMAND_PARTICIPANTS_MAX];
     // Grouped by part.

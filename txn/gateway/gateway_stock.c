@@ -335,7 +335,7 @@ void gateway__sale_start(struct gateway *self, struct router_call *call) {
     struct gateway_sale *sale = mem_alloc(sizeof(*sale));
     *sale = (struct gateway_sale){
         .gateway = self, .call = call, .timer = {.fire = on_timer, .ctx = sale}};
-    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX + command_stamp_of(call->payload).size);
+    buf_init(&sale->payload, SHARD_COMMIT_SIZE_MAX + command_commit_extra_size(call->payload));
     DL_APPEND(self->sales, sale);
     call->id = GATEWAY_ID_SALE;
     start_commit(sale);

@@ -306,6 +306,7 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     if (txn->attempts == 0) { txn->first_attempt = now; }
     txn->attempts++;
     txn->txn = split->txn;
+    txn->user = split->registration.user;
     txn->attempt = (struct txn_attempt){now.v, (uint32_t)env_random(self->config.env)};
     if (txn->begin.v == 0) { txn->begin = now; }
     txn->sent_hash = command_commit_plain_hash(txn->call->payload);

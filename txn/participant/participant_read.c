@@ -63,7 +63,7 @@ static struct hlc_ts bounded_floor(const struct participant_exec *self) {
 static bool take_snapshot(struct participant_exec *self, struct command_response *out) {
     self->snapshot = (struct command_snapshot){0};
     if (self->kind == COMMAND_TXN_STATUS) {
-        if (self->payload.size == sizeof(struct txn_id)) { return false; }
+        if (self->payload.size >= sizeof(struct txn_id)) { return false; }
         participant__refuse(out, STATUS_INVALID_ARGUMENT, "the transaction id must be 16 bytes");
         return true;
     }
@@ -95,14 +95,20 @@ static bool is_uncertain_kind(const struct participant_exec *self) {
 
 static enum status txn_status_rows(struct participant_exec *self) {
     struct txn_id txn;
-    ASSERT(self->payload.size == sizeof(txn.v));
+    ASSERT(self->payload.size >= sizeof(txn.v));
     memcpy(txn.v, self->payload.data, sizeof(txn.v));
+    const struct slice key =
+        slice_make(self->payload.data + sizeof(txn.v), self->payload.size - sizeof(txn.v));
     struct codec_writer w;
     codec_writer_init(&w, &self->rows);
     struct command_outcome outcome;
     struct apply *apply = self->participant->config.apply;
     apply_lookups_begin(apply);
     enum status st = apply_outcome(apply, self->shard, txn, &outcome);
+    // Whoever may read a key may learn of its commits, as after a change of a service's user.
+    if (st == STATUS_OK && key.size > 0 && apply_commit_covers(apply, self->shard, txn, key)) {
+        outcome.user = 0;
+    }
     struct apply_txn_view record;
     apply_txn_look(apply, self->shard, txn, &record);
     if (!apply_lookups_end(apply)) { return STATUS_NOT_CACHED; }

@@ -177,6 +177,9 @@ bool router__routing_key(const struct router_call *call, uint8_t out[SHARD_KEY_S
 // True when the descriptor holds all that the call touches, as far as the gateway can tell.
 static bool holds_all(const struct router_call *call, const struct shard_descriptor *descriptor) {
     if (command_traits(call->kind).reach != COMMAND_KEY_SHARDS) { return true; }
+    if (call->kind == COMMAND_COMMIT && !command_id_key_fits(call->payload, descriptor)) {
+        return false;
+    }
     if (call->key_high.size == 0 || shard_descriptor_contains(descriptor, call->key_high)) {
         return true;
     }

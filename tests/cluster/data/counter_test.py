@@ -10,7 +10,7 @@ import grpc
 
 from cluster import ROOT, wait
 from command_case import CommandCase
-from stubs import pb
+from stubs import generated_id, pb
 from transaction import Failed, Transaction
 
 MS = 1000 << 12
@@ -129,7 +129,7 @@ class IncrementTest(CounterCase):
         self.commit(add(b"a"), put(b"b"), increment(b"c", (1 << 63) - 1, ttl_ms=HOUR_MS))
         for first in b"d", b"z":
             for key in b"a", b"b", b"c":
-                txn_id = os.urandom(16)
+                txn_id = generated_id()
                 for retry in False, True:
                     with self.subTest(first=first, key=key, retry=retry):
                         with self.assertRaises(grpc.RpcError) as caught:

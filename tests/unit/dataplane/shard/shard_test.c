@@ -427,6 +427,10 @@ static void test_txn_id_begins_with_the_time_and_is_never_zero(void **state) {
     assert_memory_equal(early.v, time, sizeof(time));
     assert_true(memcmp(early.v, late.v, sizeof(early.v)) < 0);
     assert_false(txn_id_equal(early, txn_id_make(UINT64_C(0x0102030405fe), none)));
+    assert_true(txn_id_is_generated(early));
+    assert_int_equal(txn_id_time_ms(early), UINT64_C(0x0102030405fe));
+    early.v[6] |= 0x70;  // a UUID of version 7
+    assert_false(txn_id_is_generated(early));
 }
 
 // Regression: users' keyspaces with similar names were left out of backups, and never merged.

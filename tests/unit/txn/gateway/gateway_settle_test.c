@@ -144,6 +144,78 @@ static void test_settle_that_is_cancelled_leaves_nothing(void **state) {
     assert_int_equal(f->world->call_count, 0);
 }
 
+static void resolve(struct fixture *f, struct shard_id shard, struct command_txn_answer answer) {
+    struct router_call *call = world_find(f->world, COMMAND_RESOLVE, shard);
+    assert_non_null(call);
+    struct codec_writer w = codec_rewrite(&rows);
+    command_txn_answer_encode(&w, &answer);
+    world_end(f->world, call,
+              &(struct router_result){.certificate = {.method = COMMAND_METHOD_LOG, .shard = shard},
+                                      .payload = buf_slice(&rows)});
+}
+
+static struct command_txn_answer aborted_at(uint64_t ts) {
+    return (struct command_txn_answer){.state = COMMAND_TXN_ABORTED,
+                                       .has_outcome = true,
+                                       .outcome = {STATUS_CANCELLED, .timestamp = {ts}}};
+}
+
+// Leaves the second walk waiting for C.
+static void settle_with_any_key(struct fixture *f) {
+    f->client.call.settles_everywhere = true;
+    settle(f);
+    answer(f, WORLD_A, STATUS_NOT_FOUND, SLICE_EMPTY);
+    answer(f, WORLD_B, STATUS_OK, outcome(STATUS_CANCELLED));
+    assert_null(world_find(f->world, COMMAND_RESOLVE, WORLD_A));
+    answer(f, WORLD_C, STATUS_NOT_FOUND, SLICE_EMPTY);
+    resolve(f, WORLD_A, aborted_at(70));
+    resolve(f, WORLD_B, aborted_at(55));
+    assert_int_equal(f->client.ended, 0);
+}
+
+// Regression: only the shard of the key aborted the id, so the request could still commit.
+static void test_settle_with_any_key_aborts_on_every_shard(void **state) {
+    struct fixture *f = *state;
+    settle_with_any_key(f);
+    resolve(f, WORLD_C, aborted_at(60));
+    assert_int_equal(told(f).outcome.status, STATUS_CANCELLED);
+    assert_int_equal(told(f).outcome.timestamp.v, 70);
+}
+
+static void test_settle_finds_a_commit_between_its_walks(void **state) {
+    struct fixture *f = *state;
+    settle_with_any_key(f);
+    resolve(f, WORLD_C,
+            (struct command_txn_answer){.state = COMMAND_TXN_COMMITTED,
+                                        .has_outcome = true,
+                                        .outcome = {STATUS_OK, .timestamp = {58}}});
+    assert_int_equal(told(f).state, COMMAND_TXN_COMMITTED);
+}
+
+static void test_settle_reports_no_abort_while_a_shard_is_prepared(void **state) {
+    struct fixture *f = *state;
+    settle_with_any_key(f);
+    resolve(f, WORLD_C, (struct command_txn_answer){.state = COMMAND_TXN_BUSY});
+    assert_false(told(f).has_outcome);
+}
+
+static void test_settle_reports_no_abort_while_a_shard_is_silent(void **state) {
+    struct fixture *f = *state;
+    settle_with_any_key(f);
+    world_silence(f->world, world_find(f->world, COMMAND_RESOLVE, WORLD_C), STATUS_UNKNOWN_OUTCOME);
+    assert_int_equal(f->client.result.status, STATUS_UNKNOWN_OUTCOME);
+}
+
+static void test_settle_writes_nothing_if_every_shard_has_the_abort(void **state) {
+    struct fixture *f = *state;
+    f->client.call.settles_everywhere = true;
+    settle(f);
+    answer(f, WORLD_A, STATUS_OK, outcome(STATUS_CANCELLED));
+    answer(f, WORLD_B, STATUS_OK, outcome(STATUS_CANCELLED));
+    answer(f, WORLD_C, STATUS_OK, outcome(STATUS_CANCELLED));
+    assert_int_equal(told(f).outcome.status, STATUS_CANCELLED);
+}
+
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
@@ -153,6 +225,11 @@ int main(void) {
         TEST(test_settle_waits_for_what_is_prepared_elsewhere),
         TEST(test_settle_says_nothing_while_a_shard_is_silent),
         TEST(test_settle_that_is_cancelled_leaves_nothing),
+        TEST(test_settle_with_any_key_aborts_on_every_shard),
+        TEST(test_settle_finds_a_commit_between_its_walks),
+        TEST(test_settle_reports_no_abort_while_a_shard_is_prepared),
+        TEST(test_settle_reports_no_abort_while_a_shard_is_silent),
+        TEST(test_settle_writes_nothing_if_every_shard_has_the_abort),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
