@@ -362,7 +362,6 @@ void operations_hear(struct operations *self, struct node_id from,
         if (shard != NULL) {
             shard->affinity.reporter = from;
             shard->mib = beat->sizes[i].mib;
-            shard->data_mib = beat->has_load ? beat->sizes[i].size >> 20 : shard->mib;
         }
     }
     operations__hear_load(self, node, beat);

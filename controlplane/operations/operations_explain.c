@@ -128,7 +128,7 @@ static void explain_shard_facts(struct operations_survey *survey,
 static bool awaits_split(const struct operations *self, const struct shard_descriptor *shard) {
     return catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0 &&
            !shard_id_equal(shard->id, SHARD_CATALOG) &&
-           operations__shard(self, shard->id)->data_mib >
+           operations__shard(self, shard->id)->mib >
                catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB);
 }
 
@@ -144,7 +144,7 @@ static bool explain_shard(struct operations_survey *survey, const struct shard_d
     } else if (cause == NULL && awaits_split(survey->operations, shard)) {
         cause = "split";
         char size[UNITS_TEXT_SIZE];
-        const uint64_t mib = operations__shard(survey->operations, shard->id)->data_mib;
+        const uint64_t mib = operations__shard(survey->operations, shard->id)->mib;
         (void)snprintf(plan.why, sizeof(plan.why),
                        "its size of %s exceeds ranges.size_max_mb; if this persists, run `shard "
                        "split` to see why",

@@ -77,7 +77,6 @@ struct operations_affinity {
 struct operations_shard {
     struct shard_id id;
     uint32_t mib;
-    uint64_t data_mib;      // without receipts, as splits count it
     uint64_t config_epoch;  // of the latest members that it had without targets
     uint64_t steered;       // digest of the targets that this node's controller has ordered last
     uint32_t voters;        // among those members; 0 = unknown

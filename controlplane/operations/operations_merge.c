@@ -154,7 +154,7 @@ enum status operations__check_merge(const struct operations_survey *survey,
     if (st != STATUS_OK || right->merge != SHARD_MERGE_NONE) { return st; }
     const struct shard_descriptor *left = left_of(self, right);
     const uint64_t mib =
-        operations__shard(self, left->id)->data_mib + operations__shard(self, right->id)->data_mib;
+        operations__shard(self, left->id)->mib + operations__shard(self, right->id)->mib;
     if (catalog_setting(self->catalog, CATALOG_KEY_SPLITS) != 0 &&
         mib > catalog_setting(self->catalog, CATALOG_KEY_RANGES_SIZE_MAX_MB)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
