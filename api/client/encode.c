@@ -4,6 +4,7 @@
 #include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "dataplane/base/assert.h"
+#include "dataplane/base/system_time.h"
 #include "dataplane/shard/shard_keyspace.h"
 
 #include <string.h>
@@ -286,6 +287,16 @@ static void lc_put_commit(struct proto_writer *w, const struct lc_commit *commit
     proto_put_fixed64(w, 8, commit->snapshot);
 }
 
+// The node cannot tell such a retry from a new commit of a client whose clock is behind. Settling
+// returns its outcome, or says that it is too old to know.
+static bool lc_is_late_retry(const uint8_t *txn) {
+    enum { DAY_MS = 24 * 3600 * 1000 };
+    struct txn_id id;
+    memcpy(id.v, txn, sizeof(id.v));
+    return txn_id_is_generated(id) &&
+           txn_id_time_ms(id) + DAY_MS < system_time_ns(CLOCK_REALTIME) / 1000000;
+}
+
 enum status lc__encode_commit(struct lc_request *request, const struct lc_commit *commit,
                               const char *note) {
     struct proto_writer w;
@@ -305,7 +316,8 @@ enum status lc__encode_commit(struct lc_request *request, const struct lc_commit
     lc_put_commit(&w, commit);
     proto_put_uint(&w, 9, request->restore);
     proto_put_fixed64(&w, 10, request->run);
-    proto_put_uint(&w, 12, commit->mutation_count > 1);  // in_order
+    proto_put_uint(&w, 11, commit->txn != NULL && lc_is_late_retry(commit->txn));  // settle
+    proto_put_uint(&w, 12, commit->mutation_count > 1);                            // in_order
     lc__put_raw(&w, request->client, commit->keyspace);
     if (note != NULL) { proto_put_bytes(&w, PROTO_NOTE, slice_from_string(note)); }
     const enum status st = w.status == STATUS_OK ? lc_commit_touches(request, commit) : w.status;

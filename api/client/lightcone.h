@@ -67,8 +67,8 @@ void lc_close(struct lc_client *self);
 // Returns UNAVAILABLE if the nodes' catalogs may be too old to know the name.
 NODISCARD enum status lc_keyspace(struct lc_client *self, const char *name, uint32_t *out_id,
                                   struct err *err);
-// Makes a transaction id. It begins with the time, which spares the servers work; any 16 bytes that
-// are not all zero and never used before will do as well.
+// Generates a transaction id for one request. Any other 16 bytes that are not all zero work too,
+// but add a shard to the commit, where a different request with the same id is refused.
 void lc_txn_id_make(uint8_t out[LC_TXN_ID_SIZE]);
 
 // --- Results ---

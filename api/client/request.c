@@ -270,8 +270,10 @@ bool lc__attempt_ended(struct lc_request *request, const struct lc_error *report
     // After an attempt without an answer only the transaction's fate ends the request early, or a
     // refusal to tell it.
     bool open = request->kind == LC_KIND_COMMIT && request->maybe_applied;
-    if ((!open && lc_is_final(request, error)) || lc__is_refusal(st) || error->too_large ||
-        at_ns >= request->deadline_ns || self->closing) {
+    const bool is_unknowable =
+        st == STATUS_UNKNOWN_OUTCOME && error->action == PROTO_ACTION_GIVE_UP;
+    if ((!open && lc_is_final(request, error)) || is_unknowable || lc__is_refusal(st) ||
+        error->too_large || at_ns >= request->deadline_ns || self->closing) {
         heap_remove(&self->timers, &request->timer);
         return true;
     }

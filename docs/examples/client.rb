@@ -151,7 +151,7 @@ class Client
   end
 
   # Starts with the time in milliseconds, because ascending IDs are cheaper to store.
-  def new_txn_id = [Process.clock_gettime(Process::CLOCK_REALTIME, :millisecond)].pack('Q>')[2, 6] + SecureRandom.bytes(10)
+  def new_txn_id = [Process.clock_gettime(Process::CLOCK_REALTIME, :millisecond)].pack('Q>')[2, 6] + "\x0C\x1D".b + SecureRandom.bytes(8)
 
   def settle(txn_id, key)
     request = PB::TxnStatusRequest.new(keyspace: @keyspace, txn_id:, key:, settle: true)

@@ -12,6 +12,7 @@ lightcone_cc_library(
         "//api/cli/formats",
         "//api/client",
         "//api/client:url",
+        "//api/proto:errors",
         "//api/proto:lightcone",
         "//dataplane/base",
         "//dataplane/hlc",

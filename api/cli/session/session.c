@@ -9,6 +9,7 @@
 #include "api/cli/session/home.h"
 #include "api/cli/session/quorum.h"
 #include "api/client/lightcone_warning.h"
+#include "api/proto/errors.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/mem.h"
@@ -322,6 +323,7 @@ enum cli_exit session_fail(struct cli *cli, const struct lc_result *result, cons
                               .message = message,
                               .hint = hint,
                               .reason = reason};
+    if (strcmp(reason, PROTO_REASON_OUTCOME_EXPIRED) == 0) { error.hint = NULL; }  // no retry helps
     if (hint == NULL && status_is_retryable(result->status) &&
         !reason_is_quota(result->status, result->message)) {
         error.hint = "try again; lightcone cluster status";

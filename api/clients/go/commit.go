@@ -29,17 +29,28 @@ var entropy struct {
 	unused []byte
 }
 
-// NewTxnID returns a unique ID. It starts with the time, because ascending IDs are cheaper to store.
+// generatedMark follows the time in a generated ID.
+const generatedMark = 0x0c1d
+
+// NewTxnID returns a unique ID, which only one request may use. It starts with the time, because
+// ascending IDs are cheaper to store.
 func NewTxnID() (id TxnID) {
 	milli := time.Now().UnixMilli()
-	binary.BigEndian.PutUint64(id[:], uint64(milli)<<16)
+	binary.BigEndian.PutUint64(id[:], uint64(milli)<<16|generatedMark)
 	entropy.Lock()
 	defer entropy.Unlock()
 	if entropy.milli != milli || len(entropy.unused) == 0 {
-		entropy.milli, entropy.unused = milli, random(16*len(id[6:]))
+		entropy.milli, entropy.unused = milli, random(16*len(id[8:]))
 	}
-	entropy.unused = entropy.unused[copy(id[6:], entropy.unused):]
+	entropy.unused = entropy.unused[copy(id[8:], entropy.unused):]
 	return id
+}
+
+// isLateRetry reports whether the ID was generated over a day ago, so that its commit may only be
+// settled.
+func (id TxnID) isLateRetry() bool {
+	head := binary.BigEndian.Uint64(id[:])
+	return uint16(head) == generatedMark && time.Since(time.UnixMilli(int64(head>>16))) > 24*time.Hour
 }
 
 func random(size int) []byte {
@@ -132,7 +143,7 @@ func (c *call) commit(id *TxnID, ops []Op, maySettle bool) (*pb.CommitResponse, 
 	}
 	for response := new(pb.CommitResponse); ; {
 		if c.txnID, c.inDoubt = NewTxnID(), false; id != nil {
-			c.txnID = *id
+			c.txnID, request.Settle = *id, id.isLateRetry()
 		}
 		request.TxnId = c.txnID[:]
 		err := c.ask("Data/Commit", request, response)

@@ -7,7 +7,7 @@ import time
 from case import BATCHED, LIBRARIES, LONG, MIB, Keyspace, add, emit, for_clients, item, put
 from cluster import ROOT, wait
 from drivers import Failure
-from stubs import pb
+from stubs import generated_id, pb
 
 
 class Released:
@@ -130,6 +130,12 @@ class Released:
 
 
 class Calls(Released):
+    def test_an_outcome_of_two_days_ago_is_too_old_to_know(self):
+        db, txn_id = self.connect(), generated_id(age_s=2 * 86400)
+        self.assertIn("too old to know", self.fails("UNKNOWN_OUTCOME", db, "settle", txn_id=txn_id, key=b"a").message)
+        self.assertIn("too old to know", self.fails("UNKNOWN_OUTCOME", db.commit, put(b"a"), txn_id=generated_id(age_s=2 * 86400)).message)
+        self.assertEqual(self.stored.rows(), {})
+
     def test_counters_and_counts(self):
         db = self.connect()
         self.assertEqual([db.increment(b"a"), db.increment(b"a", -3), db.increment(b"x", 2**63 - 1)], [1, -2, 2**63 - 1])

@@ -194,6 +194,7 @@ class Database {
     const conditions = mutations.toConditions(when);
     const request = { keyspace: this.keyspace, hlc: this.#nodes.newest, txnId: id, mutations: list, conditions, inOrder: list.length > 1 };
     if (options.note !== undefined) request.note = toNote(options.note);
+    if (txnId !== undefined && outcome.isLateRetry(id)) request.settle = true;
     if (list.length + conditions.length > 0) return send(call, request, txnId === undefined);
     call.signal?.throwIfAborted();
     this.#nodes.checkOpen();

@@ -12,6 +12,8 @@ const COMMITTED = 'COMMIT_RESULT_COMMITTED';
 const ABORTED = 'COMMIT_RESULT_ABORTED';
 const OUT_OF_BOUNDS = 'the counter would go out of bounds';
 const TIME_BYTES = 6; // of a transaction ID
+const GENERATED = 0x0c1d; // follows the time in a generated ID, and promises that only one request uses it
+const DAY_MS = 86400000;
 
 const entropy = Buffer.alloc(640); // Each call for random bytes has a high fixed cost.
 let entropyLeft = 0;
@@ -110,17 +112,24 @@ async function increment(call, request, maySettle) {
   return counter ? counter.value : lost();
 }
 
-// Starts with the time, because nodes store outcomes in ID order. A wrong clock only makes that slower.
+// Starts with the time, because nodes store outcomes in ID order.
 function newTxnId() {
   const id = Buffer.alloc(16);
   const now = Date.now();
   if (now !== entropyMs) [entropyMs, entropyLeft] = [now, 0];
-  for (let i = TIME_BYTES; i < id.length; i += 1) {
+  for (let i = TIME_BYTES + 2; i < id.length; i += 1) {
     entropyLeft = (entropyLeft || randomFillSync(entropy).length) - 1;
     id[i] = entropy[entropyLeft];
   }
   id.writeUIntBE(Math.abs(now) % 2 ** 48, 0, TIME_BYTES);
+  id.writeUInt16BE(GENERATED, TIME_BYTES);
   return id;
 }
 
-module.exports = { COMMITTED, ABORTED, newTxnId, homeOf, unknown, settle, resolve, withoutDoubt, timestampOf, commit, increment };
+// Tells whether the ID was generated over a day ago, so that its commit may only be settled.
+function isLateRetry(txnId) {
+  const id = Buffer.from(txnId);
+  return id.readUInt16BE(TIME_BYTES) === GENERATED && id.readUIntBE(0, TIME_BYTES) + DAY_MS < Date.now();
+}
+
+module.exports = { COMMITTED, ABORTED, newTxnId, isLateRetry, homeOf, unknown, settle, resolve, withoutDoubt, timestampOf, commit, increment };

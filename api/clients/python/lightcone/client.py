@@ -28,7 +28,7 @@ from .runtime import Event, Runtime
 from .scan import PairScan, Remainder, Scan
 from .subscription import Subscription
 from .url import parse
-from .values import Data, Key, expect, key_after, new_txn_id, range_of, to_bytes, to_int, to_key, to_keys, to_txn_id, watched_range
+from .values import Data, Key, expect, is_late_retry, key_after, new_txn_id, range_of, to_bytes, to_int, to_key, to_keys, to_txn_id, watched_range
 from .watch import Feed
 from .worker import Worker
 
@@ -274,7 +274,7 @@ class Client:
             expect(part, pb.Mutation, "each positional argument of commit")
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=new_txn_id() if txn_id is None else to_txn_id(txn_id), mutations=parts,
                                    conditions=mutations.to_conditions(when), hlc=self.nodes.newest, in_order=len(parts) > 1,
-                                   note=expect(note, str, "the note"))
+                                   note=expect(note, str, "the note"), settle=txn_id is not None and is_late_retry(txn_id))
         call = self._writing(timeout, traceparent, "" if txn_id is None else homes.needs_full_name("a transaction ID"))
         if not parts and not request.conditions:
             if self.nodes.closed.is_set():

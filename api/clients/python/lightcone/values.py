@@ -21,6 +21,7 @@ class TypedKey(Generic[T]):
 
 
 Key = PlainKey | TypedKey[Any]
+_GENERATED = b"\x0c\x1d"  # follows the time in a generated transaction ID
 
 
 def to_bytes(data: Data, name: str) -> bytes:
@@ -62,8 +63,13 @@ def to_int(number: int, name: str, low: int, high: int) -> int:
 
 
 def new_txn_id() -> bytes:
-    """Starts with the time, because nodes store outcomes in ID order. A wrong clock only makes that slower."""
-    return (time.time_ns() // 1_000_000 % 2**48).to_bytes(6, "big") + os.urandom(10)
+    """Starts with the time, because nodes store outcomes in ID order. The mark promises that only one request uses the ID."""
+    return (time.time_ns() // 1_000_000 % 2**48).to_bytes(6, "big") + _GENERATED + os.urandom(8)
+
+
+def is_late_retry(txn_id: bytes) -> bool:
+    """Tells whether the ID was generated over a day ago, so that its commit may only be settled."""
+    return txn_id[6:8] == _GENERATED and int.from_bytes(txn_id[:6], "big") / 1000 + 86400 < time.time()
 
 
 def to_txn_id(txn_id: bytes) -> bytes:
