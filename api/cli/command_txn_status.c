@@ -92,7 +92,7 @@ const struct cli_command commands_txn_status = {
         "KEY is the first key that the transaction wrote or, if it wrote none, the first key that "
         "it tested or read. That key's shard records the outcome: committed, condition_failed, "
         "refused, or aborted (after --settle). Exits with code 3 if the outcome is unknown "
-        "or pending.",
+        "or pending, or if it is too old to know: outcomes are kept for 24 hours.",
     .examples = "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff\n"
                 "  lightcone txn status users 42 6f9619ff8b86d011b42d00cf4fc964ff --settle\n",
     .takes_data = true,
