@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps the values that one entry stores within the node's memory limit.
+// Keeps the values that one entry stores within the node's memory budget.
 //
 // A merge write is small in the log but stores a whole set, and an entry is applied in one batch.
 // Only the leader can limit that, because replicas of all releases must apply an entry identically.
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/memory_shares.h"
 #include "dataplane/base/minmax.h"
 #include "txn/crdt/crdt.h"
 #include "txn/participant/participant_internal.h"
@@ -19,8 +20,8 @@ static_assert(ENTRY_SIZE_MIN > 2 * COMMAND_SCAN_BYTES_MAX, "the join of a scanne
 // A growing write batch takes twice its size, while each of six memtables may hold an earlier
 // entry. Together they get half of the memory. The minimum is what a commit of puts may store.
 static uint64_t entry_size_max(const struct participant *self) {
-    if (self->config.memory_mb == 0) { return UINT64_MAX; }
-    return max_u64((self->config.memory_mb / MEMORY_DIVISOR) << 20, ENTRY_SIZE_MIN);
+    const uint64_t mb = self->config.memory_mb != 0 ? self->config.memory_mb : MEMORY_SCALE_MB_MAX;
+    return max_u64((mb / MEMORY_DIVISOR) << 20, ENTRY_SIZE_MIN);
 }
 
 static bool is_join(const struct command_mutation *mutation, struct command_merge *out) {
@@ -201,8 +202,7 @@ bool participant__propose_resolutions(struct participant_exec *self, struct repl
     struct command_resolve_reader reader;
     const enum status st = command_resolve_open(&reader, self->payload);
     ASSERT(st == STATUS_OK);
-    const bool is_limited =
-        self->participant->config.memory_mb != 0 && reader.count > 1 && replica_is_ready(replica);
+    const bool is_limited = reader.count > 1 && replica_is_ready(replica);
     struct slice items = SLICE_EMPTY;
     const uint32_t count = is_limited ? fitting_prefix(self, reader, &items) : reader.count;
     if (count == reader.count) { return participant__propose(self, replica, out); }

@@ -5,7 +5,8 @@ import re
 import unittest
 
 from active_case import ActiveCase, place
-from cluster import Cluster, detail
+from cluster import Cluster, Node, detail
+from log_lines import line
 from peak_memory import check_peak
 from stubs import pb
 
@@ -21,14 +22,29 @@ def commit_when_admitted(node, keyspace, mutations):
         assert detail(error).status == "OVERLOADED", error
 
 
+def fill_sets(node: Node, keys: list[bytes]) -> None:
+    for key in keys:
+        value = b"".join(b"\x80\x20%c" % i + os.urandom(4095) for i in range(255))  # each element follows its size, as a varint
+        commit_when_admitted(node, "sets", [pb.Mutation(assign=pb.Assign(key=key, type=pb.MERGE_TYPE_SET, value=value))])
+
+
 class SetTest(unittest.TestCase):
+    # Regression: a commit of a few kilobytes could make every replica hold gigabytes.
+    def test_sets_are_limited_without_a_memory_limit(self) -> None:
+        cluster = self.enterContext(Cluster(1)).found().create("sets", shards=1, replicas=1)
+        node, keys = cluster.nodes[0], [b"%03d" % i for i in range(130)]
+        if line(node, "daemon.memory")["limit_mb"] != "0":
+            self.skipTest("the cgroup has a memory limit")
+        fill_sets(node, keys)
+        merges = [pb.Mutation(merge=pb.Merge(key=key, type=pb.MERGE_TYPE_SET, element=b"x")) for key in keys]
+        self.assertIn("exceed 128 MiB", str(commit(node, "sets", merges).exception()))
+        commit_when_admitted(node, "sets", merges[:128])
+
     def test_concurrent_commits_at_the_size_limit(self):
         cluster = self.enterContext(Cluster(1, "  memory_mb: 512"))
         cluster.found().create("sets", shards=2, replicas=1, splits=[b"m"])
         node, keys = cluster.nodes[0], [b"%03d" % i for i in range(160)]
-        for key in keys:
-            value = b"".join(b"\x80\x20%c" % i + os.urandom(4095) for i in range(255))  # each element follows its size, as a varint
-            commit_when_admitted(node, "sets", [pb.Mutation(assign=pb.Assign(key=key, type=pb.MERGE_TYPE_SET, value=value))])
+        fill_sets(node, keys)
 
         def add(element, keys):
             return commit(node, "sets", [pb.Mutation(merge=pb.Merge(key=key, type=pb.MERGE_TYPE_SET, element=element)) for key in keys])
