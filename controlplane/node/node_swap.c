@@ -4,7 +4,8 @@
 //                                 +---------+--------> UNDO <---------+        |
 //                                                       +----------------------+
 //
-// COUNT and RECOUNT run only if the old keyspace must have no outbox messages, and has a topic.
+// COUNT and RECOUNT run only if the old keyspace must have no outbox messages. RECOUNT also fails
+// if a shard has missed the seal.
 // SEAL runs for each home of an old active-active keyspace, and FLOOR and MARK for each new home.
 // ALERT runs for each backup status that SEAL has found.
 //
@@ -84,12 +85,12 @@ static bool has_topic(const struct catalog_keyspace *keyspace) {
 
 static enum node_swap_request request_count(struct node_swap *self, const struct catalog *catalog,
                                             struct codec_writer *w) {
-    if (!has_topic(catalog_keyspace_shown(catalog, self->command.replaced))) {
-        finish_count(self);
-    } else if (self->unsealed > 0) {
+    if (self->unsealed > 0) {
         fail(self, STATUS_UNAVAILABLE,
-             "a shard of the keyspace to replace did not respond, and may have outbox messages; "
-             "try again, or " DISCARD_ADVICE);
+             "a shard of the keyspace to replace did not respond, and may still accept commits or "
+             "have outbox messages; try again, or " DISCARD_ADVICE);
+    } else if (!has_topic(catalog_keyspace_shown(catalog, self->command.replaced))) {
+        finish_count(self);
     } else {
         command_outbox_encode(w, &self->next);
         return NODE_SWAP_TALLY;

@@ -70,7 +70,8 @@ struct node_swap {
 // Takes a checked rename. If it replaces no keyspace, the swap starts with the floor.
 void node_swap_init(struct node_swap *self, const struct catalog_alter_keyspace *command);
 // Call it right after init, if an ordinary keyspace is replaced. The swap then fails with
-// FAILED_PRECONDITION rather than leave outbox messages behind in that keyspace.
+// FAILED_PRECONDITION rather than leave outbox messages behind in that keyspace, and with
+// UNAVAILABLE rather than leave one of its shards unsealed.
 void node_swap_require_empty_outbox(struct node_swap *self);
 // Returns whether the node's catalog shows the last proposal. Wait for that before each request,
 // for a limited time: a request that comes earlier fails the swap.

@@ -188,6 +188,20 @@ static void test_a_silent_shard_is_reported(void **state) {
     assert_true(swap.lacks_alert);
 }
 
+// Regression: without a topic, the swap went on, and the shard could still accept commits.
+static void test_a_silent_shard_fails_a_swap_that_is_not_forced(void **state) {
+    (void)state;
+    node_swap_require_empty_outbox(&swap);
+    fleet->nodes[1].side = 1;
+    step();
+    fleet->nodes[1].side = 0;
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(run_until(NODE_SWAP_DONE), STATUS_UNAVAILABLE);
+    assert_int_equal(holder(), OLD);
+    fleet_run(fleet, SETTLE_MS);
+    assert_int_equal(fleet_put(fleet, 2, OLD_KEY, 3), STATUS_OK);
+}
+
 static void retain(struct slice key, struct command_retain order) {
     struct codec_writer w = fleet_writer(fleet);
     command_retain_encode(&w, &order);
@@ -386,6 +400,7 @@ int main(void) {
         SWAP_TEST(test_the_old_keyspace_is_sealed_before_the_rename),
         SWAP_TEST(test_the_new_keyspace_begins_at_its_floor),
         SWAP_TEST(test_a_silent_shard_is_reported),
+        SWAP_TEST(test_a_silent_shard_fails_a_swap_that_is_not_forced),
         SWAP_TEST(test_a_failed_floor_unseals_the_old_keyspace),
         SWAP_TEST(test_a_failed_undo_is_reported),
         SWAP_TEST(test_an_empty_outbox_lets_the_swap_pass),

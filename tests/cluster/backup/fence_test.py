@@ -20,6 +20,10 @@ def puts(value, keys=KEYS):
     return [pb.Mutation(put=pb.Put(key=key, value=value)) for key in keys]
 
 
+def restore_id(staging: int) -> int:
+    return staging % 2**24
+
+
 class FenceCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -47,7 +51,7 @@ class FenceCase(unittest.TestCase):
         return self.data.Commit(pb.CommitRequest(keyspace=self.name, mutations=puts(value), **more), timeout=10)
 
     def fence(self, action, **more):
-        request = {"keyspace_id": self.keyspace_id, "action": f"FENCE_ACTION_{action}", "restore": self.other_id, **more}
+        request = {"keyspace_id": self.keyspace_id, "action": f"FENCE_ACTION_{action}", "restore": restore_id(self.other_id), **more}
         return self.admin.KeyspaceFence(pb.KeyspaceFenceRequest(**request), timeout=20)
 
     def intervals(self):
@@ -96,7 +100,7 @@ class FenceCase(unittest.TestCase):
         read = self.data.Read.future(pb.ReadRequest(keyspace=self.name, keys=KEYS), timeout=60)
         write = self.data.Commit.future(put_request(self.name, b"b", b"later"), timeout=60)
         for words in (("get", self.name, "a"), ("put", self.name, "c", "refused")):
-            self.assertIn(f"fenced by restore {self.other_id}", self.command("--timeout", 2000, "kv", *words, check=False).stderr)
+            self.assertIn(f"fenced by restore {restore_id(self.other_id)}", self.command("--timeout", 2000, "kv", *words, check=False).stderr)
         status = self.command("cluster", "status", "--check", check=False)
         self.assertNotEqual(status.returncode, 0)
         self.assertRegex(" ".join(status.stdout.split()), f"{self.name} is fenced.*--resume or --abort")
@@ -222,14 +226,18 @@ class FenceCase(unittest.TestCase):
 
 
 class LostShardCase(unittest.TestCase):
-    def test_a_fence_refuses_and_a_swap_skips(self):
+    def test_a_fence_refuses_and_only_a_forced_swap_skips(self):
         cluster = self.enterContext(Cluster(3)).found().create("old", 3, replicas=1).create("new", 1)
         lost = cluster.node_ids()[cluster.shards("old", cluster.nodes[0])[-1].leader]
         node = next(it for it in cluster.nodes if it is not lost)
+        ids = {it.name: it.id for it in node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=10).keyspaces}
         lost.kill()
-        with self.assertRaises(grpc.RpcError):
-            node.admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=1, action=pb.FENCE_ACTION_FENCE, restore=2), timeout=3)
+        with self.assertRaises(grpc.RpcError) as refused:
+            node.admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=ids["old"], action=pb.FENCE_ACTION_FENCE, restore=restore_id(ids["new"])), timeout=3)
+        self.assertIn(refused.exception.code(), (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED))
         put(node, "old", b"\x01", b"not fenced")
         put(node, "new", b"a", b"new")
-        self.assertIn("did not respond", cli("keyspace", "alter", "new", "--name", "old", "--replace", address=node.rpc).stderr)
+        swap = ("keyspace", "alter", "new", "--name", "old", "--replace")
+        self.assertRegex(cli(*swap, address=node.rpc, check=False).stderr, "may still accept commits.*force")
+        self.assertIn("will be sealed once reachable", cli(*swap, "--force", address=node.rpc).stderr)
         self.assertEqual(get(node, "old", b"a"), b"new")
