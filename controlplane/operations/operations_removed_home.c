@@ -5,8 +5,6 @@
 #include "controlplane/operations/operations_explain.h"
 #include "controlplane/operations/operations_internal.h"
 
-#include <string.h>
-
 static bool is_in(const struct shard_descriptor *shard, uint32_t home) {
     const struct slice start = bytes_slice(shard->start);
     return shard_key_is_in_home(start) && shard_keyspace_of(start) == home;
@@ -26,17 +24,9 @@ static bool has_quorums(const struct operations *self, uint32_t home) {
     return true;
 }
 
-static uint32_t count_staying_nodes(const struct catalog *catalog, const char *region) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < catalog_node_count(catalog); i++) {
-        const struct catalog_node *node = catalog_node_at(catalog, i);
-        count += !catalog_node_departs(node) && strcmp(node->region, region) == 0;
-    }
-    return count;
-}
-
-// A shard cannot move without a quorum, or out of its region. One decommission from before the
-// removal does not count, because the operator could not know that it would erase anything.
+// A shard cannot move without a quorum. One decommission from before the removal does not count,
+// because the operator could not know that it would erase anything. A home that has its quorums can
+// be restored, so a decommission waits for it instead.
 static bool blocks_decommission(const struct operations *self, const struct catalog_keyspace *home,
                                 const struct shard_descriptor *shard) {
     uint32_t voters = 0;
@@ -52,9 +42,7 @@ static bool blocks_decommission(const struct operations *self, const struct cata
         down += node->fenced || operations__silence_ns(self, id) >= operations__suspect_ns(self);
         is_ordered |= catalog_node_departs(node) && node->version > home->deletion.version;
     }
-    return (is_ordered || 2 * departing > voters) &&
-           (2 * down >= voters ||
-            count_staying_nodes(self->catalog, catalog_region_of(home)) < voters);
+    return (is_ordered || 2 * departing > voters) && 2 * down >= voters;
 }
 
 static bool is_only_copy(const struct operations *self, const struct catalog_keyspace *home) {
@@ -97,8 +85,9 @@ bool operations__preview_removed_home(const struct operations *self,
                         home->name);
     } else {
         operations__say(to->fact, to->ctx,
-                        "warning: unless it can move within its region, the removed home %s will "
-                        "be erased, with any commits that only it has",
+                        "warning: the removed home %s will be erased if it has no quorum, with any "
+                        "commits that only it has; if it has one but cannot move, run `keyspace "
+                        "restore` or `keyspace erase`",
                         home->name);
     }
     return true;

@@ -560,6 +560,14 @@ static void test_a_removed_home_expires_only_while_it_can_be_restored(void **sta
     assert_non_null(record_of(C));
 }
 
+static void decommission(uint32_t node) {
+    struct codec_writer w = fleet_writer(fleet);
+    const struct catalog_state_item item = {{node}, CATALOG_NODE_LIVE, .to = CATALOG_NODE_LEAVING};
+    catalog_set_state_encode(&w, &(struct catalog_set_state){.count = 1, .items = {item}});
+    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
+    fleet_run(fleet, PATIENCE_MS);
+}
+
 // Regression: the first of three lost nodes could not be decommissioned before the others.
 static void test_a_removed_home_does_not_block_a_decommission(void **state) {
     (void)state;
@@ -568,13 +576,17 @@ static void test_a_removed_home_does_not_block_a_decommission(void **state) {
         fleet_stop(fleet, node);
     }
     SET_HOMES("r1");
-    struct codec_writer w = fleet_writer(fleet);
-    const struct catalog_state_item item = {
-        {node_of(A)}, CATALOG_NODE_LIVE, .to = CATALOG_NODE_LEAVING};
-    catalog_set_state_encode(&w, &(struct catalog_set_state){.count = 1, .items = {item}});
-    assert_int_equal(fleet_order(fleet, 1), STATUS_OK);
-    fleet_run(fleet, PATIENCE_MS);
+    decommission(node_of(A));
     assert_null(record_of(A));
+}
+
+// Regression: it was erased at once, because its region had no other node to move to.
+static void test_a_decommission_keeps_a_removed_home_that_has_a_quorum(void **state) {
+    (void)state;
+    create(2, 3, tiny);
+    SET_HOMES("r1");
+    decommission(node_of(A));
+    assert_non_null(record_of(A));
 }
 
 struct removal {
@@ -668,6 +680,8 @@ int main(void) {
         cmocka_unit_test_teardown(test_a_removed_home_expires_only_while_it_can_be_restored,
                                   destroy),
         cmocka_unit_test_teardown(test_a_removed_home_does_not_block_a_decommission, destroy),
+        cmocka_unit_test_teardown(test_a_decommission_keeps_a_removed_home_that_has_a_quorum,
+                                  destroy),
         cmocka_unit_test_teardown(test_a_slow_removal_asks_for_more_time, destroy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
