@@ -77,6 +77,7 @@ lightcone_cc_binary(
         ":process",
         "//api/diagnostics:retained_log",
         "//api/node:config",
+        "//api/node:identity",
         "//dataplane/base",
         "//dataplane/loop",
         "//dataplane/obs",

@@ -11,6 +11,7 @@
 #include "api/daemon/watch.h"
 #include "api/diagnostics/diagnostics.h"
 #include "api/node/config.h"
+#include "api/node/identity.h"
 #include "api/rpc/rpc.h"
 #include "dataplane/base/assert.h"
 #include "dataplane/base/mem.h"
@@ -19,6 +20,7 @@
 
 #include <popt.h>
 
+#include <errno.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -320,6 +322,22 @@ static int remove_entry(const char *path, const struct stat *info, int kind, str
     return remove(path);
 }
 
+static bool is_new_node(const struct node_config *config) {
+    char path[sizeof(config->data_dir) + sizeof("/" IDENTITY_FILE)];
+    (void)snprintf(path, sizeof(path), "%s/" IDENTITY_FILE, config->data_dir);
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
+// A node that has data only warns about these mistakes, because it must still start.
+static enum status check_new_node(const struct arguments *arguments,
+                                  const struct node_config *config, struct err *err) {
+    if (!arguments->dev && arguments->data != NULL) {
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "--data applies only to `lightconed dev`; set data_dir instead");
+    }
+    return node_config_check_new(config, err);
+}
+
 static int serve(const struct arguments *arguments) {
     struct err err = {0};
     const uint64_t files = process_raise_files();
@@ -335,6 +353,7 @@ static int serve(const struct arguments *arguments) {
     const struct node_config_source source = source_of(arguments);
     enum status st = arguments->dev ? dev_config(arguments, config, &temporary, &err)
                                     : node_config_gather(&source, config, &err);
+    if (st == STATUS_OK && is_new_node(config)) { st = check_new_node(arguments, config, &err); }
     const int code = st == STATUS_OK ? run(arguments, config, temporary) : fail(&err);
     if (temporary) { (void)nftw(config->data_dir, remove_entry, 16, FTW_DEPTH | FTW_PHYS); }
     mem_free(config);

@@ -126,6 +126,9 @@ struct node_config_memory node_config_fit_memory(struct node_config *self, uint6
 void node_config_each_suspicious(const struct node_config *self,
                                  void (*report)(const char *setting, const char *value,
                                                 const char *why));
+// For a node that has no data yet. Returns INVALID_ARGUMENT for an unexpanded variable that would
+// put the data in an unintended directory, or hide the node's failure domain.
+NODISCARD enum status node_config_check_new(const struct node_config *self, struct err *err);
 // Reports each setting that differs in `wanted` and that a running node cannot change.
 void node_config_each_pending(const struct node_config *running, const struct node_config *wanted,
                               void (*report)(const char *setting));

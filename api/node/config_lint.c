@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds text that does not mean what it appears to mean. Suspicious values are warnings rather than
-// errors, because a node that has run with them must still start.
+// Finds text that does not mean what it appears to mean. Only a new node refuses any of it,
+// because a node that has run with a suspicious value must still start.
 #include "api/node/config_internal.h"
 
 #include <string.h>
@@ -69,6 +69,13 @@ static bool is_keyword(const char *value) {
     return false;
 }
 
+static const char *unexpanded(const char *value) {
+    if (strpbrk(value, "${<") != NULL || value[0] == '%') {
+        return "an unexpanded variable or placeholder";
+    }
+    return value[0] == '~' && !is_keyword(value) ? "an unexpanded home directory" : NULL;
+}
+
 // Returns what is suspicious about a value, or NULL. Quotes show that text is meant literally, but
 // templates and home directories are commonly quoted too.
 static const char *suspicion(const char *value, bool is_quoted) {
@@ -76,10 +83,7 @@ static const char *suspicion(const char *value, bool is_quoted) {
     if (is_keyword(value)) {
         return is_quoted ? NULL : "a keyword that has no special meaning here";
     }
-    if (strpbrk(value, "${<") != NULL || value[0] == '%') {
-        return "an unexpanded variable or placeholder";
-    }
-    if (value[0] == '~') { return "an unexpanded home directory"; }
+    if (unexpanded(value) != NULL) { return unexpanded(value); }
     if (strstr(value, "://") != NULL) { return "a URL"; }
     if (is_quoted) { return NULL; }
     if (strchr(value, '#') != NULL) { return "a comment without a space before it"; }
@@ -102,4 +106,22 @@ void node_config_each_suspicious(const struct node_config *self,
             if (why != NULL) { report(setting->name, value, why); }
         }
     }
+}
+
+enum status node_config_check_new(const struct node_config *self, struct err *err) {
+    const struct {
+        const char *name;
+        const char *value;
+    } settings[] = {{"data_dir", self->data_dir},
+                    {"region", self->region},
+                    {"zone", self->zone},
+                    {"host", self->host}};
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        const char *why = unexpanded(settings[i].value);
+        if (why == NULL) { continue; }
+        return err_set(err, STATUS_INVALID_ARGUMENT,
+                       "%s: \"%.100s\" contains %s; write the actual value", settings[i].name,
+                       settings[i].value, why);
+    }
+    return STATUS_OK;
 }

@@ -20,7 +20,8 @@ An unknown or duplicate key, a wrong type or an out-of-range value is an error, 
 
 - `null`, `~` and an empty value leave a setting or section at its default. Numbers and booleans may be quoted.
 - Variables and `~/` are not expanded. A value such as `$HOME/data`, `off` or `stdout` is used literally, and the node
-  logs `config.suspicious`. Quote a word to confirm it, as in `region: "no"`.
+  logs `config.suspicious`. Quote a word to confirm it, as in `region: "no"`. A new node refuses to start with a
+  variable or `~/` in `data_dir`, `region`, `zone` or `host`.
 
 `lightconed --set KEY=VALUE` overrides the file and can be repeated. With `--set`, the file is optional. Separate the
 addresses of `join` with commas.

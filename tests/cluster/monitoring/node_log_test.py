@@ -70,7 +70,7 @@ class NodeLogTest(Case):
         node = self.start()
         node.pause()
         before = on_disk(node)
-        arguments = ["--config", str(node.config), "--set", "zone=$ZONE", "--set", "listen.http=127.0.0.1:0"]
+        arguments = ["--config", str(node.config), "--set", "audit.file=$AUDIT", "--set", "listen.http=127.0.0.1:0"]
         self.assertIn("in use by another process", run_daemon(*arguments).stderr)
         self.assertEqual(on_disk(node), before)
         foreign = node.data.with_name("foreign")

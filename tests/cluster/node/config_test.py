@@ -99,6 +99,23 @@ class ConfigTest(unittest.TestCase):
         self.assertEqual(self.settings("config.suspicious"), ["data_dir"])
         self.assertFalse((self.home / "Null").exists())
 
+    # Regression: the node only warned, and kept its data in the working directory or shared one zone with all others.
+    def test_only_a_new_node_refuses_unexpanded_variables(self) -> None:
+        mistakes = {"data_dir": "$DATA", "region": "<region>", "zone": "${ZONE}", "host": "$(HOST)"}
+        cases = [(f"--set={name}={value}", f"{name}: .* unexpanded variable") for name, value in mistakes.items()]
+        cases += [("--set=data_dir=~/data", "unexpanded home directory"), ("--data=data", "set data_dir instead")]
+        before = sorted(self.home.rglob("*"))
+        for option, message in cases:
+            done = subprocess.run([LIGHTCONED, "--config", self.node.config, option], cwd=self.home, capture_output=True, text=True, timeout=20)
+            self.assertEqual(done.returncode, 1)
+            self.assertRegex(done.stderr, message)
+        self.assertEqual(sorted(self.home.rglob("*")), before)
+        self.enterContext(self.cluster).found()
+        self.node.stop()
+        self.edit("zone: zone1", "zone: $ZONE")
+        self.node.start()
+        self.cluster.wait_until_whole()
+
     def test_the_memory_limit_reaches_the_stores(self):
         self.edit("limits:", "dev_max_cluster_version: 10\nlimits:\n  memory_mb: 256")  # both stores are RocksDB
         self.enterContext(self.cluster)
