@@ -159,12 +159,16 @@ struct lc_missing lc__missing_of(const Lightcone__V1__MissingRange *range);
 struct lc_certificate lc__take_header(struct lc_client *self,
                                       const Lightcone__V1__ResponseHeader *header);
 
-// --- Warnings from nodes, and about times that are probably in the wrong unit ---
-// Invariants: such times are not rejected, because releases accept them.
+// --- Warnings from nodes, and Unix times in place of timestamps ---
+// Invariants: the times in mutations are not checked here, because the node refuses those.
 // Ownership:  arguments are borrowed.
 // Thread:     any.
 
+#define LC_UNIX_TIME_TEXT \
+    "a Unix time was passed as a timestamp; convert it with lc_timestamp_from_unix_ms"
+
 void lc__warn(struct slice text);
-// Warns if the argument `name` looks like a Unix time.
-void lc__check_timestamp(const char *name, uint64_t timestamp);
-void lc__check_mutation_times(const struct lc_mutation *mutation);
+bool lc__is_unix_time(uint64_t number);
+bool lc__read_has_unix_time(const struct lc_read *read);
+bool lc__conditions_have_unix_time(const struct lc_condition *conditions, uint32_t count);
+bool lc__commit_has_unix_time(const struct lc_commit *commit);

@@ -3,6 +3,7 @@
 // or a retry that is due. Another thread that starts a request with an earlier deadline wakes it
 // with an empty batch on a call that is never sent.
 #include "api/client/bypass.h"
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "api/client/failover.h"
 #include "api/client/homes.h"
@@ -425,7 +426,8 @@ static enum status lc_launch(struct lc_request *request, enum status encoded) {
 enum status lc_read(struct lc_client *self, const struct lc_read *read,
                     const struct lc_call *call) {
     if (lc__read_bypasses(read->consistency)) { return STATUS_FAILED_PRECONDITION; }
-    if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
+    if (lc__read_has_unix_time(read) ||
+        lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
         return STATUS_INVALID_ARGUMENT;
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_READ, call);
@@ -446,7 +448,8 @@ enum status lc_commit_noted(struct lc_client *self, const struct lc_commit *comm
 
 enum status lc__commit_start(struct lc_client *self, const struct lc_commit *commit,
                              const char *note, const struct lc_call *call) {
-    if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
+    if (lc__commit_has_unix_time(commit) ||
+        (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace))) {
         return STATUS_INVALID_ARGUMENT;
     }
     struct lc_request *request = lc__request_new(self, LC_KIND_COMMIT, call);

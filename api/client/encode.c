@@ -75,8 +75,6 @@ bool lc__is_strong(enum lc_consistency consistency) {
 
 void lc__put_snapshot(struct proto_writer *w, struct proto_snapshot_fields numbers,
                       const struct lc_snapshot *snapshot, uint64_t hlc) {
-    lc__check_timestamp("at", snapshot->at);
-    lc__check_timestamp("at_least", snapshot->at_least);
     proto_put_uint(w, numbers.consistency, (uint64_t)snapshot->consistency);
     proto_put_fixed64(w, numbers.at_least, snapshot->at_least);
     proto_put_fixed64(w, numbers.hlc, hlc);
@@ -125,7 +123,6 @@ void lc__put_condition(struct proto_writer *w, uint32_t field,
     case LC_VERSION_EQUALS:
     case LC_TIMESTAMP_AT_MOST:
     case LC_COMMIT_BEFORE:
-        lc__check_timestamp("a condition's timestamp", condition->timestamp);
         proto_put_fixed64_always(w, (uint32_t)condition->kind, condition->timestamp);
         break;
     }
@@ -215,7 +212,6 @@ void lc__put_mutation(struct proto_writer *w, uint32_t field, const struct lc_mu
                             ? LC_MERGE_OVERHEAD
                             : LC_WRITE_OVERHEAD + (ends ? LC_VARINT_MAX + 1 : 0);
     const size_t size = mutation->key.size + mutation->value.size + more;
-    lc__check_mutation_times(mutation);
     size_t outer = proto_open(w, field, size + LC_OPEN_OVERHEAD);
     size_t inner = proto_open(w, lc_mutation_field(mutation->kind), size);
     proto_put_bytes(w, lc__is_of_effect(mutation) ? 2 : 1, mutation->key);
@@ -283,7 +279,6 @@ static void lc_put_commit(struct proto_writer *w, const struct lc_commit *commit
     for (uint32_t i = 0; i < commit->read_count; i++) {
         lc_put_span(w, &commit->reads[i]);
     }
-    lc__check_timestamp("snapshot", commit->snapshot);
     proto_put_fixed64(w, 8, commit->snapshot);
 }
 

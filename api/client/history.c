@@ -57,13 +57,15 @@ static bool visit_version(const Lightcone__V1__KeyVersion *version, struct slice
 
 enum status lc_history(struct lc_client *self, const struct lc_history_options *options,
                        lc_version_fn visit, void *ctx, struct err *err) {
+    if (lc__is_unix_time(options->before)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);
+    }
     Lightcone__V1__KeyHistoryRequest request = LIGHTCONE__V1__KEY_HISTORY_REQUEST__INIT;
     request.keyspace_id = options->keyspace;
     request.key = (ProtobufCBinaryData){options->key.size, (uint8_t *)options->key.data};
     request.limit = PAGE_VERSIONS;
     request.before = options->before != 0 ? options->before : UINT64_MAX;
     request.full = true;
-    lc__check_timestamp("before", options->before);
     const struct lc_admin_call call = {"KeyHistory", &request.base,
                                        .timeout_ms = options->timeout_ms};
     enum status st = STATUS_OK;

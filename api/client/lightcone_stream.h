@@ -67,7 +67,7 @@ struct lc_watch_options {
     uint32_t keyspace;
     struct slice start;
     struct slice end;
-    uint64_t after;
+    uint64_t after;  // 0 = now; for a checkpoint that starts at 0, pass LC_WATCH_OLDEST
     bool old_values;
     uint32_t resolved_interval_ms;
 };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // lightcone_time.h - liblightcone: timestamps. They are not Unix times: convert a Unix time before
-// you pass it as `at`, `after`, `expires_at`, `not_before` or in a condition.
+// you pass it as `at`, `after`, `expires_at`, `not_before` or in a condition. Otherwise the call
+// fails with INVALID_ARGUMENT.
 // Invariants: a timestamp has microseconds since 1970 in its upper 52 bits.
 // Ownership:  none.
 // Thread:     any.

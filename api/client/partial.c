@@ -115,6 +115,9 @@ static struct reply *take_response(struct lc_client *client,
 enum status lc_read_partial(struct lc_client *self, const struct lc_partial_read *read,
                             struct lc_partial_reply **out_reply, struct err *err) {
     if (lc__read_bypasses(read->read.consistency)) { return lc__bypass_err(err); }
+    if (lc__read_has_unix_time(&read->read)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);
+    }
     if (lc__home_rejects_token(self, read->read.keyspace, read->read.consistency,
                                read->read.at_least)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);

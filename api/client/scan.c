@@ -416,6 +416,9 @@ static enum status lc_scan_read(struct lc_scan *self, struct err *err) {
 static enum status lc_check_options(struct lc_client *client, const struct lc_scan_options *options,
                                     struct err *err) {
     if (lc__read_bypasses(options->consistency)) { return lc__bypass_err(err); }
+    if (lc__is_unix_time(options->at) || lc__is_unix_time(options->at_least)) {
+        return err_set(err, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);
+    }
     if (lc__home_rejects_token(client, options->keyspace, options->consistency,
                                options->at_least)) {
         return err_set(err, STATUS_INVALID_ARGUMENT, LC_TOKEN_NEEDS_HOME);

@@ -23,7 +23,6 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     self->keyspace = options->keyspace;
     self->begin = options->begin;
     self->snapshot = options->snapshot;
-    lc__check_timestamp("snapshot", options->snapshot);
     self->deadline_ns = lc__now_ns() + timeout_ms * UINT64_C(1000000);
     if (options->txn == NULL) {
         lc_txn_id_make(self->id);
@@ -36,6 +35,9 @@ struct lc_txn *lc__txn_create(struct lc_client *client, const struct lc_txn_opti
     buf_init(&self->home, LC_TXN_WRITES_MAX);
     buf_init(&self->message, 2 * LC_MESSAGE_SIZE_MAX);
     buf_init(&self->queued, 2 * LC_MESSAGE_SIZE_MAX - LC_MESSAGE_SIZE_SOFT_MAX);
+    if (lc__is_unix_time(options->snapshot)) {
+        lc__txn_fail_status(self, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);
+    }
     return self;
 }
 
@@ -338,6 +340,9 @@ enum status lc_txn_commit(struct lc_txn *self, const struct lc_condition *condit
     // After a commit whose answer was lost, another call asks for the outcome again.
     if (self->over && !(self->failed && self->may_have_committed)) {
         return lc_txn_over(self, out);
+    }
+    if (lc__conditions_have_unix_time(conditions, count)) {
+        lc__txn_fail_status(self, STATUS_INVALID_ARGUMENT, LC_UNIX_TIME_TEXT);
     }
     if (!self->has_home && count > 0 &&
         lc__txn_set_home(self, conditions[0].key, false) != STATUS_OK) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The waiting forms: start a request, sleep until its callback has copied the result.
 #include "api/client/bypass.h"
+#include "api/client/call.h"
 #include "api/client/client_internal.h"
 #include "api/client/homes.h"
 #include "api/client/lightcone_history.h"
@@ -114,6 +115,7 @@ static enum status lc_waiter_end(struct lc_waiter *waiter, enum status started) 
 enum status lc_read_wait(struct lc_client *self, const struct lc_read *read, uint32_t timeout_ms,
                          struct lc_reply *out) {
     if (lc__read_bypasses(read->consistency)) { return lc__bypass_reply(out); }
+    if (lc__read_has_unix_time(read)) { return lc__reply_invalid(out, LC_UNIX_TIME_TEXT); }
     if (lc__home_rejects_token(self, read->keyspace, read->consistency, read->at_least)) {
         return lc__reply_invalid(out, LC_TOKEN_NEEDS_HOME);
     }
@@ -130,6 +132,7 @@ enum status lc_commit_wait(struct lc_client *self, const struct lc_commit *commi
 enum status lc_commit_noted_wait(struct lc_client *self, const struct lc_commit *commit,
                                  const char *note, uint32_t timeout_ms, struct lc_reply *out) {
     if (lc__bypasses()) { return lc__bypass_reply(out); }
+    if (lc__commit_has_unix_time(commit)) { return lc__reply_invalid(out, LC_UNIX_TIME_TEXT); }
     if (commit->txn != NULL && lc__home_is_implicit(self, commit->keyspace)) {
         return lc__reply_invalid(out, LC_TXN_NEEDS_HOME);
     }

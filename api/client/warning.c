@@ -64,38 +64,32 @@ uint64_t lc_timestamp_to_unix_ms(uint64_t timestamp) {
     return hlc_wall_us((struct hlc_ts){timestamp}) / 1000;
 }
 
-// Returns the unit in which the number is a Unix time between 2001 and 2096, or NULL. As
-// timestamps, all of these are before 2001.
-static const char *unix_unit(uint64_t number) {
-    static const char *const units[] = {"seconds", "milliseconds", "microseconds", "nanoseconds"};
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]) && number > 0; i++, number /= 1000) {
-        if (number >= UINT64_C(1000000000) && number < UINT64_C(4000000000)) { return units[i]; }
+// The range is 2001 to 2096, in units from seconds to nanoseconds. As timestamps, all of these
+// numbers are before 2001.
+bool lc__is_unix_time(uint64_t number) {
+    const uint64_t since_s = UINT64_C(1000000000);
+    const uint64_t until_s = UINT64_C(4000000000);
+    for (uint64_t rate = 1; rate <= UINT64_C(1000000000); rate *= 1000) {
+        if (number >= since_s * rate && number < until_s * rate) { return true; }
     }
-    return NULL;
+    return false;
 }
 
-void lc__check_timestamp(const char *name, uint64_t timestamp) {
-    const char *unit = unix_unit(timestamp);
-    if (unit == NULL) { return; }
-    char text[TEXT_SIZE];
-    (void)snprintf(text, sizeof(text),
-                   "%s looks like a Unix time in %s, but is read as a timestamp far in the past; "
-                   "convert it with lc_timestamp_from_unix_ms",
-                   name, unit);
-    lc__warn(slice_from_string(text));
+bool lc__read_has_unix_time(const struct lc_read *read) {
+    return lc__is_unix_time(read->at) || lc__is_unix_time(read->at_least);
 }
 
-void lc__check_mutation_times(const struct lc_mutation *mutation) {
-    const enum lc_mutation_kind kind = mutation->kind;
-    const uint64_t time = mutation->effect.not_before;
-    if (time == 0) { return; }
-    if (kind == LC_EMIT) {
-        lc__check_timestamp("not_before", time);
-    } else if (kind == LC_PUT_UNTIL || kind == LC_ASSIGN_UNTIL) {
-        lc__check_timestamp("expires_at", time);
-    } else if (kind != LC_CONSUME && time >= UINT64_C(1000000000000)) {
-        lc__warn(
-            SLICE_LITERAL("ttl_ms exceeds 30 years and looks like a point in time, but is read "
-                          "as a duration; use lc_mutation_put_until for an expiry time"));
+bool lc__conditions_have_unix_time(const struct lc_condition *conditions, uint32_t count) {
+    for (uint32_t i = 0; i < count; i++) {
+        const enum lc_condition_kind kind = conditions[i].kind;
+        const bool has_timestamp =
+            kind == LC_VERSION_EQUALS || kind == LC_TIMESTAMP_AT_MOST || kind == LC_COMMIT_BEFORE;
+        if (has_timestamp && lc__is_unix_time(conditions[i].timestamp)) { return true; }
     }
+    return false;
+}
+
+bool lc__commit_has_unix_time(const struct lc_commit *commit) {
+    return lc__is_unix_time(commit->snapshot) ||
+           lc__conditions_have_unix_time(commit->conditions, commit->condition_count);
 }

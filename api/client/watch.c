@@ -21,7 +21,8 @@ struct lc_watch {
     struct buf writers;      // of lc_writer, for all items
     struct buf writer_ends;  // of uint32_t: where those of each item end
     enum status broken;
-    uint64_t newest;  // the timestamp of the last change that was delivered
+    const char *refusal;  // why `broken` is INVALID_ARGUMENT
+    uint64_t newest;      // the timestamp of the last change that was delivered
     bool delivers_early;
     bool wants_writers;
     bool has_expirations;
@@ -62,11 +63,13 @@ struct lc_watch *lc_watch_open_with(struct lc_client *client,
     proto_put_uint(&w, 22, self->wants_writers);
     const bool oldest = (flags & LC_WATCH_OLDEST) != 0 && options->after == 0;
     self->broken = w.status != STATUS_OK ? w.status : resume_from(self, options->after, oldest);
-    lc__check_timestamp("after", options->after);
     self->is_home = shard_is_home(options->keyspace);
-    if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {
-        self->broken = STATUS_INVALID_ARGUMENT;
+    if (lc__is_unix_time(options->after)) {
+        self->refusal = LC_UNIX_TIME_TEXT;
+    } else if (options->after > 1 && lc__home_is_implicit(client, options->keyspace)) {
+        self->refusal = LC_NEEDS_HOME("a watch position");
     }
+    if (self->refusal != NULL) { self->broken = STATUS_INVALID_ARGUMENT; }
     return self;
 }
 
@@ -209,9 +212,7 @@ enum status lc_watch_next(struct lc_watch *self, uint32_t wait_ms, struct lc_cha
         if (message.size == 0) { return st; }
         self->broken = take(self, message);
     }
-    if (self->broken == STATUS_INVALID_ARGUMENT) {
-        return err_set(err, self->broken, LC_NEEDS_HOME("a watch position"));
-    }
+    if (self->refusal != NULL) { return err_set(err, self->broken, "%s", self->refusal); }
     if (self->broken == STATUS_ABORTED_RETRY) {
         return err_set(err, self->broken, "the watch broke within the changes of one timestamp");
     }

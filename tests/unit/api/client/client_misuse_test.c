@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Mistakes that are easy to make in C, and helpers that the conformance suite does not reach.
+#include "api/client/lightcone_history.h"
+#include "api/client/lightcone_partial.h"
 #include "api/client/lightcone_prefix.h"
+#include "api/client/lightcone_stream.h"
 #include "api/client/lightcone_time.h"
 #include "api/client/lightcone_tuple.h"
 #include "api/client/lightcone_txn.h"
-#include "api/client/lightcone_warning.h"
 #include "tests/unit/api/client/world.h"
 
 #include <setjmp.h>
@@ -47,29 +49,93 @@ static void test_a_body_that_misuses_its_transaction_commits_nothing(void **stat
     }
 }
 
-static void count_warning(void *count, const char *text) {
-    *(uint32_t *)count += strstr(text, "expires_at looks like a Unix time") != NULL;
+static const uint64_t UNIX_MS = UINT64_C(1800000000000);
+
+static void expect_unix_refusal(enum status st, struct err *err) {
+    assert_int_equal(st, STATUS_INVALID_ARGUMENT);
+    assert_non_null(strstr(err->message, "lc_timestamp_from_unix_ms"));
+    *err = (struct err){0};
 }
 
-static void test_a_unix_time_warns_once_per_unit(void **state) {
+static void expect_unix_reply(enum status st, struct lc_reply *reply) {
+    struct err err = {0};
+    const struct slice text = reply->result.message;
+    expect_unix_refusal(err_set(&err, st, "%.*s", (int)text.size, (const char *)text.data), &err);
+    assert_int_equal(reply->result.outcome, LC_ABORTED);
+    lc_reply_free(reply);
+}
+
+static void never_done(void *ctx, const struct lc_result *result) {
+    (void)ctx;
+    (void)result;
+    fail();
+}
+
+// Regression: the time was taken for one in 1970, so `at_least` allowed any stale value.
+static void test_a_read_refuses_a_unix_time(void **state) {
+    struct lc_client *client = ((struct world *)*state)->client;
+    const uint64_t times[] = {UNIX_MS / 1000, UNIX_MS, UNIX_MS * 1000, UNIX_MS * 1000000};
+    const struct slice key = world_text("k");
+    struct lc_reply reply;
+    struct err err = {0};
+    for (size_t i = 0; i < 2 * sizeof(times) / sizeof(times[0]); i++) {
+        const enum lc_consistency level = i % 2 == 0 ? LC_AT : LC_SESSION;
+        const uint64_t at = level == LC_AT ? times[i / 2] : 0;
+        const uint64_t at_least = level == LC_AT ? 0 : times[i / 2];
+        const struct lc_read read = {FAKE_KEYSPACE,        .keys = &key, .key_count = 1,
+                                     .consistency = level, .at = at,     .at_least = at_least};
+        const struct lc_scan_options range = {FAKE_KEYSPACE, .consistency = level, .at = at,
+                                              .at_least = at_least};
+        struct lc_partial_reply *partial = NULL;
+        struct lc_scan *scan = NULL;
+        uint64_t count = 0;
+        assert_int_equal(lc_read(client, &read, &(struct lc_call){.done = never_done}),
+                         STATUS_INVALID_ARGUMENT);
+        expect_unix_reply(lc_read_wait(client, &read, 0, &reply), &reply);
+        expect_unix_refusal(
+            lc_read_partial(client, &(struct lc_partial_read){.read = read}, &partial, &err), &err);
+        expect_unix_refusal(lc_scan_open(client, &range, &scan, &err), &err);
+        expect_unix_refusal(lc_count(client, &range, &count, NULL, &err), &err);
+    }
+    const struct lc_history_options history = {FAKE_KEYSPACE, .key = key, .before = UNIX_MS};
+    expect_unix_refusal(lc_history(client, &history, NULL, NULL, &err), &err);
+    struct lc_changes changes;
+    struct lc_watch *watch =
+        lc_watch_open(client, &(struct lc_watch_options){FAKE_KEYSPACE, .after = UNIX_MS});
+    expect_unix_refusal(lc_watch_next(watch, 0, &changes, &err), &err);
+    lc_watch_close(watch);
+    assert_int_equal(lc_timestamp_to_unix_ms(lc_timestamp_from_unix_ms(UNIX_MS)), UNIX_MS);
+}
+
+static enum status put_one(struct lc_txn *txn, void *ctx) {
+    (void)ctx;
+    return lc_txn_put(txn, world_text("k"), world_text("v"));
+}
+
+static void test_a_commit_refuses_a_unix_time(void **state) {
     struct world *world = *state;
-    const uint64_t ms = UINT64_C(1800000000000);
-    const uint64_t times[] = {lc_timestamp_from_unix_ms(ms), ms / 1000, ms / 1000, ms,
-                              ms * 1000000};
-    const uint32_t expected[] = {0, 1, 1, 2, 3};
-    uint32_t count = 0;
+    const struct lc_mutation put = {.kind = LC_PUT, .key = world_text("k")};
+    const struct lc_condition deadline = {
+        .kind = LC_COMMIT_BEFORE, .key = put.key, .timestamp = UNIX_MS};
+    const struct lc_commit commits[] = {
+        {FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1, .snapshot = UNIX_MS},
+        {FAKE_KEYSPACE, .mutations = &put, .mutation_count = 1, .conditions = &deadline,
+         .condition_count = 1}};
+    struct lc_reply reply;
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(
+            lc_commit(world->client, &commits[i], &(struct lc_call){.done = never_done}),
+            STATUS_INVALID_ARGUMENT);
+        expect_unix_reply(lc_commit_wait(world->client, &commits[i], 0, &reply), &reply);
+    }
+    const struct lc_txn_options past = {.keyspace = FAKE_KEYSPACE, .snapshot = UNIX_MS};
+    expect_unix_reply(lc_txn_run(world->client, &past, put_one, NULL, &reply), &reply);
     struct lc_txn *txn =
         lc_txn_begin(world->client, &(struct lc_txn_options){.keyspace = FAKE_KEYSPACE});
-    lc_set_warning_handler(count_warning, &count);
-    for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
-        const struct lc_mutation put =
-            lc_mutation_put_until(world_text("k"), SLICE_EMPTY, times[i]);
-        assert_int_equal(lc_txn_write(txn, &put, 1), STATUS_OK);
-        assert_int_equal(count, expected[i]);
-    }
-    lc_set_warning_handler(NULL, NULL);
+    assert_int_equal(put_one(txn, NULL), STATUS_OK);
+    expect_unix_reply(lc_txn_commit(txn, &deadline, 1, &reply), &reply);
     lc_txn_close(txn);
-    assert_int_equal(lc_timestamp_to_unix_ms(times[0]), ms);
+    assert_int_equal(fake_node_applied(world->node), 0);
 }
 
 static void test_a_prefix_call_stays_inside_its_prefix(void **state) {
@@ -129,7 +195,8 @@ static void test_one_element_can_fill_a_tuple(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         WORLD_BATCH(test_a_body_that_misuses_its_transaction_commits_nothing),
-        WORLD_BATCH(test_a_unix_time_warns_once_per_unit),
+        WORLD_BATCH(test_a_read_refuses_a_unix_time),
+        WORLD_BATCH(test_a_commit_refuses_a_unix_time),
         WORLD_BATCH(test_a_prefix_call_stays_inside_its_prefix),
         cmocka_unit_test(test_a_tuple_returns_its_elements),
         cmocka_unit_test(test_one_element_can_fill_a_tuple),
