@@ -77,14 +77,17 @@ func parseJSON(text []byte) (v any) {
 	return v
 }
 
-// decodeJSON fails instead of rounding a number to a float64, or replacing bytes that are not UTF-8.
+// decodeJSON fails instead of rounding a number to a float64, taking null for a zero value, or
+// replacing text that is not Unicode.
 func decodeJSON(text []byte, v any) error {
 	if !utf8.Valid(text) {
 		return errors.New("it is not UTF-8")
-	} else if err := json.Unmarshal(text, v); err != nil || !mayRound(text) {
+	} else if err := json.Unmarshal(text, v); err != nil {
 		return err
+	} else if mayRound(text) || bytes.Contains(text, []byte("null")) || mayHaveSurrogate(text) {
+		return checkUnchanged(text, v)
 	}
-	return checkNumbers(text, v)
+	return nil
 }
 
 // checkLossless fails if decoding a document into a T and encoding it again would lose part of it.
@@ -93,7 +96,7 @@ func checkLossless[T any](text []byte) error {
 	decoder, v := json.NewDecoder(bytes.NewReader(text)), new(T)
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(v); err == nil {
-		return checkNumbers(text, v)
+		return checkUnchanged(text, v)
 	} else if json.Unmarshal(text, new(T)) == nil {
 		return err
 	}
@@ -118,36 +121,52 @@ func mayRound(text []byte) bool {
 	return false
 }
 
-// checkNumbers fails if v, which was decoded from the text, would be encoded with other numbers.
-func checkNumbers(text []byte, v any) error {
-	again, _ := json.Marshal(v)
-	if number := changedNumber(parseJSON(text), parseJSON(again)); number != "" {
-		return fmt.Errorf("%.60s would be rounded; decode it into an int64 or a json.Number", number)
-	}
-	return nil
+func mayHaveSurrogate(text []byte) bool {
+	return bytes.Contains(text, []byte(`\ud`)) || bytes.Contains(text, []byte(`\uD`))
 }
 
-// changedNumber compares the numbers that have the same place in two parsed values.
-func changedNumber(before, after any) (changed json.Number) {
+// countReplacements counts U+FFFD, which the decoder puts in place of an unpaired surrogate.
+func countReplacements(text []byte) int {
+	return bytes.Count(text, []byte("\ufffd")) + bytes.Count(bytes.ToLower(text), []byte(`\ufffd`))
+}
+
+// checkUnchanged fails if v, which was decoded from the text, would be encoded with other values.
+func checkUnchanged(text []byte, v any) error {
+	again, err := json.Marshal(v)
+	if err != nil { // It cannot be stored again, so there is nothing to compare.
+		return nil
+	} else if mayHaveSurrogate(text) && countReplacements(again) > countReplacements(text) {
+		return errors.New("an unpaired surrogate would be replaced; decode it into a json.RawMessage")
+	}
+	return compareValues("value", parseJSON(text), parseJSON(again))
+}
+
+// compareValues compares the numbers and nulls that have the same place in two parsed values.
+// A null may be left out, because a missing field counts as null.
+func compareValues(field string, before, after any) (err error) {
 	switch before := before.(type) {
+	case nil:
+		if after != nil {
+			return fmt.Errorf("the null in %.60q would become a value; use a pointer, or omitempty", field)
+		}
 	case json.Number:
 		if now, ok := after.(json.Number); ok && normalize(string(now)) != normalize(string(before)) {
-			return before
+			return fmt.Errorf("%.60s would be rounded; decode it into an int64 or a json.Number", before)
 		}
 	case []any:
 		now, _ := after.([]any)
-		for i := 0; i < len(before) && i < len(now) && changed == ""; i++ {
-			changed = changedNumber(before[i], now[i])
+		for i := 0; i < len(before) && i < len(now) && err == nil; i++ {
+			err = compareValues(field, before[i], now[i])
 		}
 	case map[string]any:
 		now, _ := after.(map[string]any)
 		for name, value := range before {
-			if changed = changedNumber(value, memberOf(now, name)); changed != "" {
+			if err = compareValues(name, value, memberOf(now, name)); err != nil {
 				break
 			}
 		}
 	}
-	return changed
+	return err
 }
 
 // memberOf prefers the exact name, but ignores case like encoding/json.

@@ -85,7 +85,7 @@ func valueOf(row *Row, err error) ([]byte, error) {
 	return row.Value, nil
 }
 
-// JSON decodes the row's value into v. It fails if a float64 in v would round a number.
+// JSON decodes the row's value into v. It fails if v would change a number, a null or a string.
 func (r Row) JSON(v any) error { return public(r.decode(v)) }
 
 func (r Row) decode(v any) *Error {

@@ -25,6 +25,26 @@ func TestJSONChangesNoValue(t *testing.T) {
 	must(db.PutJSON(ctx, "k", []any{"\ufffd", `\ufffd`, json.RawMessage(`"\ufffd"`)}))
 }
 
+func TestJSONKeepsNullsAndSurrogates(t *testing.T) {
+	db := fresh(t)
+	must(db.Put(ctx, "k", []byte(`{"price":null,"sizes":[1,null]}`)))
+	fails(t, failure(db.GetJSON(ctx, "k", new(struct{ Price int }))), lightcone.ErrInvalidArgument, `null in "price"`)
+	fails(t, failure(db.GetJSON(ctx, "k", new(struct{ Sizes []int }))), lightcone.ErrInvalidArgument, `null in "sizes"`)
+	must(db.GetJSON(ctx, "k", new(any)))
+	must(db.GetJSON(ctx, "k", new(struct {
+		Price int `json:",omitempty"`
+		Sizes []*int
+	})))
+	for _, text := range []string{`{"a":"\ud83d"}`, `{"a":"\uFFFD\uDE00"}`, `{"\ud83d":"a"}`} {
+		must(db.Put(ctx, "k", []byte(text)))
+		fails(t, failure(db.GetJSON(ctx, "k", new(any))), lightcone.ErrInvalidArgument, "surrogate")
+		must(db.GetJSON(ctx, "k", new(json.RawMessage)))
+		must(db.GetJSON(ctx, "k", new(struct{ Other int })))
+	}
+	must(db.Put(ctx, "k", []byte(`["\ud83d\ude00","\uFFFD","\\ud83d"]`)))
+	must(db.GetJSON(ctx, "k", new([]string)))
+}
+
 func TestATypedCollectionDropsNothing(t *testing.T) {
 	type user struct {
 		Name  string  `json:"name"`
@@ -36,6 +56,10 @@ func TestATypedCollectionDropsNothing(t *testing.T) {
 		equal(t, newer.Put(ctx, 1, json.RawMessage(text)), nil)
 		fails(t, older.Put(ctx, 1, *must(older.Get(ctx, 1))), lightcone.ErrFailedPrecondition, "would lose")
 		equal(t, string(*must(newer.Get(ctx, 1))), text)
+	}
+	for _, text := range []string{`{"name":null}`, `{"name":"\ud83d"}`} {
+		equal(t, newer.Put(ctx, 1, json.RawMessage(text)), nil)
+		fails(t, older.Put(ctx, 1, user{}), lightcone.ErrFailedPrecondition, "would lose")
 	}
 	must(older.Delete(ctx, 1))
 	equal(t, older.Put(ctx, 1, user{"Ann", 0.1}), nil)
