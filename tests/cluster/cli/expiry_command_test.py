@@ -46,7 +46,7 @@ class CommandTest(ExpiryCase):
 
     def test_a_put_gets_its_own_end_or_the_default(self):
         self.assertIn(b"ttl 2h\n", self.sh("lightcone kv put $KS before v >/dev/null; lightcone keyspace alter $KS --ttl 2h"))
-        self.assertRegex(self.sh("lightcone keyspace list").decode(), rf"(?s)TTL\n.* {self.keyspace} +1 +2h\n")
+        self.assertRegex(self.sh("lightcone keyspace list").decode(), rf"(?s)TTL +MODE\n.* {self.keyspace} +1 +2h +strict\n")
         self.assertNotIn(b"TTL", self.sh("lightcone keyspace list --quiet"))
         self.sh(f"""lightcone kv put $KS default v; lightcone kv put $KS own v --ttl 1h --if-absent; lightcone kv put $KS never v --ttl never
                     lightcone kv put $KS far v --expires-at {FAR}; lightcone keyspace alter $KS --retention 1d""")
