@@ -130,11 +130,24 @@ static enum status check_permanent(const struct import *self, const struct rows_
                    row->line, ttl);
 }
 
+// Only in an export does that column set the expiry time. Elsewhere, the rows would outlive it.
+static enum status check_expiry_column(const struct import *self, struct err *err) {
+    if (self->ttl.kind != LIFETIME_DEFAULT ||
+        self->file.rows.warnings.entries[WARNINGS_EXPIRY_COLUMN].count == 0) {
+        return STATUS_OK;
+    }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "the column \"expires_at\" would set no expiry time; to apply it, use the "
+                   "columns that `kv export` writes, and to treat it as data, pass --ttl never or "
+                   "--ttl DURATION");
+}
+
 // Sets *out_end at the end of the file.
 static enum status next_row(struct import *self, struct rows_row *out_row, bool *out_end,
                             struct err *err) {
     const enum status st = rows_next(&self->file.rows, out_row, out_end, err);
     if (st != STATUS_OK || *out_end) { return st; }
+    if (check_expiry_column(self, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     return self->is_home ? check_for_home(out_row, err) : check_permanent(self, out_row, err);
 }
 

@@ -6,7 +6,6 @@
 #include "api/cli/dispatch.h"
 
 #include "api/cli/base/arena.h"
-#include "api/cli/base/moment.h"
 #include "api/cli/base/suggest.h"
 #include "api/cli/commands.h"
 #include "api/cli/help.h"
@@ -160,12 +159,10 @@ static enum cli_exit run_in_session(struct cli *cli) {
     return exit;
 }
 
-static void warn_of_doubtful_times(struct cli *cli) {
+static void warn_of_doubtful_durations(struct cli *cli) {
     for (size_t i = 0; i < cli->args.value_count; i++) {
         const struct args_value *it = &cli->args.values[i];
-        const char *form = it->option->placeholder;
-        const bool is_time = form != NULL && strncmp(form, "TIMESTAMP", strlen("TIMESTAMP")) == 0;
-        const char *doubt = is_time ? moment_doubt(it->text) : args_doubt(it);
+        const char *doubt = args_doubt(it);
         if (doubt != NULL) {
             cli_warn(cli, "warning: --%s %.60s: %s", it->option->name, it->text, doubt);
         }
@@ -192,7 +189,7 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
     if (st != STATUS_OK) { return cli_usage(cli, "%s", err->message); }
     enum cli_exit exit = check_operands(cli);
     if (!cli->command->runs_until_stopped) { cli_hold_reports(cli); }
-    warn_of_doubtful_times(cli);
+    warn_of_doubtful_durations(cli);
     if (exit == CLI_OK) { exit = target_resolve_keyspace(cli); }
     return exit == CLI_OK ? run_in_session(cli) : exit;
 }

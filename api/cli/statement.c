@@ -6,7 +6,6 @@
 #include "api/cli/base/arena.h"
 #include "api/cli/base/args.h"
 #include "api/cli/base/key.h"
-#include "api/cli/base/moment.h"
 #include "api/cli/base/text.h"
 #include "api/cli/elements.h"
 #include "api/client/lightcone_homes.h"
@@ -132,8 +131,6 @@ static enum status take_lifetime(struct statement *self, struct err *err) {
         (ttl ? lifetime_parse_ttl : lifetime_parse_end)(word(self, at + 1), &self->lifetime, err);
     if (st != STATUS_OK) {
         err_wrap(err, "%s", word(self, at));
-    } else if (end && moment_doubt(word(self, at + 1)) != NULL) {
-        self->warning = moment_doubt(word(self, at + 1));
     } else if (end &&
                self->lifetime.amount <= hlc_from_wall(system_time_ns(CLOCK_REALTIME) / 1000).v) {
         self->warning = "the expiry time is in the past, so this put deletes the key";

@@ -48,13 +48,13 @@ struct statement {
     int64_t min;
     uint32_t limit;            // SCAN; 0 = all rows
     struct lifetime lifetime;  // PUT
-    const char *warning;       // a word was read in a way that may surprise; NULL = none
+    const char *warning;       // the effect may surprise; NULL = none
 };
 
 // Blanks separate words, quotes of either kind hold them together, '#' at the beginning of a word
 // begins a comment. Escapes as in keys (\xNN, \n, \t, \r, \\), and \" and \' and \# and a blank
-// behind a backslash; within '...' and in JSON everything is as it stands. INVALID_ARGUMENT says
-// what is wrong; the statement is to be freed in any case.
+// behind a backslash; within '...' and in JSON everything is as it stands. \n, \t and \r need
+// double quotes. INVALID_ARGUMENT says what is wrong; the statement is to be freed in any case.
 NODISCARD enum status statement_parse(struct statement *out, struct slice line, struct err *err);
 // With `tuples`, an unquoted key that starts with ( or [ is a tuple, and its word is the encoding.
 NODISCARD enum status statement_parse_keys(struct statement *out, struct slice line, bool tuples,

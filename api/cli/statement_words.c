@@ -62,19 +62,22 @@ static bool is_letter(uint8_t c) {
 }
 
 // Returns whether a quote stands here that holds a part of the word at `start` together.
-static bool opens_quotes(struct cutting *self, size_t start) {
+static bool opens_quotes(const struct cutting *self, size_t start) {
     const uint8_t *here = self->line.data + self->at;
     if (*here != '"' && *here != '\'') { return false; }
     if (self->at == start || here[-1] == '"' || here[-1] == '\'') { return true; }
     const uint8_t *partner = memchr(here + 1, *here, self->line.size - self->at - 1);
-    if (partner == NULL || (*here == '\'' && is_letter(here[-1]) && is_letter(ahead(self, 1)))) {
-        return false;
-    }
-    if (self->line.data[start] != '-') {
-        self->out->warning =
-            "quotes inside a word are removed; escape a quote with a backslash to keep it";
-    }
-    return true;
+    return partner != NULL && !(*here == '\'' && is_letter(here[-1]) && is_letter(ahead(self, 1)));
+}
+
+// Quotes inside a word may be data, as in {'a':1}. Only those of an option's value cannot be.
+static enum status check_quotes(const struct cutting *self, size_t start, struct err *err) {
+    const uint8_t *word = self->line.data + start;
+    const uint8_t *here = self->line.data + self->at;
+    if (here == word || *word == '-' || here[-1] == '"' || here[-1] == '\'') { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT,
+                   "quotes inside a word would be removed; quote the whole word instead, or "
+                   "escape each quote with a backslash to keep it");
 }
 
 static bool take_json(struct cutting *self) {
@@ -96,12 +99,13 @@ static enum status take_text(struct cutting *self, struct err *err) {
     buf_reset(&self->raw);
     while (st == STATUS_OK && !json_text_is_blank(ahead(self, 0))) {
         if (opens_quotes(self, start)) {
-            st = take_quoted(self, err);
+            st = check_quotes(self, start, err);
+            if (st == STATUS_OK) { st = take_quoted(self, err); }
         } else if (ahead(self, 0) == '\\') {
             if (strchr("tnr", ahead(self, 1)) != NULL) {
-                self->out->warning =
-                    "\\t, \\n and \\r are read as control characters; use single quotes to keep "
-                    "a backslash";
+                return err_set(err, STATUS_INVALID_ARGUMENT,
+                               "an unquoted \\t, \\n or \\r is ambiguous; use double quotes for a "
+                               "control character, or single quotes to keep the backslash");
             }
             st = take_escape(self, err);
         } else {

@@ -220,7 +220,6 @@ static enum cli_exit commit(struct cli *cli, const struct write *write, const ui
 }
 
 enum cli_exit write_run(struct cli *cli, struct write write) {
-    if (session_check_key(cli, args_operand(&cli->args, 1)) != CLI_OK) { return CLI_USAGE; }
     uint8_t txn[LC_TXN_ID_SIZE];
     const char *given = args_text(&cli->args, "txn-id");
     struct buf key;

@@ -75,7 +75,42 @@ static uint64_t from_calendar(const char *text, const char **why) {
                : 0;
 }
 
+static bool is_compact_date(const char *month_day_hour) {
+    int fields[3];
+    for (size_t i = 0; i < 3; i++) {
+        fields[i] = 10 * (month_day_hour[2 * i] - '0') + month_day_hour[2 * i + 1] - '0';
+    }
+    return fields[0] >= 1 && fields[0] <= 12 && fields[1] >= 1 && fields[1] <= 31 && fields[2] < 24;
+}
+
+// Returns why the text can mean two different times, or NULL.
+static const char *ambiguity_of(const char *text) {
+    // The cluster prints six decimals, and a counter without leading zeros.
+    const char *counter = strstr(text, "Z+");
+    const char *point = strchr(text, '.');
+    if (counter != NULL && strcmp(counter, "Z+0") != 0 && strchr(counter, ':') == NULL &&
+        (counter[2] == '0' || point == NULL || counter - point != 7)) {
+        return "Z means UTC, and a number after it is a logical counter; for another time zone, "
+               "omit the Z";
+    }
+    // YYYYMMDDhh or YYMMDDhhmm. As Unix times, these start in 2033.
+    if (strlen(text) == 10 && strspn(text, DIGITS) == 10 && text[0] == '2' &&
+        ((text[1] == '0' && is_compact_date(text + 4)) ||
+         (is_compact_date(text + 2) && text[8] < '6'))) {
+        return "it could be a date or a Unix time; write a date like 2030-01-01T00:00Z, or append "
+               "s to a Unix time";
+    }
+    return NULL;
+}
+
+enum status moment_check_ambiguity(const char *text, struct err *err) {
+    const char *why = ambiguity_of(text);
+    if (why == NULL) { return STATUS_OK; }
+    return err_set(err, STATUS_INVALID_ARGUMENT, "\"%.60s\" is ambiguous: %s", text, why);
+}
+
 enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struct err *err) {
+    if (moment_check_ambiguity(text, err) != STATUS_OK) { return STATUS_INVALID_ARGUMENT; }
     const char *why =
         "expected a time such as 2026-11-20T13:00:00+01:00, a Unix time such as 1795176000s, or a "
         "relative time such as -5m";
@@ -100,31 +135,4 @@ enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out, struc
     }
     *out = hlc_from_wall(us).v;
     return STATUS_OK;
-}
-
-static bool is_compact_date(const char *month_day_hour) {
-    int fields[3];
-    for (size_t i = 0; i < 3; i++) {
-        fields[i] = 10 * (month_day_hour[2 * i] - '0') + month_day_hour[2 * i + 1] - '0';
-    }
-    return fields[0] >= 1 && fields[0] <= 12 && fields[1] >= 1 && fields[1] <= 31 && fields[2] < 24;
-}
-
-const char *moment_doubt(const char *text) {
-    // The cluster prints six decimals, and a counter without leading zeros.
-    const char *counter = strstr(text, "Z+");
-    const char *point = strchr(text, '.');
-    if (counter != NULL && strcmp(counter, "Z+0") != 0 && strchr(counter, ':') == NULL &&
-        (counter[2] == '0' || point == NULL || counter - point != 7)) {
-        return "the time is read as UTC, because the number after Z+ is a logical counter; "
-               "for another time zone, omit the Z";
-    }
-    // YYYYMMDDhh or YYMMDDhhmm. As Unix times, these start in 2033.
-    if (strlen(text) == 10 && strspn(text, DIGITS) == 10 && text[0] == '2' &&
-        ((text[1] == '0' && is_compact_date(text + 4)) ||
-         (is_compact_date(text + 2) && text[8] < '6'))) {
-        return "the number is read as a Unix time, not as a date; write a date like "
-               "2030-01-01T00:00Z, or append s to a Unix time";
-    }
-    return NULL;
 }

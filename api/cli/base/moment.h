@@ -11,8 +11,8 @@
 #include <stdint.h>
 
 // Sets *out to a timestamp. now_us is what "-5m" counts from. INVALID_ARGUMENT says what is
-// missing.
+// missing or ambiguous.
 NODISCARD enum status moment_parse(const char *text, uint64_t now_us, uint64_t *out,
                                    struct err *err);
-// Returns a warning if moment_parse may read the time differently than it was meant, or NULL.
-const char *moment_doubt(const char *text);
+// Refuses text that can mean two different times, as moment_parse does.
+NODISCARD enum status moment_check_ambiguity(const char *text, struct err *err);

@@ -236,5 +236,5 @@ enum status csv_export_read(struct rows *rows, const struct slice cells[CSV_EXPO
         return err_set(err, STATUS_INVALID_ARGUMENT, "unknown type \"%.*s\"", rows__shown(type),
                        (const char *)type.data);
     }
-    return expiry.size > 0 ? rows__parse_expiry(rows, expiry, row, err) : STATUS_OK;
+    return expiry.size > 0 ? rows__parse_expiry(expiry, row, err) : STATUS_OK;
 }

@@ -26,11 +26,14 @@ const char *rows__format_expiry(const struct rows_row *row, char out[TEXT_SIZE])
     return row->names_end ? "never" : NULL;
 }
 
-enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
-                               struct err *err) {
+enum status rows__parse_expiry(struct slice field, struct rows_row *row, struct err *err) {
     char text[TEXT_SIZE];
     (void)snprintf(text, sizeof(text), "%.*s", (int)field.size, (const char *)field.data);
     row->names_end = true;
+    if (moment_check_ambiguity(text, err) != STATUS_OK) {
+        err_wrap(err, "\"expires_at\"");
+        return STATUS_INVALID_ARGUMENT;
+    }
     if (strcmp(text, "never") != 0 &&
         (field.size >= sizeof(text) || moment_parse(text, 0, &row->expires_at, NULL) != STATUS_OK ||
          row->expires_at == 1)) {
@@ -38,9 +41,6 @@ enum status rows__parse_expiry(struct rows *self, struct slice field, struct row
             err, STATUS_INVALID_ARGUMENT,
             "\"expires_at\" is not a valid time: expected \"2030-01-01T00:00:00Z\", a Unix time,"
             " or \"never\"");
-    }
-    if (moment_doubt(text) != NULL) {
-        warnings_add(&self->warnings, WARNINGS_TIME, row->line, field);
     }
     if (row->type == 0 || (row->type <= TYPE_GROW_COUNTER && row->expires_at != 0)) {
         return STATUS_OK;

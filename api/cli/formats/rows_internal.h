@@ -27,8 +27,7 @@ enum status rows__build_key(struct rows *self, const struct key_template_value *
 // Returns 0 for an unknown name.
 uint8_t rows__parse_type(struct slice name);
 // Accepts only absolute times and "never". Call it after setting row->type.
-enum status rows__parse_expiry(struct rows *self, struct slice field, struct rows_row *row,
-                               struct err *err);
+enum status rows__parse_expiry(struct slice field, struct rows_row *row, struct err *err);
 
 // Returns the row's "expires_at" field, or NULL if it has none.
 const char *rows__format_expiry(const struct rows_row *row, char out[TEXT_SIZE]);

@@ -152,11 +152,10 @@ static enum status finish_bytes(struct rows *self, const struct object *object, 
 }
 
 // Takes a time that means the same whenever the file is read, so no age. Null is no end.
-static enum status finish_end(struct rows *self, struct slice member, struct rows_row *row,
-                              struct err *err) {
+static enum status finish_end(struct slice member, struct rows_row *row, struct err *err) {
     if (member.size == 0 || slice_equal(member, SLICE_LITERAL("null"))) { return STATUS_OK; }
     if (member.data[0] == '"') { member = slice_make(member.data + 1, member.size - 2); }
-    return rows__parse_expiry(self, member, row, err);
+    return rows__parse_expiry(member, row, err);
 }
 
 // Explains a file that is one object without a key. Does not wait for more input to be sure.
@@ -203,7 +202,7 @@ static enum status finish_put(struct rows *self, const struct object *object, st
             "as the value, select its key with --key-column NAME or --key TEMPLATE",
             odd_type ? "type" : "field", rows__shown(unknown), (const char *)unknown.data);
     }
-    enum status st = finish_end(self, object->members[EXPIRES_AT], row, err);
+    enum status st = finish_end(object->members[EXPIRES_AT], row, err);
     if (st == STATUS_OK) { st = finish_bytes(self, object, KEY, err); }
     const struct slice key = object->members[KEY];
     if (st == STATUS_OK && key.size > 0) {

@@ -97,12 +97,7 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
         [WARNINGS_TOTAL] = "looks like a totals row, but was imported as a key",
         [WARNINGS_NOT_NUMERIC] = "was imported as a key, although the other keys are integers",
         [WARNINGS_RULER] = "was skipped as the header's underline, as in a Markdown table",
-        [WARNINGS_EXPIRY_COLUMN] =
-            "is an ordinary column and sets no expiry time; use --ttl, or the columns that `kv "
-            "export` writes",
-        [WARNINGS_TIME] = "is ambiguous, and was read as UTC or as a Unix time; write an "
-                          "expiry time like 2030-01-01T00:00:00+01:00, or append s to a "
-                          "Unix time",
+        [WARNINGS_EXPIRY_COLUMN] = "is an ordinary column and sets no expiry time",
         [WARNINGS_NULL] = "is NULL, and was imported as an empty value",
     };
     const struct warnings_entry *entry = &self->entries[kind];

@@ -26,7 +26,7 @@ enum cli_exit range_check_match(struct cli *cli, const char *text) {
         return CLI_OK;
     }
     const bool has_star = strchr(text, '*') != NULL;
-    if (!has_star && text[strlen(text) - 1] != '%') { return session_check_key(cli, text); }
+    if (!has_star && text[strlen(text) - 1] != '%') { return CLI_OK; }
     return cli_usage(cli,
                      "in \"%.80s\", %c is not a wildcard; --prefix TEXT matches every key that "
                      "starts with TEXT, and --literal matches the character itself",

@@ -237,10 +237,10 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
         return cli_usage(cli, "%s (--literal disables escapes in keys%s)", err.message,
                          tuple_text_is_valid(all) ? "; for a tuple, add --tuples" : "");
     } else if (tuple_text_is_valid(text_trim(all))) {
-        cli_warn(cli,
-                 "warning: %.80s is read as text; add --tuples to read it as a tuple, or --literal "
-                 "if you mean the text",
-                 text);
+        return cli_usage(cli,
+                         "%.80s looks like a tuple; add --tuples to read it as one, or --literal "
+                         "if you mean the text",
+                         text);
     } else if (text_has_letter_escape(text)) {
         cli_warn(cli,
                  "in \"%.80s\", \\t, \\n and \\r are read as control characters; --literal "
@@ -248,17 +248,6 @@ enum cli_exit session_key(struct cli *cli, const char *text, bool literal, struc
                  text);
     }
     return CLI_OK;
-}
-
-enum cli_exit session_check_key(struct cli *cli, const char *text) {
-    if (args_flag(&cli->args, "literal") || key_is_tuple(cli, text, false) ||
-        !tuple_text_is_valid(text_trim(slice_from_string(text)))) {
-        return CLI_OK;
-    }
-    return cli_usage(cli,
-                     "%.80s looks like a tuple; add --tuples to read it as one, or --literal if "
-                     "you mean the text",
-                     text);
 }
 
 enum cli_exit session_txn_id(struct cli *cli, const char *text, uint8_t out[LC_TXN_ID_SIZE]) {

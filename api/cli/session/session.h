@@ -106,11 +106,9 @@ const char *session_address_list(const struct session_addresses *self);
 NODISCARD enum cli_exit session_number(struct cli *cli, size_t operand, const char *name,
                                        uint64_t max, uint64_t *out);
 // A key with escapes, a tuple with --tuples, or the text as it is when `literal`. Appended.
+// Refuses a key that looks like a tuple, unless --tuples or `literal` says what it is.
 NODISCARD enum cli_exit session_key(struct cli *cli, const char *text, bool literal,
                                     struct buf *out);
-// Refuses a key that looks like a tuple, unless --tuples or --literal says what it is. For commands
-// that would otherwise succeed on the wrong key.
-NODISCARD enum cli_exit session_check_key(struct cli *cli, const char *text);
 #define SESSION_OPTION_LITERAL                                                   \
     {                                                                            \
         .name = "literal", .kind = ARGS_FLAG,                                    \

@@ -7,18 +7,26 @@ from terminal import Terminal
 
 
 class TimesTest(CommandCase):
-    def test_an_ambiguous_time_causes_a_warning_wherever_it_is_accepted(self) -> None:
+    def test_an_ambiguous_time_is_refused_wherever_a_time_is_accepted(self) -> None:
         for time, says in [("2090-01-01T00:00:00Z+01", "UTC"), ("2090-01-01T00:00:00Z+2", "UTC"), ("2090-01-01T00:00:00.000000Z+0100", "UTC"),
                            ("2090010112", "Unix time"), ("2912312359", "Unix time")]:
-            self.sh(f"lightcone kv put $KS a 1 --expires-at {time}", says=f"--expires-at .*read as (a )?{says}")
-            self.sh("lightcone txn run $KS -", f"put a 1 expires-at {time}".encode(), says=f"line 1: .*read as (a )?{says}")
-            self.sh("lightcone kv import $KS - --replace", b'{"key": "a", "value": "1", "expires_at": "%s"}' % time.encode(),
-                    says="line 1: .*ambiguous")
-            self.sh("lightcone kv import $KS - --replace", f"key,value,expires_at,lightcone_base64\na,1,{time},".encode(), says="line 2: .*ambiguous")
-        self.sh("lightcone watch $KS --after 0 --until 2020-01-01T00:00:00Z+01", says="--until .*read as UTC")
-        self.sh("lightcone report --from 2020-01-01T00:00:00Z+01", says="--from .*read as UTC")
+            self.sh(f"lightcone kv put $KS a 1 --expires-at {time}", code=2, says=f"--expires-at.*ambiguous.*{says}")
+            self.sh("lightcone txn run $KS -", f"put a 1 expires-at {time}".encode(), 2, f"line 1: .*ambiguous.*{says}")
+            self.sh("lightcone kv import $KS -", b'{"key": "a", "value": "1", "expires_at": "%s"}' % time.encode(), 1, "line 1: .*ambiguous")
+            self.sh("lightcone kv import $KS -", f"key,value,expires_at,lightcone_base64\na,1,{time},".encode(), 1, "line 2: .*ambiguous")
+        self.assertEqual(self.rows(), {})
+        self.sh("lightcone watch $KS --after 0 --until 2020-01-01T00:00:00Z+01", code=2, says="--until.*ambiguous")
+        self.sh("lightcone report --from 2020-01-01T00:00:00Z+01", code=2, says="--from.*ambiguous")
 
-    def test_a_clear_time_causes_none(self) -> None:
+    def test_an_expiry_column_that_would_have_no_effect_is_refused(self) -> None:
+        table = b"key,value,expires_at\na,1,2090-01-01T00:00Z\n"
+        for options in "", "--value-column value":
+            self.sh(f"lightcone kv import $KS - {options}", table, 1, "would set no expiry time.*--ttl never")
+        self.assertEqual(self.rows(), {})
+        self.sh("lightcone kv import $KS - --value-column value --ttl never", table, says="sets no expiry time")
+        self.assertEqual(self.rows(), {b"a": b"1"})
+
+    def test_a_clear_time_is_accepted(self) -> None:
         for time in ("2090-01-01T00:00:00+01:00", "2090-01-01T00:00:00.000000Z+7", "2090-01-01T00:00:00Z+0", "2090010112s", "2999999999"):
             self.sh(f"lightcone kv put $KS a 1 --expires-at {time}")
 

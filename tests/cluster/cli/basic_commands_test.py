@@ -10,6 +10,8 @@ from cluster import LIGHTCONE, ROOT
 from command_case import CommandCase
 from terminal import Terminal
 
+EXPIRED = b"put a 1 expires-at 2020-01-01T00:00Z\n"  # a statement that causes a warning
+
 
 class EverydayTest(CommandCase):
     def test_the_examples_of_the_manual(self):
@@ -44,8 +46,9 @@ class EverydayTest(CommandCase):
                 self.renew()
                 self.sh(f"lightcone {command}", "".join(f"put {key} {value}{end}" for key, value in pairs.items()).encode(encoding))
                 self.assertEqual(self.rows(), {key.encode(): value.encode() for key, value in pairs.items()})
-            self.sh(f"lightcone {command}", b"put p C:\\temp\n", says="control characters")
-            self.sh(f"lightcone {command}", b'put p a="b"\n', says="quotes inside a word")
+            self.sh(f"lightcone {command}", b"put p C:\\temp\n", 2, "single quotes to keep the backslash")
+            self.sh(f"lightcone {command}", b"put p {'a':1}\n", 2, "quotes inside a word")
+            self.assertNotIn(b"p", self.rows())
             self.sh(f"lightcone {command}", b"put p 'a\0b'\n", 2, "NUL")
         self.sh("lightcone shell", b"kv import %s - --replace\nid,v\np,inline\n" % self.keyspace.encode())
         self.assertEqual(self.rows()[b"p"], b"inline")
@@ -141,20 +144,20 @@ class EverydayTest(CommandCase):
     # Regression: the warnings of earlier lines, or more than 256 of them, became separate JSON values.
     def test_earlier_warnings_join_the_json_error(self):
         for command in "shell $KS", "txn run $KS -":
-            self.sh(f"lightcone --format json {command} 2>errors", b"get a\\tb\n" * 300 + b"assert b 2\n", code=1)
+            self.sh(f"lightcone --format json {command} 2>errors", EXPIRED * 300 + b"assert b 2\n", code=1)
             report = json.loads((self.folder / "errors").read_text())
-            self.assertEqual((report["error"]["status"], sum("control" in it for it in report["warnings"])), ("CONDITION_FAILED", 300))
+            self.assertEqual((report["error"]["status"], sum("in the past" in it for it in report["warnings"])), ("CONDITION_FAILED", 300))
 
     # Regression: the warnings waited for the end of the command, which never came.
     def test_a_signal_prints_the_pending_json_warnings(self):
         for number in signal.SIGTERM, signal.SIGINT, signal.SIGHUP:
             with subprocess.Popen(["env", "--default-signal", LIGHTCONE, "--format", "json", "txn", "run", self.keyspace, "-"],
                                   env=self.environment, stdin=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-                process.stdin.write(b"get a\\tb\n" + (b" " * 1000 + b"\n") * 2000)  # returns only after the first line was parsed
+                process.stdin.write(EXPIRED + (b" " * 1000 + b"\n") * 2000)  # returns only after the first line was parsed
                 process.stdin.flush()
                 process.send_signal(number)
                 self.assertEqual(process.wait(60), -number)
-                self.assertRegex(*json.load(process.stderr)["warnings"], "line 1: .*control characters")
+                self.assertRegex(*json.load(process.stderr)["warnings"], "line 1: .*in the past")
 
     def test_typos_and_the_version(self):
         for line, meant in (("kv sacn", "kv scan"), ("clutser status", "cluster"), ("put", "kv put"), ("--adress x", "--address"),

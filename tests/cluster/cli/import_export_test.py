@@ -215,7 +215,7 @@ class ImportTest(CommandCase):
 
     def test_only_exports_are_unescaped(self):
         self.sh(IMPORT, b"key,value\n'=a,''b\n")
-        self.sh(IMPORT, b"key,value,type,expires_at\nc,'=1,,\n", says="sets no expiry time")
+        self.sh(f"{IMPORT} --ttl never", b"key,value,type,expires_at\nc,'=1,,\n", says="sets no expiry time")
         self.sh(IMPORT, b"\xef\xbb\xbfValue;Lightcone Base64;Key\r\n'=1;;d\r\n'tis;;e\r\n=1;;f\r\n")
         for text, says in ((b"k,v,,,yes", "must be key, value"), (b"k,v,,,value", '"value" is not valid base64'), (b"k,v,list,,", "unknown type"),
                            (b"k,v,,soon,", "not a valid time"), (b"k,,set,2090-01-01T00:00:00Z,", "a set cannot have")):

@@ -102,6 +102,10 @@ class TuplesTest(CommandCase):
         self.sh("lightcone kv import $KS - --replace --tuples", b'{"key": "[7]", "value": "h"}')
         self.assertEqual(list(self.rows()), [b"(x)", b"[1]", b"[2]", b"[3]", b"[4]", b"[5]", b"[6]", b"[7]"])
         self.sh("lightcone kv scan $KS --prefix '(\"link\",)'", code=2, says="add --tuples")
+        for command in ("kv delete $KS --start '[1]' --end z", "kv get $KS '[1]'", "lock $KS '[8]' -- true", "history $KS '[1]'",
+                        f"txn status $KS '[1]' {'1' * 32} --settle", "outbox skip $KS mail '[1]' 1", "shard split 1 '[1]'"):
+            self.sh(f"lightcone {command}", code=2, says="add --tuples")
+        self.assertEqual(self.sh("lightcone kv get $KS '[1]' --literal"), b"a")
 
     def test_files_from_other_programs(self) -> None:
         self.sh("lightcone kv import $KS - --replace --tuples", b'key,value\n"(\'a\', 1)",x\nplain,y\n')

@@ -28,7 +28,7 @@ static void test_statement_words(void **state) {
         {"put \\#a ''", STATEMENT_PUT, 3, {"put", "#a", ""}},
         {"\tput  \"a b\" 'c \\n \"d\"'\r\n", STATEMENT_PUT, 3, {"put", "a b", "c \\n \"d\""}},
         {"put a\\ b \"say \\\"hi\\\"\"", STATEMENT_PUT, 3, {"put", "a b", "say \"hi\""}},
-        {"put a\"b\"'c' \\x41\\\\\\n", STATEMENT_PUT, 3, {"put", "abc", "A\\\n"}},
+        {"put \"ab\"'c' \"\\x41\\\\\\n\"", STATEMENT_PUT, 3, {"put", "abc", "A\\\n"}},
         {"delete a", STATEMENT_DELETE, 2, {"delete", "a"}},
         {"assert-absent a", STATEMENT_ASSERT_ABSENT, 2, {"assert-absent", "a"}},
         {"scan", STATEMENT_SCAN, 1, {"scan"}},
