@@ -178,7 +178,8 @@ class CommandTest(unittest.TestCase):
         done = self.cli("--quiet", "kv", "get", keyspace, "a", "--verbose", "--show-token")
         self.assertRegex(done.stderr.decode(), r"^token \d+\n$")
         done = self.cli("kv", "scan", keyspace, "--verbose", "--show-token")
-        self.assertRegex(done.stderr.decode(), r"(?s)read method (lease|read_index): .*age .*closed timestamp .*token \d+\n")
+        # A strict scan reads at the watermark, which the shard may have closed already.
+        self.assertRegex(done.stderr.decode(), r"(?s)read method (lease|read_index|closed): .*age .*closed timestamp .*token \d+\n")
 
     def test_counters_count(self):
         keyspace = self.keyspace("counters", "--shards", "2")

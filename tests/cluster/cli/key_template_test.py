@@ -126,7 +126,8 @@ class OutageTest(unittest.TestCase):
     # Regression: the check for existing keys waited for an unrelated shard until --timeout.
     def test_an_import_needs_only_its_own_shards(self):
         cluster = self.enterContext(Cluster(3)).found()
-        cli("keyspace", "create", "s", "--replicas", "1", "--split-at", "h", "--split-at", "p", address=cluster.addresses)
+        # In a strict keyspace, every write needs the first shard.
+        cli("keyspace", "create", "s", "--no-strict", "--replicas", "1", "--split-at", "h", "--split-at", "p", address=cluster.addresses)
         cluster.wait_until_whole()
         shards = json.loads(cli("--format", "json", "shard", "list", "s", address=cluster.addresses).stdout)["shards"]
         (dead,) = (node for node in cluster.nodes if node.number == shards[0]["leader"])
