@@ -73,18 +73,31 @@ static void on_measured(void *ctx, struct node_id peer, const struct support_exc
     if (hlc_skew_on_exchange(&self->skew, peer.v, &x)) { self->skew_dirty = true; }
 }
 
+// `hosts` is from catalog_hosts, here and below.
+static uint32_t host_count(const struct node_core *self, const uint8_t *hosts) {
+    bool seen[CATALOG_NODES_MAX] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < catalog_node_count(self->catalog); i++) {
+        if (catalog_node_at(self->catalog, i)->state == CATALOG_NODE_DECOMMISSIONED) { continue; }
+        count += !seen[hosts[i]];
+        seen[hosts[i]] = true;
+    }
+    return count;
+}
+
 // A voter of the catalog stays eligible while it is marked dead: the marks of several may be out
-// of date at once, and would leave one wrong clock as the majority.
-static bool is_eligible(const struct node_core *self, struct node_id node) {
+// of date at once, and would leave one wrong clock as the majority. Of two hosts, however, the one
+// that has kept the quorum could then never confirm the time again.
+static bool is_eligible(const struct node_core *self, const uint8_t *hosts, struct node_id node) {
     if (catalog_rebuild_is_former(node_recovery_order(self), node)) { return false; }
     const struct catalog_node *known = catalog_node(self->catalog, node);
     if (known == NULL) { return node_core__is_member(self, node); }
     if (known->state != CATALOG_NODE_DEAD) { return known->state != CATALOG_NODE_DECOMMISSIONED; }
-    return node_core__is_member(self, node);
+    return node_core__is_member(self, node) && host_count(self, hosts) > 2;
 }
 
-// Returns the number that hlc_skew has for a node's host. `hosts` is from catalog_hosts. A node
-// that has not registered yet counts as a host of its own.
+// Returns the number that hlc_skew has for a node's host. A node that has not registered yet counts
+// as a host of its own.
 static uint32_t host_number(const struct node_core *self, const uint8_t *hosts,
                             struct node_id node) {
     const uint32_t count = catalog_node_count(self->catalog);
@@ -105,7 +118,7 @@ static uint32_t witness_count(const struct node_core *self, const uint8_t *hosts
     uint32_t count = 0;
     for (uint32_t i = 0; i < self->support.peer_count; i++) {
         const struct node_id node = self->support.peers[i].node;
-        if (!is_eligible(self, node)) { continue; }
+        if (!is_eligible(self, hosts, node)) { continue; }
         const uint32_t host = host_number(self, hosts, node);
         uint32_t at = 0;
         while (at <= count && seen[at] != host) {
@@ -122,7 +135,7 @@ static void add_witnesses(struct node_core *self, const uint8_t *hosts) {
     const uint32_t count = catalog_node_count(self->catalog);
     for (uint32_t i = 0; i < count; i++) {
         const struct node_id node = catalog_node_at(self->catalog, (me.v + i) % count)->id;
-        if (node_id_equal(node, me) || !is_eligible(self, node) ||
+        if (node_id_equal(node, me) || !is_eligible(self, hosts, node) ||
             support_find(&self->support, node) != NULL) {
             continue;
         }
@@ -164,7 +177,7 @@ void node_core__skew_peers(struct node_core *self) {
                                          peer->latitude_microdegrees, peer->longitude_microdegrees);
         }
         // The tables are equally large.
-        (void)hlc_skew_set_peer(&self->skew, node.v, is_eligible(self, node), floor_us);
+        (void)hlc_skew_set_peer(&self->skew, node.v, is_eligible(self, hosts, node), floor_us);
         hlc_skew_set_host(&self->skew, node.v, host_number(self, hosts, node));
     }
 }

@@ -378,6 +378,41 @@ static void test_a_voter_that_is_marked_dead_has_a_clock(void **state) {
     assert_true_time(1);
 }
 
+// Nodes 1 and 2 share a host.
+static void start_on_two_hosts(int64_t wall_offset_us) {
+    for (uint32_t node = 1; node <= 2; node++) {
+        fleet->hosts[node] = 1;
+        boot(node, wall_offset_us);
+    }
+}
+
+static void test_of_two_hosts_neither_outvotes_the_other(void **state) {
+    (void)state;
+    power_cut(0);
+    start_on_two_hosts(0);
+    boot(3, 0);
+    fleet_run(fleet, SETTLE_MS);
+    power_cut(0);
+    start_on_two_hosts(2 * DAY_US);
+    boot(3, 0);
+    fleet_run(fleet, SETTLE_MS);
+    assert_true_time(3);
+    assert_true(hlc_wall_us(fleet->nodes[1].mark) < fleet_true_time_us(fleet) + DAY_US);
+}
+
+static void test_of_two_hosts_one_continues_once_the_other_is_dead(void **state) {
+    (void)state;
+    power_cut(0);
+    start_on_two_hosts(0);
+    boot(3, 0);
+    fleet_run(fleet, SETTLE_MS);
+    power_cut(1);
+    start_on_two_hosts(0);
+    fleet_run(fleet, 330000);
+    assert_true_time(1);
+    assert_int_equal(fleet_put(fleet, 1, KEY, 2), STATUS_OK);
+}
+
 // Regression: after a step back, the time followed a fast monotonic clock through a long pause.
 static void test_unconfirmed_time_stays_near_a_steady_wall_clock(void **state) {
     (void)state;
@@ -408,6 +443,8 @@ int main(void) {
         CLOCK_TEST(test_a_node_that_moves_to_a_new_host_becomes_a_witness),
         CLOCK_TEST(test_a_node_at_the_address_of_a_failed_node_has_a_clock),
         CLOCK_TEST(test_a_voter_that_is_marked_dead_has_a_clock),
+        CLOCK_TEST(test_of_two_hosts_neither_outvotes_the_other),
+        CLOCK_TEST(test_of_two_hosts_one_continues_once_the_other_is_dead),
         CLOCK_TEST(test_a_crash_loop_does_not_push_timestamps_ahead),
         CLOCK_TEST(test_idleness_does_not_look_like_downtime),
         CLOCK_TEST(test_a_lagging_node_does_not_call_old_data_fresh),
