@@ -249,16 +249,15 @@ static enum cli_exit choose_time(struct purge *self) {
     return CLI_OK;
 }
 
-// A boundary reveals nothing while an existing key starts with all but its last few bytes.
+// A boundary reveals nothing while an existing key starts with it.
 static enum status is_harmless(struct cli *cli, uint32_t keyspace, struct slice boundary,
                                bool *out_harmless, struct err *err) {
     *out_harmless = boundary.size <= HARMLESS_SIZE;
     if (*out_harmless) { return STATUS_OK; }
-    const struct slice prefix = slice_make(boundary.data, boundary.size - HARMLESS_SIZE);
     struct buf end;
     buf_init(&end, TEXT_BUF_MAX);
-    range_prefix_end(prefix, &end);
-    const struct lc_scan_options options = {keyspace,          prefix,
+    range_prefix_end(boundary, &end);
+    const struct lc_scan_options options = {keyspace,          boundary,
                                             buf_slice(&end),   .limit = 1,
                                             .keys_only = true, .timeout_ms = cli->timeout_ms};
     struct lc_scan *scan = NULL;

@@ -285,7 +285,7 @@ class ErasureTest(unittest.TestCase):
     def test_it_fails_on_a_boundary_that_was_a_key(self) -> None:
         self.cli("keyspace create bounded --shards 40")
         self.cli("keyspace alter bounded --retention 10s")
-        kept, deleted, merged = (f"~/{name}@example.org" for name in ("anna", "bert", "carl"))
+        kept, deleted, merged = (f"~/415555010{digit}" for digit in "345")
         self.cli("txn run bounded -", "".join(f"put {key} 1\n" for key in (kept, deleted, merged)))
         self.cli(f"shard split {self.cluster.shards('bounded', self.cluster.nodes[0])[-1].id} {kept} {deleted} {merged}")
         wait(lambda: len(self.cluster.shards("bounded", self.cluster.nodes[0])) == 43, what="the splits")
