@@ -239,6 +239,9 @@ static enum cli_exit create(struct cli *cli, const struct cuts *cuts, uint64_t t
     request.no_strict = args_flag(&cli->args, "no-strict");
     request.etcd = args_flag(&cli->args, "etcd");
     request.everywhere = args_flag(&cli->args, "everywhere");
+    // The mode is permanent, so it must not depend on whether the node has been upgraded yet.
+    request.strict |= !request.no_strict && !request.etcd && !request.everywhere &&
+                      cli->session->cluster_version >= CLUSTER_VERSION_STRICT;
     if (args_has(&cli->args, "homes")) { request.homes = (char *)args_text(&cli->args, "homes"); }
     Lightcone__V1__Policy policy;
     request.policy = policy_from_options(cli, &policy);
