@@ -545,11 +545,11 @@ class Bank(BankFixture):
 
 
 class TransactFaultTest(unittest.TestCase):
-    def cluster(self):
+    def cluster(self, **options):
         made = Cluster(3)
         made.__enter__()
         self.addCleanup(made.__exit__, None, None, None)
-        return made.found().create("t", shards=SHARDS)
+        return made.found().create("t", shards=SHARDS, **options)
 
     def test_a_bank_keeps_its_money(self):
         bank = Bank(self.cluster())
@@ -652,7 +652,7 @@ class TransactFaultTest(unittest.TestCase):
 
     def test_a_deadline_in_the_commit_is_an_unknown_outcome(self):
         """The leader of a shard sleeps: the stream still says, before its deadline, what to ask about."""
-        cluster = self.cluster()
+        cluster = self.cluster(no_strict=True)  # a strict commit may stop at its first shard, before it is sent
         alive = cluster.nodes[0].data_service
         txn = Transaction(alive, timeout=1.5)
         txn.write(*(put(first + b"slow", b"1") for first in SPREAD))

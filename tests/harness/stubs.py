@@ -36,3 +36,8 @@ __all__ = ["generated_id", "pb", "rpc"]
 def generated_id(age_s: float = 0) -> bytes:
     """Returns a transaction ID in the form that the libraries generate, which adds no shard to a commit."""
     return int((time.time() - age_s) * 1000).to_bytes(6, "big") + b"\x0c\x1d" + os.urandom(8)
+
+
+def restore_id(staging: int) -> int:
+    """Returns the number of the restore that has this staging keyspace."""
+    return staging % 2**24

@@ -135,7 +135,7 @@ static void test_compare_and_swap(void **state) {
     const uint64_t calls = router_calls(3);
     const Etcdpb__TxnResponse *won = request_succeeds(3, etcd_kv_txn, swap);
     assert_true(won->succeeded);
-    assert_int_equal(router_calls(3) - calls, 3);  // floor, commit, publication
+    assert_int_equal(router_calls(3) - calls, 2);  // the floor and the commit
     const Etcdpb__TxnResponse *lost = run_txn(swap);
     assert_false(lost->succeeded);
     assert_int_equal(lost->responses[0]->response_range->kvs[0]->mod_revision,

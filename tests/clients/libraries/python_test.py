@@ -186,10 +186,9 @@ class ApiTest(JobCase):
         self.assertEqual((db.get_row("a").version, next(db.scan()).version), (version, version))
         latest = db.commit(put("a", "2"), when=[lightcone.version_equals("a", version)])
         self.assertRaises(lightcone.ConditionFailed, db.commit, put("a", "3"), when=[lightcone.version_equals("a", version)])
-        for options in ({"consistency": "session"}, {"consistency": "read-index"}, {"consistency": "any", "at_least": latest},
-                        {"max_staleness": datetime.timedelta(seconds=5), "at_least": latest}):
+        for options in ({"consistency": "session"}, {"consistency": "read-index"}, {"consistency": "strict"},
+                        {"consistency": "any", "at_least": latest}, {"max_staleness": datetime.timedelta(seconds=5), "at_least": latest}):
             self.assertEqual((db.get("a", **options), db.count(**options), list(db.scan(**options))), (b"2", 1, [(b"a", b"2")]))
-        self.assertRaisesRegex(InvalidArgument, "consistency", list, db.scan(consistency="strict"))
 
         async def inside_a_loop():
             return db.transact(lambda txn: list(txn.scan()))

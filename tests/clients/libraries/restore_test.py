@@ -9,7 +9,7 @@ import lightcone.aio
 from cluster import LIGHTCONE, wait
 from job_case import Job
 from library_case import NODE, LibraryCase, node_project
-from stubs import pb
+from stubs import pb, restore_id
 
 KEYS = [b"a", b"k", b"x"]  # one per shard
 OLD, NEW = ["old"] * 3, ["new"] * 3
@@ -34,7 +34,7 @@ class RestoreTest(LibraryCase):
         self.node = self.cluster.nodes[2]
         self.cluster.create(f"{self.name}-staging")
         ids = {it.name: it.id for it in self.node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=60).keyspaces}
-        self.target, self.restore = ids[self.name], {"restore": ids[f"{self.name}-staging"]}
+        self.target, self.restore = ids[self.name], {"restore": restore_id(ids[f"{self.name}-staging"])}
         self.db.commit(*(lightcone.put(key, "old") for key in KEYS))
 
     def fence(self, action):

@@ -41,7 +41,8 @@ class FoundTest(unittest.TestCase):
         listed = json.loads(cli("node", "list", "--format", "json", address=one.rpc).stdout)["nodes"]
         self.assertEqual([it["rpc_address"] for it in listed], [node.rpc for node in nodes])
         done = cli("keyspace", "create", "t", "--shards", "8", address=one.rpc)
-        self.assertEqual((done.stdout, done.stderr), ("keyspace t, id 1, 3 replicas\n8 shards, split at 3 8 L a e l r\n", ""))
+        self.assertRegex(done.stdout, r"\Akeyspace t, id \d+, 3 replicas\nmode strict\n8 shards, split at 3 8 L a e l r\n\Z")
+        self.assertEqual(done.stderr, "")
 
     def test_a_silent_seed_needs_a_number(self):
         one, two, three = self.nodes()

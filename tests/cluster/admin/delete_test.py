@@ -54,6 +54,7 @@ class DeleteTest(unittest.TestCase):
 
     def test_delete_hides_and_restore_brings_back(self):
         nodes = self.cluster.nodes
+        old_id = self.ask("keyspace", "show", "t")["id"]
         self.command("outbox", "topics", "create", "t", "mail")
         put(nodes[0], "t", b"key", b"old")
         watch = nodes[1].data_service.Watch(pb.WatchRequest(keyspace="t"), timeout=30)
@@ -62,7 +63,7 @@ class DeleteTest(unittest.TestCase):
         self.assertIn("keyspace restore t", self.command("keyspace", "delete", "t").stdout)
         for node in nodes:
             self.expect_not_found(lambda: get(node, "t", b"key"))
-            self.expect_not_found(lambda: node.data_service.Read(pb.ReadRequest(keyspace_id=1, keys=[b"key"]), timeout=10))
+            self.expect_not_found(lambda: node.data_service.Read(pb.ReadRequest(keyspace_id=old_id, keys=[b"key"]), timeout=10))
         self.expect_not_found(lambda: list(watch))
         self.assertEqual(self.ask("keyspace", "list")["keyspaces"], [])
         self.assertEqual(self.ask("shard", "list")["shards"], [])
@@ -82,7 +83,7 @@ class DeleteTest(unittest.TestCase):
         for node in nodes:
             node.start()
         self.cluster.wait_until_whole()
-        self.command("keyspace", "restore", "t", "--id", "1")
+        self.command("keyspace", "restore", "t", "--id", str(old_id))
         self.command("keyspace", "restore", "t", "--name", "second")
         self.assertEqual([self.command("kv", "get", name, "key").stdout.strip() for name in ("t", "second")], ["old", "new"])
         self.assertIn("mail", self.command("outbox", "topics", "list").stdout)

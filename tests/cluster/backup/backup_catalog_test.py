@@ -17,7 +17,7 @@ from active_case import place
 from cluster import LIGHTCONE, Cluster, cli, free_ports, put, wait
 from scrape import series
 from secure import SecureCluster
-from stubs import pb
+from stubs import pb, restore_id
 
 SHIM = str(pathlib.Path("bazel-bin/tests/upgrade/clock_shim.so").resolve())
 
@@ -239,7 +239,7 @@ class FollowerTest(CatalogCase):
         Follower(self, "a").saves("a").stop()
         shutil.rmtree(next(self.saved.glob("a-*")))
         keyspace, staging = (it["id"] for it in self.ask("keyspace", "list")["keyspaces"])
-        fence = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        fence = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=restore_id(staging))
         self.node.admin.KeyspaceFence(fence, timeout=30)
         follower = Follower(self, "a", "--timeout", "1s")
 

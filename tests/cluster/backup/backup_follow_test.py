@@ -11,7 +11,7 @@ import subprocess
 
 from cluster import LIGHTCONE, Cluster, wait
 from grpc_proxy import Breakpoint
-from stubs import pb
+from stubs import pb, restore_id
 from topic_case import TopicCase, consume, emit, put
 
 
@@ -170,9 +170,9 @@ class LogTest(FollowCase):
         written = self.node().data_service.Read(pb.ReadRequest(keyspace=self.name, keys=[b"a"]), timeout=30).rows[0].version
         self.cluster.create("staging", shards=1)
         keyspace, staging = (int.from_bytes(Cluster.shards(name, self.node())[0].start[:4]) for name in (self.name, "staging"))
-        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=restore_id(staging))
         request.run, request.action = self.node().admin.KeyspaceFence(request, timeout=30).run, pb.FENCE_ACTION_FINISH
-        self.commit(put(b"a", b"half"), restore=staging, run=request.run)
+        self.commit(put(b"a", b"half"), restore=restore_id(staging), run=request.run)
         self.stop()
         self.node().admin.KeyspaceFence(request, timeout=30)
         self.refused(written, "an in-place restore was in progress")
@@ -380,7 +380,7 @@ class ResetTest(FollowCase):
         self.reset()
         self.cluster.create("staging", shards=1)
         keyspace, staging = (int.from_bytes(Cluster.shards(name, self.node())[0].start[:4]) for name in (self.name, "staging"))
-        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=staging)
+        request = pb.KeyspaceFenceRequest(keyspace_id=keyspace, action=pb.FENCE_ACTION_FENCE, restore=restore_id(staging))
         request.run, request.action = self.node().admin.KeyspaceFence(request, timeout=30).run, pb.FENCE_ACTION_ABORT
         waiting = self.command("--timeout", "1s", "backup", "follow", self.name, "--to", self.saved, stderr=subprocess.PIPE)
         self.assertTrue(any("fenced" in line for line in waiting.stderr))

@@ -10,7 +10,7 @@ import grpc
 
 from cluster import Cluster, cli, detail, get, put, put_request, wait
 from consumer import Consumer
-from stubs import pb
+from stubs import pb, restore_id
 from transaction import Failed, Transaction
 
 KEYS = [b"a", b"\xf0"]
@@ -18,10 +18,6 @@ KEYS = [b"a", b"\xf0"]
 
 def puts(value, keys=KEYS):
     return [pb.Mutation(put=pb.Put(key=key, value=value)) for key in keys]
-
-
-def restore_id(staging: int) -> int:
-    return staging % 2**24
 
 
 class FenceCase(unittest.TestCase):

@@ -28,9 +28,11 @@ def commit(node: Any, value: bytes, *keys: bytes) -> None:
 
 
 class RequestsTest(unittest.TestCase):
+    no_strict = False
+
     def setUp(self) -> None:
         cluster = self.enterContext(Cluster(1, http=True)).found()
-        cluster.create("t", SHARDS, replicas=1, splits=SPLITS)
+        cluster.create("t", SHARDS, replicas=1, splits=SPLITS, no_strict=self.no_strict)
         self.node = cluster.nodes[0]
         for key in KEYS:
             commit(self.node, b"", key)
@@ -43,15 +45,16 @@ class RequestsTest(unittest.TestCase):
             counts.append(series(self.node)['gateway_attempts_total{result="answered"}'])
         return min(after - before for before, after in itertools.pairwise(counts))
 
-    def test_the_first_shard_is_asked_once_and_the_next_two_twice(self) -> None:
-        for reverse, (limit, requests) in itertools.product((False, True), ((1, 1), (4, 1), (5, 3), (12, 5))):
+    def check_requests(self, by_limit: dict[int, int]) -> None:
+        for reverse, (limit, requests) in itertools.product((False, True), by_limit.items()):
             with self.subTest(reverse=reverse, limit=limit):
                 pages = scan(self.node, limit=limit, reverse=reverse)
                 self.assertEqual([row.key for page in pages for row in page.rows], sorted(KEYS, reverse=reverse)[:limit])
                 self.assertEqual(len({page.header.certificate.timestamp for page in pages}), 1)
                 self.assertEqual(self.requests(lambda: scan(self.node, limit=limit, reverse=reverse)), requests)
-        self.assertGreater(self.requests(lambda: scan(self.node, limit=13)), 2 * SHARDS)
-        self.assertGreater(self.requests(lambda: scan(self.node, ends_at_limit=False, limit=1)), 2 * SHARDS)
+
+    def test_requests_per_shard(self) -> None:
+        self.check_requests({1: 1, 4: 1, 5: 2, 12: 3, 13: 4})
 
     def test_clients_ask_one_shard(self) -> None:
         db = self.enterContext(lightcone.connect(f"lightcone://{self.node.rpc}/t"))
@@ -66,6 +69,16 @@ class RequestsTest(unittest.TestCase):
             commit(self.node, value, KEYS[-1])
             page, = scan(self.node, limit=2)
             self.assertEqual(scan(self.node, start=page.resume, at=page.header.certificate.timestamp)[-1].rows[-1].value, value)
+
+
+class NotStrictRequestsTest(RequestsTest):
+    no_strict = True
+
+    def test_requests_per_shard(self) -> None:
+        """The first shard is asked once, and the next two twice."""
+        self.check_requests({1: 1, 4: 1, 5: 3, 12: 5})
+        self.assertGreater(self.requests(lambda: scan(self.node, limit=13)), 2 * SHARDS)
+        self.assertGreater(self.requests(lambda: scan(self.node, ends_at_limit=False, limit=1)), 2 * SHARDS)
 
 
 class SnapshotTest(unittest.TestCase):

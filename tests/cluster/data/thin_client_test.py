@@ -118,7 +118,7 @@ class CursorTest(NodeCase):
                     self.assertEqual(keys_of(rest), keys_of(pages[index + 1:]), fields)
                     after_last, = self.scan(cursor=rest[-1].cursor, **fields)
                     self.assertEqual((keys_of([after_last]), after_last.more, bool(after_last.cursor)), ([], False, True))
-        self.assertFalse(any(page.cursor for page in self.scan(one_snapshot=False)))
+        self.assertFalse(any(page.cursor for page in self.scan(one_snapshot=False, snapshot_per_page=True)))
 
     def test_a_cursor_fits_only_its_scan(self) -> None:
         cursor = self.scan()[0].cursor

@@ -14,7 +14,7 @@ import grpc
 from cluster import Cluster, Node, cli, detail, get, wait
 from consumer import Consumer
 from secure import SecureCluster
-from stubs import pb, rpc
+from stubs import pb, restore_id, rpc
 from topic_case import TopicCase, emit, put
 
 import lightcone
@@ -271,7 +271,8 @@ class StreamTest(Case):
         mirror.batch()
 
         def fence(action: str, **fields: Any) -> Any:
-            request = pb.KeyspaceFenceRequest(keyspace_id=ids[self.name], restore=ids["staging"], action=f"FENCE_ACTION_{action}", **fields)
+            request = pb.KeyspaceFenceRequest(keyspace_id=ids[self.name], restore=restore_id(ids["staging"]), action=f"FENCE_ACTION_{action}",
+                                              **fields)
             return admin.KeyspaceFence(request, timeout=30)
         held = fence("FENCE")
         self.commit(put(b"a", b"new"), restore=held.restore, run=held.run)

@@ -19,7 +19,7 @@ from etcd_servers import KEYSPACE, Program, RealEtcd, etcd_cluster, etcdctl, loo
 from importer import EtcdPki, Follower
 from kube_programs import programs
 from resharding import split_at
-from stubs import pb
+from stubs import pb, restore_id
 
 STAGING = "restoring-etcd-etcdcopy"
 
@@ -342,7 +342,7 @@ class ImportTest(unittest.TestCase):
         admin = self.cluster.nodes[0].admin
         self.target.Put(key=b"mine")
         keyspace, = admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=DEADLINE).keyspaces
-        admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace.id, action=pb.FENCE_ACTION_FENCE, restore=keyspace.id % 2**24,
+        admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=keyspace.id, action=pb.FENCE_ACTION_FENCE, restore=restore_id(keyspace.id),
                                                     note=KEYSPACE.encode()), timeout=DEADLINE)
         self.run_import(error="is not empty")
         self.assertEqual([row[0] for row in contents(self.target)], [b"mine"])

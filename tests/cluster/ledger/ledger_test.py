@@ -11,7 +11,7 @@ from typing import Any
 
 from active_case import ActiveCase
 from cluster import LIGHTCONE, Cluster, cli, wait
-from stubs import pb
+from stubs import pb, restore_id
 from topic_case import TopicCase, put
 
 
@@ -253,7 +253,7 @@ class EventTest(LedgerCase):
 
     def test_a_seal_inside_a_restore(self) -> None:
         self.once()
-        staging = self.node().admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="staging"), timeout=30).keyspace.id
+        staging = restore_id(self.node().admin.KeyspaceCreate(pb.KeyspaceCreateRequest(name="staging"), timeout=30).keyspace.id)
         run = self.fence("FENCE", restore=staging).run
         self.once()
         self.refused("inside a restore", "ledger", "verify", self.book, *self.public, "--live", self.name)

@@ -32,11 +32,12 @@ class SlowTest(unittest.TestCase):
         cls.cluster = Cluster(3, SETTINGS)
         for node in cls.cluster.nodes:
             node.environment = {"LD_PRELOAD": library}
-        cls.enterClassContext(cls.cluster).found().create("t", shards=2, splits=[b"m"])
+        cls.enterClassContext(cls.cluster).found().create("t", shards=3, splits=[b"0", b"m"])
         cls.nodes = cls.cluster.node_ids()
-        cls.left, cls.right = (shard.id for shard in cls.cluster.shards("t", cls.nodes[1]))
+        cls.first, cls.left, cls.right = (shard.id for shard in cls.cluster.shards("t", cls.nodes[1]))
 
     def setUp(self):
+        transfer(self.cluster, self.first, 3)
         transfer(self.cluster, self.left, 2)
         transfer(self.cluster, self.right, 1)
         self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))

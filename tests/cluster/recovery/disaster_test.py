@@ -39,7 +39,7 @@ class MissedRangesTest(DisasterCase):
         node = cluster.node_ids()
         self.via = node[1]
         self.command("cluster settings balance=off disks.low_percent=0 disks.full_percent=0")
-        cluster.create("t", 4, splits=[b"g", b"n", b"t"])
+        cluster.create("t", 4, splits=[b"g", b"n", b"t"], no_strict=True)  # it will lose its first shard
         for shard, voters in zip(cluster.shards("t", self.via), ("4", "3,4,5", "3,4,5", "3,4,5")):
             if {it.node for it in shard.replicas} != set(map(int, voters.split(","))):
                 self.command(f"shard place {shard.id} --voters {voters} --wait")

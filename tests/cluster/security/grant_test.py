@@ -103,20 +103,23 @@ class OneNodeTest(unittest.TestCase):
         def held():
             return [(it["keyspace"], it["keyspace_id"], it["keyspace_deleted"]) for it in ask(self.node, "grant list")["grants"]]
         self.command("grant add app writer orders")
+        first = ask(self.node, "keyspace show orders")["id"]
         self.command("keyspace alter orders --name sales")
-        self.assertEqual(held(), [("sales", 1, False)])
+        self.assertEqual(held(), [("sales", first, False)])
         put(self.node, "sales", b"key", b"value")
         folder = f"{self.cluster.directory.name}/backup"
         self.command(f"backup create sales --to {folder}")
         self.command(f"backup restore {folder} --into sales --replace")
-        self.assertEqual(held(), [("sales", 1, False)])
+        self.assertEqual(held(), [("sales", first, False)])
         self.command(f"backup restore {folder} --into sales --replace --swap")
-        self.assertEqual(held(), [("sales", 3, False)])
+        swapped = ask(self.node, "keyspace show sales")["id"]
+        self.assertNotEqual(swapped, first)
+        self.assertEqual(held(), [("sales", swapped, False)])
         self.command("keyspace delete sales")
         self.cluster.create("sales", 1, replicas=1)
-        self.assertEqual(held(), [("sales", 3, True)])
+        self.assertEqual(held(), [("sales", swapped, True)])
         self.assertIn("sales (deleted)", self.command("grant list").stdout)
-        self.command("keyspace erase sales --id 3")
+        self.command(f"keyspace erase sales --id {swapped}")
         self.assertEqual(held(), [])
 
 
