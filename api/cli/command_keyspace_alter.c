@@ -46,7 +46,7 @@ static const struct args_option options[] = {
      .kind = ARGS_FLAG,
      .help = "with --homes: remove homes at once, without their unreplicated commits and outbox "
              "messages; with --heir: accept that stock may be sold twice; with --replace: leave "
-             "outbox messages in the replaced keyspace"},
+             "outbox messages in the replaced keyspace, and skip its shards that do not respond"},
 };
 
 // A node of a former release passes over the fields that it does not know.
