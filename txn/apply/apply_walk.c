@@ -5,8 +5,9 @@
 #include "txn/apply/apply_home.h"
 #include "txn/apply/apply_reads.h"
 
-// An entry is applied in one batch, and the shard loop does nothing else meanwhile.
-enum { LARGE_DELETE_KEYS_MAX = 100000, LARGE_DELETE_SIZE_MAX = 16 << 20 };
+// An entry is applied in one batch, and the shard loop does nothing else meanwhile. This many keys
+// take about a tenth of the election timeout.
+enum { LARGE_DELETE_KEYS_MAX = 25000, LARGE_DELETE_SIZE_MAX = 16 << 20 };
 
 struct visitor {
     struct apply_walk *walk;

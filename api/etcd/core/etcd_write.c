@@ -15,7 +15,7 @@ enum { MUTATIONS_PER_STEP = 2, CONDITIONS_PER_STEP = 2 };
     "which is not atomic"
 
 static const struct etcd_error delete_too_large = {
-    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: one revision can delete at most 100,000 keys or 16 "
+    ETCD_CODE_RESOURCE_EXHAUSTED, "lightcone: one revision can delete at most 25,000 keys or 16 "
                                   "MiB of keys in each shard" DELETE_REMEDY};
 static const struct etcd_error delete_needs_upgrade = {
     ETCD_CODE_RESOURCE_EXHAUSTED,

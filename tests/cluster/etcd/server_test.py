@@ -77,7 +77,7 @@ class RequestTest(unittest.TestCase):
     def test_a_large_delete_has_one_revision_or_is_refused(self) -> None:
         def count(stem: bytes, revision: int = 0) -> int:
             return int(self.client.Range(**prefix(stem), count_only=True, revision=revision).count)
-        for stem, total in (b"many/", 100_000), (b"long/" + bytes(1600), 10_000):
+        for stem, total in (b"many/", 25_000), (b"long/" + bytes(1600), 10_000):
             for first in range(0, total, 125):
                 self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=stem + b"%05d" % n)) for n in range(first, first + 125)])
             self.client.Txn(success=[epb.RequestOp(request_put=epb.PutRequest(key=stem + b"x%d" % n + bytes(2000))) for n in range(128)])
