@@ -33,7 +33,7 @@ class Stuck:
     def __init__(self, cluster, keyspace="one"):
         self.cluster, self.keyspace = cluster, keyspace
         self.gateway, self.witness, self.silent = cluster.nodes
-        cluster.create(keyspace, shards=SHARDS, replicas=1)
+        cluster.create(keyspace, shards=SHARDS, replicas=1, no_strict=True)  # the killed node may have the first shard
         ids = {node: number for number, node in cluster.node_ids(self.witness).items()}
         self.ids = ids
         led = {shard.leader: shard for shard in Cluster.shards(keyspace, self.witness)}

@@ -653,6 +653,27 @@ static int setup_strict(void **state) {
     return 0;
 }
 
+// Leaders then publish nothing, so everything depends on the gateway.
+static int setup_without_leaders(void **state) {
+    fleet_version = CLUSTER_VERSION_LEADER_ORDER - 1;
+    return setup_strict(state);
+}
+
+static int teardown_without_leaders(void **state) {
+    fleet_version = CLUSTER_VERSION_MAX;
+    return teardown(state);
+}
+
+static void test_gateway_publishes_a_cross_shard_commit(void **state) {
+    test_cross_shard_commit_is_published(state);
+}
+
+static void test_gateway_publishes_a_conflict(void **state) {
+    test_retry_sees_the_conflicting_commit(state);
+}
+
+#define GATEWAY_CASE(name) \
+    cmocka_unit_test_setup_teardown(name, setup_without_leaders, teardown_without_leaders)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup_strict, teardown)
 
 int main(void) {
@@ -669,6 +690,8 @@ int main(void) {
         CASE(test_reads_publish_what_they_reveal),
         CASE(test_get_moves_the_mark_only_to_an_expiry),
         CASE(test_retry_sees_the_conflicting_commit),
+        GATEWAY_CASE(test_gateway_publishes_a_cross_shard_commit),
+        GATEWAY_CASE(test_gateway_publishes_a_conflict),
         CASE(test_delivery_waits_for_publication),
         CASE(test_calls_without_the_first_shard),
         CASE(test_cancellation_at_every_step),
