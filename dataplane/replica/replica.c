@@ -29,6 +29,10 @@ bool replica_is_leader(const struct replica *self) {
     return raft_is_leader(self->raft) && !self->hollow;
 }
 
+uint64_t replica_term(const struct replica *self) {
+    return raft_term(self->raft);
+}
+
 bool replica_is_in_use(const struct replica *self) {
     return self->active_place != 0;
 }

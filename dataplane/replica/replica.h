@@ -160,6 +160,7 @@ const struct raft_membership *replica_members(const struct replica *self);
 // Anything but WHOLE: the state is not that of any index, do not read it.
 enum raft_health replica_health(const struct replica *self);
 bool replica_is_leader(const struct replica *self);
+uint64_t replica_term(const struct replica *self);
 // Leads, and has applied the first entry of its term and its latest SPLIT: proposals and reads are
 // taken.
 bool replica_is_ready(const struct replica *self);

@@ -665,6 +665,20 @@ static void test_only_serializable_reads_trust_a_lease(void **state) {
     fleet->nodes[1].side = 0;
 }
 
+// The first shard's leader keeps its lease for a while, but no quorum confirms it.
+static void test_a_write_to_another_shard_trusts_no_lease(void **state) {
+    (void)state;
+    struct request request;
+    put(1, "a", "", 0);
+    put(2, "j", "", 0);
+    fleet->nodes[1].deaf_to_shard = LEFT;
+    request_start(&request, 2, etcd_kv_put, &op_put("j")->request_put->base);
+    fleet_run(fleet, 50);
+    assert_false(request.has_ended);
+    fleet->nodes[1].deaf_to_shard = 0;
+    assert_non_null(request_wait(&request));
+}
+
 static void test_responses_fit_in_memory(void **state) {
     (void)state;
     fill('a', 5000);
@@ -772,6 +786,7 @@ int main(void) {
         CASE(test_a_long_sort_yields),
         CASE(test_a_large_delete_has_one_revision),
         CASE(test_only_serializable_reads_trust_a_lease),
+        CASE(test_a_write_to_another_shard_trusts_no_lease),
         CASE(test_responses_fit_in_memory),
         CASE(test_a_page_ends_where_memory_does),
         CASE(test_large_lists_take_turns),

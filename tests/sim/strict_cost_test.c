@@ -3,6 +3,7 @@
 // 1 leads the first shard and node 2 the other one. Node 3 leads nothing, and may be far away.
 #include "controlplane/catalog/catalog_orders.h"
 #include "controlplane/catalog/catalog_settings.h"
+#include "dataplane/base/mark.h"
 #include "dataplane/obs/log.h"
 #include "tests/sim/merge_fixture.h"
 #include "txn/router/router.h"
@@ -80,6 +81,86 @@ static void test_a_far_gateway_makes_no_extra_round_trip(void **state) {
     }
 }
 
+struct writer {
+    struct router_call call;
+    struct buf payload;
+    uint32_t node;
+    bool is_running;
+};
+
+static void on_written(struct router_call *call, const struct router_result *result) {
+    (void)result;
+    ((struct writer *)call)->is_running = false;
+}
+
+static void start_write(struct writer *self, struct slice key) {
+    const struct command_mutation put = {.kind = COMMAND_PUT, .key = key};
+    struct command_commit commit = {.mutation_count = 1, .mutations = &put};
+    codec_store_u64(commit.txn.v, ++fleet->txn_count);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_commit_encode(&w, &commit);
+    self->call = (struct router_call){COMMAND_COMMIT, key, .payload = buf_slice(&self->payload),
+                                      .deadline_ns = fleet->now_ns + 5000 * MS, .done = on_written};
+    self->is_running = true;
+    fleet->nodes[self->node].touched = true;
+    gateway_start(node_core_gateway(fleet->nodes[self->node].core), &self->call);
+}
+
+static void on_scanned(struct router_call *call, const struct router_result *result) {
+    assert_int_equal(result->status, STATUS_OK);
+    on_written(call, result);
+}
+
+// Returns how long a scan takes while both shards always have writes in flight.
+static uint64_t scan_under_writes_ms(struct slice start) {
+    enum { WRITERS = 800, WRITE_EVERY_MS = 10, LEAD_IN_MS = 1000 };
+    static struct writer writers[WRITERS];
+    struct writer scanner = {.node = 3};
+    struct codec_writer w = fleet_writer(fleet);
+    command_scan_encode(&w, &(struct command_scan){.start = start, .row_limit = 1});
+    uint32_t count = 0;
+    uint64_t ms = 0;
+    for (; ms <= LEAD_IN_MS || scanner.is_running; ms += WRITE_EVERY_MS) {
+        for (uint32_t node = 1; node <= 2; node++) {
+            assert_in_range(count, 0, WRITERS - 1);
+            writers[count] = (struct writer){.node = node};
+            buf_init(&writers[count].payload, 256);
+            start_write(&writers[count++], node == 1 ? STRICT.low : STRICT.high);
+        }
+        if (ms == LEAD_IN_MS) {
+            scanner.is_running = true;
+            scanner.call =
+                (struct router_call){COMMAND_SCAN, start, .payload = buf_slice(&fleet->payload),
+                                     .deadline_ns = fleet->now_ns + 5000 * MS, .done = on_scanned};
+            gateway_start(node_core_gateway(fleet->nodes[3].core), &scanner.call);
+        }
+        fleet_run(fleet, WRITE_EVERY_MS);
+    }
+    fleet_run(fleet, 6 * SECOND);
+    for (uint32_t i = 0; i < count; i++) {
+        buf_deinit(&writers[i].payload);
+    }
+    return ms - LEAD_IN_MS;
+}
+
+// Regression: a waiting read took a new floor each time, which was always above a write in flight.
+static void test_a_scan_waits_only_for_earlier_writes(void **state) {
+    (void)state;
+    assert_in_range(scan_under_writes_ms(STRICT.low), 0, 4 * SYNC_MS);
+    assert_in_range(scan_under_writes_ms(STRICT.high), 0, 4 * SYNC_MS);
+}
+
+// These writes take longer than an attempt may wait.
+static void test_a_scan_keeps_its_floor_on_slow_disks(void **state) {
+    (void)state;
+    for (uint32_t node = 1; node <= 3; node++) {
+        fleet->nodes[node].sync_ms = 300;
+    }
+    assert_in_range(scan_under_writes_ms(STRICT.low), 0, 2000);
+    assert_in_range(scan_under_writes_ms(STRICT.high), 0, 2000);
+    assert_int_not_equal(mark_count("gateway.strict.floor_taken_back"), 0);
+}
+
 static uint64_t term_of(uint64_t shard) {
     return frontiers(2, shard).term;
 }
@@ -138,6 +219,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         CASE(test_one_shard_needs_no_tick),
         CASE(test_a_far_gateway_makes_no_extra_round_trip),
+        CASE(test_a_scan_waits_only_for_earlier_writes),
+        CASE(test_a_scan_keeps_its_floor_on_slow_disks),
         CASE(test_losing_the_first_leader_costs_one_election),
     };
     log_set_level(LOG_LEVEL_ERROR);

@@ -175,10 +175,15 @@ static bool is_available(const struct gateway *gateway, const struct shard_descr
     return shard != NULL && shard->leader.v != 0 && !gateway_is_partitioned(gateway, shard->id);
 }
 
-// The router blames the shard that it has asked, although that may have waited for its floor.
 static void conclude_delegated(struct gateway_strict_call *self,
                                const struct router_result *result) {
     const struct gateway *gateway = self->gateway;
+    // The leader could not reach its floor within one attempt.
+    if (result->status == STATUS_ABORTED_RETRY && command_only_reads(self->call->kind)) {
+        MARK("gateway.strict.floor_taken_back");
+        gateway__strict_take_floor(self);
+        return;
+    }
     const bool timed_out =
         result->status == STATUS_DEADLINE_EXCEEDED || result->status == STATUS_UNKNOWN_OUTCOME;
     const struct shard_descriptor *first =
@@ -188,6 +193,7 @@ static void conclude_delegated(struct gateway_strict_call *self,
         conclude(self, result);
         return;
     }
+    // The router blames the shard that it has asked, although that may have waited for its floor.
     char text[GATEWAY_TEXT_SIZE];
     gateway__blame_first_shard(first->id, "no leader responded in time", text);
     fail(self, result->status, slice_from_string(text));
@@ -362,13 +368,14 @@ bool gateway__strict_start(struct gateway *gateway, struct router_call *call) {
     self->gateway = gateway;
     self->call = call;
     self->owner = owner;
-    self->tick =
-        (struct gateway_tick){.keyspace = keyspace,
-                              .read_index = snapshot.consistency == COMMAND_STRONG_READ_INDEX,
-                              .privileged = fair_owner_is_privileged(owner),
-                              .deadline_ns = call->deadline_ns,
-                              .done = on_floor,
-                              .ctx = self};
+    const bool read_index = snapshot.consistency == COMMAND_STRONG_READ_INDEX ||
+                            (call->kind == COMMAND_COMMIT && shard_has_records(keyspace));
+    self->tick = (struct gateway_tick){.keyspace = keyspace,
+                                       .read_index = read_index,
+                                       .privileged = fair_owner_is_privileged(owner),
+                                       .deadline_ns = call->deadline_ns,
+                                       .done = on_floor,
+                                       .ctx = self};
     self->rerun = (struct timer){.fire = rerun, .ctx = self};
     self->floor = call->floor;
     self->source =

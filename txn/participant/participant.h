@@ -192,6 +192,7 @@ struct participant_exec {
     uint64_t sized_size;   // of those sets
     struct waitroom_waiter waiter;
     struct hlc_ts floor;                    // that this leader has taken; zero = none
+    uint64_t floor_term;                    // in which the first shard has taken its own
     struct gateway_floor_wait *floor_wait;  // NULL = it waits for none
     struct hlc_ts unchanged_until;          // see command_bounds
     bool pending;                           // the table of replicas holds proposal or read

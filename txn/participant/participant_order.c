@@ -44,7 +44,9 @@ static bool has_ticks(const struct participant_exec *self, const struct replica 
     return self->participant->ticks.ctx != NULL && shard_key_is_strict(start_of(replica));
 }
 
-static bool needs_read_index(const struct participant_exec *self) {
+// A write to an etcd keyspace trusts no lease, because its revision must follow real time.
+static bool needs_read_index(const struct participant_exec *self, const struct replica *replica) {
+    if (!command_only_reads(self->kind)) { return shard_key_has_record(start_of(replica)); }
     struct command_snapshot snapshot;
     return command_has_snapshot(self->kind) &&
            command_snapshot_peek(self->payload, &snapshot) == STATUS_OK &&
@@ -64,13 +66,17 @@ static struct hlc_ts local_floor(const struct participant_exec *self,
 bool participant__awaits_floor(struct participant_exec *self, struct replica *replica,
                                struct command_response *out, bool *out_ended) {
     if (!self->order.takes_floor || !replica_is_leader(replica)) { return false; }
-    // The request's own log entry or read confirms this floor, which holds only for this term.
+    // The request's own log entry or read confirms this floor, which holds only for this term. A
+    // read that took a new one after each wait would never get past the writes in flight.
     if (is_first(replica)) {
-        self->floor = replica_publish(replica, HLC_ZERO);
+        if (self->floor.v == 0 || self->floor_term != replica_term(replica)) {
+            self->floor = replica_publish(replica, HLC_ZERO);
+            self->floor_term = replica_term(replica);
+        }
         return false;
     }
     if (self->floor.v != 0) { return false; }
-    const bool read_index = needs_read_index(self);
+    const bool read_index = needs_read_index(self, replica);
     if (!read_index) { self->floor = local_floor(self, replica); }
     if (self->floor.v != 0) { return false; }
     *out_ended = !has_ticks(self, replica) || !participant__keep(self);

@@ -136,7 +136,10 @@ static void on_wake(struct waitroom_waiter *waiter, enum waitroom_wake why) {
     story_turn(self->story, participant__now(self->participant), COMMAND_WAIT_NODE);
     struct command_response response = {0};
     bool ended = true;
-    if (why == WAITROOM_EXPIRED && self->kind != COMMAND_TXN_STATUS) {
+    // These have their own answer when their time is up.
+    const bool runs_last_time = self->kind == COMMAND_TXN_STATUS ||
+                                (self->order.takes_floor && command_only_reads(self->kind));
+    if (why == WAITROOM_EXPIRED && !runs_last_time) {
         answer_waited(self, waiter->line, &response);
     } else {
         self->hasty = why == WAITROOM_EXPIRED;

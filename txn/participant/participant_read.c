@@ -432,6 +432,15 @@ static bool wait_or_refuse(struct participant_exec *self, const struct replica *
     return true;
 }
 
+// Waits for the writes below the floor. Another attempt would take a new floor and be no nearer to
+// its end, so the gateway is asked to take one that lasts. Returns false if the read waits.
+static bool wait_for_floor(struct participant_exec *self, const struct replica *replica,
+                           struct command_response *out) {
+    if (participant__park_for(self, again_after_ns(self, replica), UINT64_MAX)) { return false; }
+    participant__refuse(out, STATUS_ABORTED_RETRY, "earlier writes are still being replicated");
+    return true;
+}
+
 // A write in flight may rely on a key that expires after it. Whoever has seen that key gone must
 // also see the write.
 static bool may_see_expiry(const struct participant_exec *self) {
@@ -493,7 +502,7 @@ static bool exec_strong(struct participant_exec *self, struct replica *replica,
     }
     if (hlc_before(self->read.timestamp, self->floor)) {
         if (hlc_before(self->unchanged_until, self->floor)) {
-            return wait_or_refuse(self, replica, STATUS_UNAVAILABLE, out);
+            return wait_for_floor(self, replica, out);
         }
         self->read.timestamp = self->floor;
     }
