@@ -32,7 +32,7 @@ export function unpack(key: Uint8Array): TupleElement[];
  */
 export function outsideTransaction<Result>(fn: () => Result): Result;
 
-/** A JSON number with a fraction or an exponent that a `number` would round. It is stored again with all its digits. Arithmetic on it throws. */
+/** A JSON number with a fraction or an exponent that a `number` would round. It is stored again with all its digits. Arithmetic on it throws, and so does `structuredClone`. */
 export class JsonNumber {
   constructor(text: string);
   readonly text: string;

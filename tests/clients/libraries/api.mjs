@@ -111,6 +111,8 @@ test('JSON keeps numbers exact, and refuses what it would lose', async () => {
   const read = await db.getJson('exact');
   assert.deepEqual(read, value);
   assert.throws(() => read.ratio + 1, TypeError);
+  assert.throws(() => structuredClone(read), { name: 'DataCloneError' });
+  await assert.rejects(db.putJson('exact', { ratio: { ...read.ratio } }), TypeError);
   for (const lost of [new Date('31/12/2030'), '\ud83c', { '\ud83c': 1 }, [undefined], () => {}, Symbol('a'), /a/, new Error('a'), new Uint8Array(1)]) {
     await assert.rejects(db.putJson('exact', { lost }), TypeError);
   }

@@ -2,15 +2,19 @@
 // The numbers of JSON that a JavaScript number would round.
 'use strict';
 const { inspect } = require('node:util');
-const { brand } = require('./copies.js');
+const { brand, symbolOf } = require('./copies.js');
 
 const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
+
+// A copy without the prototype would be stored as an object. Both structuredClone and putJson throw at a symbol.
+const UNCLONEABLE = symbolOf('JsonNumber');
 
 // It has no arithmetic, because that would round it unnoticed.
 class JsonNumber {
   constructor(text) {
     if (typeof text !== 'string' || !NUMBER.test(text)) throw new TypeError(`JsonNumber expects the text of a JSON number, not ${inspect(text)}`);
     this.text = text;
+    this.uncloneable = UNCLONEABLE;
     Object.freeze(this);
   }
 
