@@ -93,14 +93,73 @@ func decodeJSON(text []byte, v any) error {
 // checkLossless fails if decoding a document into a T and encoding it again would lose part of it.
 // A document that a T cannot hold at all passes, because no T can have come from it.
 func checkLossless[T any](text []byte) error {
-	decoder, v := json.NewDecoder(bytes.NewReader(text)), new(T)
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(v); err == nil {
-		return checkUnchanged(text, v)
-	} else if json.Unmarshal(text, new(T)) == nil {
-		return err
+	v := new(T)
+	if json.Unmarshal(text, v) != nil {
+		return nil
 	}
-	return nil
+	again, err := json.Marshal(v)
+	if err != nil { // It cannot be stored again, so there is nothing to compare.
+		return nil
+	}
+	empty, err := leftOut("value", parseJSON(text), parseJSON(again))
+	if err != nil {
+		return err
+	} else if empty != nil { // Omitting an empty value loses nothing, provided that a T has the field.
+		part, _ := json.Marshal(empty)
+		decoder := json.NewDecoder(bytes.NewReader(part))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(new(T)); err != nil && json.Unmarshal(part, new(T)) == nil {
+			return err
+		}
+	}
+	return checkUnchanged(text, v)
+}
+
+// leftOut returns the part of a parsed value that another lacks, or nil. It fails if that part has
+// anything but empty values.
+func leftOut(field string, before, after any) (any, error) {
+	switch before := before.(type) {
+	case []any:
+		now, _ := after.([]any)
+		var part []any
+		for i, item := range before {
+			var kept any
+			if i < len(now) {
+				kept = now[i]
+			}
+			if missing, err := leftOut(field, item, kept); err != nil {
+				return nil, err
+			} else if missing != nil {
+				part = append(part, missing)
+			}
+		}
+		if len(part) > 0 {
+			return part, nil
+		}
+	case map[string]any:
+		now, _ := after.(map[string]any)
+		part := map[string]any{}
+		for name, member := range before {
+			if missing, err := leftOut(name, member, memberOf(now, name)); err != nil {
+				return nil, err
+			} else if missing != nil {
+				part[name] = missing
+			}
+		}
+		if len(part) > 0 {
+			return part, nil
+		}
+	default:
+		number, isNumber := before.(json.Number)
+		isEmpty := before == nil || before == false || before == "" || isNumber && normalize(string(number)) == "0"
+		if after == nil && !isEmpty {
+			return nil, fmt.Errorf("%.60q would be dropped", field)
+		}
+	}
+	if after == nil {
+		return before, nil
+	}
+	return nil, nil
 }
 
 // mayRound reports whether the text may have a number of 16 or more digits, or with a long exponent.

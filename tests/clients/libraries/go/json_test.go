@@ -65,3 +65,40 @@ func TestATypedCollectionDropsNothing(t *testing.T) {
 	equal(t, older.Put(ctx, 1, user{"Ann", 0.1}), nil)
 	equal(t, older.Put(ctx, 1, user{Name: "Anna"}), nil)
 }
+
+type greeter struct {
+	Name  string `json:"name"`
+	Admin bool   `json:"admin,omitempty"`
+}
+
+func (g greeter) MarshalJSON() ([]byte, error) {
+	type plain greeter
+	return json.Marshal(struct {
+		plain
+		Greeting string `json:"greeting"`
+	}{plain(g), "Hello, " + g.Name})
+}
+
+type selective struct {
+	Pets []struct {
+		Name string `json:"name"`
+	} `json:"pets"`
+}
+
+func (s *selective) UnmarshalJSON(text []byte) error {
+	type plain selective
+	return json.Unmarshal(text, (*plain)(s))
+}
+
+func TestATypeMayHaveItsOwnEncoding(t *testing.T) {
+	db := fresh(t)
+	raw, greeters := lightcone.NewCollection[json.RawMessage](db, "users"), lightcone.NewCollection[greeter](db, "users")
+	equal(t, raw.Put(ctx, 1, json.RawMessage(`{"name":"Ann","admin":false,"greeting":"Hello, Ann"}`)), nil)
+	equal(t, greeters.Put(ctx, 1, greeter{Name: "Anna"}), nil)
+	equal(t, greeters.Put(ctx, 1, greeter{Name: "Anne"}), nil)
+	owners := lightcone.NewCollection[selective](db, "users")
+	equal(t, raw.Put(ctx, 2, json.RawMessage(`{"pets":[{"name":"Rex","age":3}]}`)), nil)
+	fails(t, owners.Put(ctx, 2, *must(owners.Get(ctx, 2))), lightcone.ErrFailedPrecondition, `"age" would be dropped`)
+	equal(t, raw.Put(ctx, 2, json.RawMessage(`{"pets":[{"name":"Rex"}]}`)), nil)
+	equal(t, owners.Put(ctx, 2, *must(owners.Get(ctx, 2))), nil)
+}
