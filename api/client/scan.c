@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The scan iterator: a stream of pages, read on the caller's thread, one page at a time. When the
 // stream breaks, another one begins behind the last row that was handed out; so each row comes once
-// and in order, though from snapshots of different pages. A short scan may get its first page from
-// a shared stream, and then continues in the same way.
+// and in order. A short scan may get its first page from a shared stream, and then continues in the
+// same way.
 #include "api/client/bypass.h"
 #include "api/client/call.h"
 #include "api/client/client_internal.h"
@@ -52,6 +52,7 @@ struct lc_scan {
     struct buf token;
     bool home_state;
     bool snapshot_per_page;
+    bool states_default;  // asks for one snapshot, which is not the default up to release 0.5
 
     bool may_share;
     struct lc_guest *guest;  // awaits the first page, or NULL
@@ -90,7 +91,8 @@ static void lc_scan_encode(const struct lc_scan *self, uint64_t hlc, bool ignore
     proto_put_uint(&w, 8, self->options.keys_only ? 1 : 0);
     const struct lc_snapshot snapshot = {LC_SNAPSHOT_OF(self->options)};
     lc__put_snapshot(&w, PROTO_SNAPSHOT_OF_RANGE, &snapshot, hlc);
-    proto_put_uint(&w, 14, self->options.one_snapshot ? 1 : 0);
+    proto_put_uint(&w, 14, self->options.one_snapshot || self->states_default);
+    proto_put_uint(&w, 22, self->states_default);  // ends_at_limit
     proto_put_uint(&w, 23, self->snapshot_per_page);
     proto_put_uint(&w, PROTO_IGNORE_FENCE, ignores_fence);
     proto_put_uint(&w, 19, self->home_state);
@@ -318,6 +320,13 @@ static bool lc_scan_row(struct lc_scan *self, enum status *out_st) {
     return false;
 }
 
+// Older nodes give this error no reason, so only its text identifies it.
+static bool lc_needs_upgrade(const struct lc_error *error) {
+    static const char advice[] = "cluster upgrade";
+    return error->status == STATUS_FAILED_PRECONDITION && error->message.size > 0 &&
+           memmem(error->message.data, error->message.size, advice, sizeof(advice) - 1) != NULL;
+}
+
 // The stream ended. OK: the scan is over, or was taken up again.
 static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bool told,
                                  struct err *err) {
@@ -333,12 +342,19 @@ static enum status lc_scan_ended(struct lc_scan *self, struct lc_error error, bo
     // This includes DEADLINE_EXCEEDED, with which a node ends a stream that is not being read.
     const bool may_retry = lc__error_may_retry(&error) && st != STATUS_CLOCK_AHEAD;
     const bool is_limited = slice_equal(error.reason, SLICE_LITERAL(PROTO_REASON_RATE_LIMITED));
+    const bool lacks_version = lc_needs_upgrade(&error);
     if (st == STATUS_DEADLINE_EXCEEDED && !self->seen) {
         lc__standby_timed_out(self->node, lc_quorum_keyspace(&self->options));
     }
     self->declined = error.action == PROTO_ACTION_NEXT_NODE;
     lc_scan_release(self);
     if (st == STATUS_OK) { return STATUS_OK; }
+    // Below cluster version 3, no node can choose one snapshot for a range.
+    if (lacks_version && self->states_default && self->options.at == 0) {
+        self->states_default = false;
+        lc_scan_connect(self);
+        return STATUS_OK;
+    }
     if (!lc_scan_extend(self) && self->refusal.status != STATUS_OK) {
         return err_set(err, self->refusal.status, "%s", self->refusal.message);
     }
@@ -447,6 +463,7 @@ static enum status lc_scan_create(struct lc_client *self, const struct lc_partia
     scan->partial = *partial;
     scan->home_state = form == LC_SCAN_HOME_STATE;
     scan->snapshot_per_page = form == LC_SCAN_PER_PAGE;
+    scan->states_default = !scan->options.one_snapshot && !scan->snapshot_per_page;
     buf_init(&scan->token, LC_SCAN_TOKEN_MAX);
     if (options->consistency == LC_SESSION && options->at_least == 0) {
         scan->options.at_least = lc_session_token(self);
