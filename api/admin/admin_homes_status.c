@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // KeyspaceHomes. A home that does not respond is reported as unreachable, and never fails the call.
+#include "api/admin/admin_access.h"
 #include "api/admin/admin_keyspace.h"
 #include "controlplane/node/homes/node_homes.h"
 #include "dataplane/loop/clock.h"
@@ -62,7 +63,8 @@ static void reply(struct admin_call *call) {
     response.homes = admin__alloc(call, count * sizeof(Lightcone__V1__HomeStatus *));
     for (uint32_t i = 0; i < count; i++) {
         const struct catalog_keyspace *home = catalog_keyspace_at(catalog, i);
-        if (is_selected(call, home)) { response.homes[response.n_homes++] = status_of(call, home); }
+        if (!is_selected(call, home) || !admin__shows(call, home->id)) { continue; }
+        response.homes[response.n_homes++] = status_of(call, home);
     }
     admin__reply(call, &response.base);
 }
@@ -71,7 +73,10 @@ void admin__keyspace_homes(struct admin_call *call) {
     const Lightcone__V1__KeyspaceHomesRequest *request = (const void *)call->request;
     uint32_t selector = 0;
     if (request->keyspace[0] != '\0') {
-        const struct catalog_keyspace *found = admin__keyspace_or_home(call, request->keyspace);
+        const struct catalog_keyspace *found = catalog_keyspace_or_home(
+            node_core_catalog(admin__core(call)), slice_from_string(request->keyspace));
+        found = found != NULL ? admin__keyspace_granted(call, "", found->id)
+                              : admin__keyspace_granted(call, request->keyspace, 0);
         if (found == NULL) { return; }
         const bool all =
             slice_equal(catalog_base_name(found), slice_from_string(request->keyspace));

@@ -55,7 +55,7 @@ X(Admin, KeyspaceErase, keyspace_erase, KeyspaceRetire, ADMIN, CHANGES, CATALOG)
 X(Admin, KeyspaceFence, keyspace_fence, KeyspaceFence, ADMIN, IDEMPOTENT, CATALOG)                 \
 X(Admin, KeyspaceCreate, keyspace_create, KeyspaceCreate, ADMIN, CHANGES, CATALOG)                 \
 X(Admin, KeyspaceList, keyspace_list, KeyspaceList, USER, READS, CATALOG)                          \
-X(Admin, KeyspaceHomes, keyspace_homes, KeyspaceHomes, OPERATOR, READS, CATALOG)                   \
+X(Admin, KeyspaceHomes, keyspace_homes, KeyspaceHomes, USER, READS, CATALOG)                       \
 X(Admin, TopicCreate, topic_create, TopicCreate, ADMIN, CHANGES, CATALOG)                          \
 X(Admin, TopicAlter, topic_alter, TopicAlter, ADMIN, CHANGES, CATALOG)                             \
 X(Admin, TopicDelete, topic_delete, TopicDelete, ADMIN, CHANGES, CATALOG)                          \

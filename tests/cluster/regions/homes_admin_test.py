@@ -648,6 +648,9 @@ class GrantTest(HomesCase):
             self.run_cli(f"kv put {name} app/1 value")
             self.refused(f"kv put {name} other/1 value", "grant")
         self.assertEqual([it["name"] for it in self.ask("keyspace list")["keyspaces"]], [self.home(2), self.home(3)])
+        lag = self.run_cli("keyspace list --lag").stdout
+        self.assertEqual((self.home(2) in lag, "-other" in lag), (True, False))
+        self.assertIn("app/1", self.run_cli("kv export NAME@region2 --prefix app/").stdout)
         self.options = root
         self.run_cli("grant remove app")
         self.options = app

@@ -163,11 +163,12 @@ ROWS = [
     (ADMIN + "KeyHistory", READERS, pb.KeyHistoryRequest(keyspace="shop", key=b"k")),
     (ADMIN + "NodeRescue", READERS, pb.NodeRescueRequest(keyspace="shop")),
     (ADMIN + "TopicList", READERS | OPERATORS, pb.TopicListRequest(keyspace="shop")),
-    *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "TopicList")),
+    (ADMIN + "KeyspaceHomes", READERS | OPERATORS, pb.KeyspaceHomesRequest(keyspace="shop")),
+    *((ADMIN + name, USERS, b"") for name in ("WhoAmI", "ClusterStatus", "MapGet", "KeyspaceList", "KeyspaceHomes", "TopicList")),
     *((ADMIN + name, OPERATORS, b"") for name in (
         "NodeList", "NodeShow", "NodeSkew", "OpList", "ShardList", "ShardShow", "ShardHeat", "ShardTroubles", "TxnList", "TxnWhy", "TxnTrace",
         "NodeLog", "NodeInspect", "RevocationList", "JobList",
-        "KeyspaceHomes", "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover", "ClusterUnsafeRecover")),
+        "GrantList", "TokenList", "ClusterSettings", "ShardRetain", "ShardUnsafeRecover", "ClusterUnsafeRecover")),
     (ADMIN + "NodeChange", OPERATORS, pb.NodeChangeRequest(nodes=[NONE], action=pb.NODE_ACTION_DRAIN, plan=True)),
     (ADMIN + "ShardPlace", OPERATORS, pb.ShardPlaceRequest(shard=NONE, plan=True)),
     (ADMIN + "ShardPlace", ADMINS, pb.ShardPlaceRequest(shard=NONE, plan=True).SerializeToString() + b"\x28\x00"),  # plan is taken back
