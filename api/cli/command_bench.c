@@ -332,5 +332,6 @@ const struct cli_command commands_bench = {
                 "  lightcone bench --op get --outstanding 512 --seconds 30s --format json\n"
                 "  lightcone bench --op mixed --mode unary --value-size 1KiB --keys 100k\n",
     .options = {options_all, sizeof(options_all) / sizeof(options_all[0])},
+    .uses_data = true,
     .run = run,
 };

@@ -304,6 +304,11 @@ static enum status poll_boundaries(struct purge *self) {
     ARENA_SCOPE;
     struct err err;
     const Lightcone__V1__NodePurgeResponse *list = list_boundaries(self, &err);
+    if (list == NULL && err.status == STATUS_NOT_SUPPORTED &&
+        args_flag(&self->cli->args, "keep-boundaries")) {
+        cli_warn_always(self->cli, "%s", err.message);
+        return STATUS_OK;
+    }
     if (list == NULL) { return note_error(self, &err); }
     self->boundary_count = 0;
     for (size_t i = 0; i < list->n_boundaries; i++) {

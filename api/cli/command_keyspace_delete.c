@@ -99,6 +99,7 @@ const struct cli_command commands_keyspace_delete = {
     .operand_min = 1,
     .operand_max = 1,
     .options = {&force_option, 1},
+    .uses_data = true,
     .run = run_delete,
 };
 
@@ -130,5 +131,6 @@ const struct cli_command commands_keyspace_erase = {
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, 1},
+    .uses_data = true,
     .run = run_erase,
 };

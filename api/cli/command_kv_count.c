@@ -60,5 +60,6 @@ const struct cli_command commands_kv_count = {
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

@@ -79,5 +79,6 @@ const struct cli_command commands_kv_delete = {
     .operand_min = 1,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

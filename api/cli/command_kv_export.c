@@ -106,15 +106,22 @@ static bool may_have_default_ttl(const struct session *session) {
 }
 
 static enum cli_exit check_home(struct cli *cli, bool is_lossy) {
+    static const char hint[] = "wait, export another home, or accept this with --lossy";
     const struct session *session = cli->session;
+    bool catching_up = false;
+    struct err err = {0};
     if (is_lossy) {
         home_warn_if_incomplete(cli, session->client, session->home);
-    } else if (home_is_catching_up(session->client, session->home)) {
+    } else if (home_is_catching_up(session->client, session->home, &catching_up, &err) !=
+               STATUS_OK) {
+        err_wrap(&err, "cannot tell whether %s is catching up", session->home);
+        return cli_fail_err(cli, &err, hint);
+    } else if (catching_up) {
         return cli_fail_text(
             cli, STATUS_FAILED_PRECONDITION,
             arena_format("%s is catching up, so it may lack rows or hold parts of transactions",
                          session->home),
-            "wait, export another home, or accept this with --lossy");
+            hint);
     }
     return CLI_OK;
 }
@@ -276,5 +283,6 @@ const struct cli_command commands_kv_export = {
     .operand_min = 1,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

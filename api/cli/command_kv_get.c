@@ -192,6 +192,7 @@ const struct cli_command commands_kv_get = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };
 
@@ -209,5 +210,6 @@ const struct cli_command commands_kv_members = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {members_options, sizeof(members_options) / sizeof(members_options[0])},
+    .uses_data = true,
     .run = run,
 };

@@ -339,6 +339,7 @@ static enum cli_exit open_pipeline(struct cli *cli, struct import *self,
         .retry_ms = (uint32_t)args_number(args, "retry"),
         .yields = !args_has(args, "outstanding"),
         .guards = guards,
+        .has_default_ttl = self->default_ttl_ms != 0,
         .vacant_at = guards && first != NULL ? find_vacancy(cli, self, first->key) : 0,
         .last_wins = self->last_wins,
         .defers_conflicts = self->last_wins && self->file.size > 0};  // a pipe may never end
@@ -482,5 +483,6 @@ const struct cli_command commands_kv_import = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

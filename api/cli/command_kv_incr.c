@@ -97,5 +97,6 @@ const struct cli_command commands_kv_incr = {
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

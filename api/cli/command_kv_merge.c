@@ -49,6 +49,7 @@ const struct cli_command commands_kv_add = {
     .operand_min = 3,
     .operand_max = 3,
     .options = {add_options, sizeof(add_options) / sizeof(add_options[0])},
+    .uses_data = true,
     .run = run_add,
 };
 
@@ -63,6 +64,7 @@ const struct cli_command commands_kv_remove = {
     .operand_min = 3,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run_remove,
 };
 
@@ -79,5 +81,6 @@ const struct cli_command commands_kv_register = {
     .operand_min = 3,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run_register,
 };

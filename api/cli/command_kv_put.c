@@ -107,5 +107,6 @@ const struct cli_command commands_kv_put = {
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

@@ -219,5 +219,6 @@ const struct cli_command commands_kv_verify = {
                 "  lightcone kv verify soak acked.txt\n",
     .operand_min = 2,
     .operand_max = 2,
+    .uses_data = true,
     .run = run,
 };

@@ -161,6 +161,7 @@ const struct cli_command commands_outbox_skip = {
     .operand_min = 4,
     .operand_max = 4,
     .options = {skip_options, sizeof(skip_options) / sizeof(skip_options[0])},
+    .uses_data = true,
     .run = run_skip,
 };
 
@@ -176,6 +177,7 @@ const struct cli_command commands_outbox_cancel = {
     .operand_min = 3,
     .operand_max = 3,
     .options = {skip_options, sizeof(skip_options) / sizeof(skip_options[0])},
+    .uses_data = true,
     .run = run_skip,
 };
 
@@ -191,6 +193,7 @@ const struct cli_command commands_outbox_dead_back = {
     .operand_min = 2,
     .operand_max = 4,
     .options = {dead_options, sizeof(dead_options) / sizeof(dead_options[0])},
+    .uses_data = true,
     .run = run_back,
 };
 
@@ -203,5 +206,6 @@ const struct cli_command commands_outbox_dead_drop = {
     .operand_min = 2,
     .operand_max = 4,
     .options = {dead_options, sizeof(dead_options) / sizeof(dead_options[0])},
+    .uses_data = true,
     .run = run_drop,
 };

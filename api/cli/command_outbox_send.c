@@ -337,6 +337,7 @@ const struct cli_command commands_outbox_send = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .runs_until_stopped = true,
 };

@@ -143,6 +143,7 @@ const struct cli_command commands_outbox_show = {
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };
 
@@ -158,5 +159,6 @@ const struct cli_command commands_outbox_dead_list = {
     .operand_min = 2,
     .operand_max = 3,
     .options = {options + 1, sizeof(options) / sizeof(options[0]) - 1},  // without --ready
+    .uses_data = true,
     .run = run,
 };

@@ -68,6 +68,7 @@ const struct cli_command commands_outbox_topics_delete = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {delete_options, sizeof(delete_options) / sizeof(delete_options[0])},
+    .uses_data = true,
     .run = run_delete,
 };
 

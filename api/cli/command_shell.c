@@ -224,14 +224,6 @@ static enum cli_exit run_data(struct shell *self, const struct statement *statem
 
 // --- Commands of the program
 
-// Returns whether the command reads or writes keys or messages.
-static bool uses_data(const struct statement *statement) {
-    const char *noun = (const char *)statement->words[0].data;
-    const char *verb = statement->word_count > 1 ? (const char *)statement->words[1].data : "";
-    return strcmp(noun, "kv") == 0 || (strcmp(noun, "txn") == 0 && strcmp(verb, "run") == 0) ||
-           (strcmp(noun, "outbox") == 0 && strcmp(verb, "cancel") == 0);
-}
-
 static enum cli_exit run_command(struct shell *self, const struct statement *statement) {
     struct cli *cli = self->cli;
     const char *noun = (const char *)statement->words[0].data;
@@ -246,11 +238,6 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
                        suggest.text);
         (void)complain(self, STATUS_INVALID_ARGUMENT, message);
         return CLI_USAGE;
-    }
-    if (self->txn != NULL && uses_data(statement)) {
-        return complain(self, STATUS_FAILED_PRECONDITION,
-                        "this command would run outside the open transaction; use a statement "
-                        "such as get or put, or run the command after commit");
     }
     char address[SESSION_ADDRESSES_SIZE + 3 * PATH_MAX];
     char certs[PATH_MAX + 16];
@@ -285,7 +272,8 @@ static enum cli_exit run_command(struct shell *self, const struct statement *sta
                         .out_terminal = cli->out_terminal,
                         .err_terminal = cli->err_terminal,
                         .colour = cli->colour,
-                        .width = cli->width};
+                        .width = cli->width,
+                        .in_transaction = self->txn != NULL};
     const enum cli_exit exit = cli_run(&inner, count, words);
     if (self->script != NULL) { (void)fclose(inner.in); }
     return exit;

@@ -302,5 +302,6 @@ const struct cli_command commands_txn_run = {
     .operand_min = 2,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

@@ -245,6 +245,7 @@ const struct cli_command commands_watch = {
     .operand_min = 1,
     .operand_max = 2,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .runs_until_stopped = true,
 };

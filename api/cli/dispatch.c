@@ -187,6 +187,11 @@ static enum cli_exit run_command(struct cli *cli, struct split_line *line, struc
         return CLI_OK;
     }
     if (st != STATUS_OK) { return cli_usage(cli, "%s", err->message); }
+    if (cli->in_transaction && cli->command->uses_data) {
+        return cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "this command would run outside the open transaction",
+                             "use a statement such as get or put, or run the command after commit");
+    }
     enum cli_exit exit = check_operands(cli);
     if (!cli->command->runs_until_stopped) { cli_hold_reports(cli); }
     warn_of_doubtful_durations(cli);

@@ -314,6 +314,22 @@ static enum status run_assert(const struct statement *self, struct lc_txn *txn, 
     return st;
 }
 
+static enum status check_permanent(const struct statement *self, struct lc_txn *txn,
+                                   struct err *err) {
+    struct lc_reply reply = {0};
+    enum status st = lc_txn_get(txn, self->words[1], &reply);
+    if (st == STATUS_NOT_FOUND) {
+        st = STATUS_OK;
+    } else if (st != STATUS_OK) {
+        st = failed(&reply, st, err);
+    } else if (lc_row_expires_at(&reply.result.rows[0]) != 0) {
+        st = err_set(err, STATUS_CONDITION_FAILED,
+                     "ttl never: the key exists, and keeps its expiry time");
+    }
+    lc_reply_free(&reply);
+    return st;
+}
+
 static enum status run_delete(const struct statement *self, struct lc_txn *txn) {
     enum status st = STATUS_OK;
     for (uint32_t i = 1; st == STATUS_OK && i < self->word_count; i++) {
@@ -355,6 +371,8 @@ static enum status run_write(const struct statement *self, struct lc_txn *txn, s
             txn, &(struct lc_mutation){LC_MERGE, self->words[1], self->words[2], .merge = merge},
             1);
     } else {
+        if (self->lifetime.kind == LIFETIME_UNTIL) { st = check_permanent(self, txn, err); }
+        if (st != STATUS_OK) { return st; }
         struct lc_mutation add =
             lc_mutation_add_for(self->words[1], self->amount, self->lifetime.amount);
         add.merge.has_min = self->has_min;

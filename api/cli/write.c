@@ -179,10 +179,30 @@ static enum cli_exit refused(struct cli *cli, const struct session *session,
     return exit;
 }
 
+// No condition tests an expiry time, and one on the version would make increments conflict. So a
+// counter can still be created with a TTL after this check, and `report` then warns.
+static enum cli_exit check_permanent(struct cli *cli, const struct write *write) {
+    if (write->ttl.kind != LIFETIME_UNTIL || cli->session->home != NULL) { return CLI_OK; }
+    const struct lc_read read = {
+        .keyspace = cli->session->keyspace, .keys = &write->mutation.key, .key_count = 1};
+    struct lc_reply reply = {0};
+    enum cli_exit exit = CLI_OK;
+    if (lc_read_wait(cli->session->client, &read, cli->timeout_ms, &reply) != STATUS_OK) {
+        exit = session_fail(cli, &reply.result, NULL);
+    } else if (lc_row_expires_at(&reply.result.rows[0]) != 0) {
+        exit = cli_fail_text(cli, STATUS_FAILED_PRECONDITION,
+                             "--ttl never: the key exists, and keeps its expiry time",
+                             "omit --ttl, or delete the key first");
+    }
+    lc_reply_free(&reply);
+    return exit;
+}
+
 static enum cli_exit commit(struct cli *cli, const struct write *write, const uint8_t *txn) {
     char txn_text[2 * LC_TXN_ID_SIZE + 1];
     enum cli_exit exit =
         session_connect(cli, &(struct session_options){.keyspace = args_operand(&cli->args, 0)});
+    if (exit == CLI_OK) { exit = check_permanent(cli, write); }
     if (exit != CLI_OK) { return exit; }
     session_txn_text(txn, txn_text);
     struct lc_mutation mutation = write->mutation;

@@ -469,5 +469,6 @@ const struct cli_command commands_backup_restore = {
                 "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
 };

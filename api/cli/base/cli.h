@@ -44,6 +44,7 @@ struct cli_command {
     enum cli_exit (*run)(struct cli *cli);
     bool takes_command;       // operands are KEYSPACE, KEY, then a command line
     bool runs_until_stopped;  // so its JSON warnings cannot wait for its end
+    bool uses_data;           // reads, writes or deletes keys or messages
 };
 
 struct cli {
@@ -54,8 +55,9 @@ struct cli {
     bool in_terminal;
     bool out_terminal;
     bool err_terminal;
-    bool colour;     // allowed at all (NO_COLOR)
-    uint32_t width;  // of the terminal; 0 = unknown
+    bool colour;          // allowed at all (NO_COLOR)
+    uint32_t width;       // of the terminal; 0 = unknown
+    bool in_transaction;  // of a shell, which a command cannot join
     // Set by cli_run.
     const struct cli_command *command;
     struct args args;

@@ -14,8 +14,8 @@ struct guard_conflict {
     uint8_t key[];
 };
 
-void guard_init(struct guard *self, bool last_wins) {
-    *self = (struct guard){.last_wins = last_wins};
+void guard_init(struct guard *self, bool last_wins, bool has_default_ttl) {
+    *self = (struct guard){.last_wins = last_wins, .has_default_ttl = has_default_ttl};
     keyset_init(&self->written);
 }
 
@@ -49,17 +49,19 @@ void guard_forget(struct guard *self) {
 // --- Comparing
 
 // A TTL counts from the commit, so a rerun cannot expect the same expiry time.
-static bool has_same_expiry(const struct pipeline_row *row, uint64_t expires_at) {
+static bool has_same_expiry(const struct guard *self, const struct pipeline_row *row,
+                            uint64_t expires_at) {
     if (row->lifetime.kind == LIFETIME_UNTIL) { return expires_at == row->lifetime.amount; }
     if (row->type != 0) { return expires_at == 0; }
-    return row->lifetime.kind == LIFETIME_DEFAULT || expires_at != 0;
+    return (expires_at != 0) == (row->lifetime.kind == LIFETIME_FOR || self->has_default_ttl);
 }
 
 // Returns NULL if writing the row would change nothing.
-static const char *difference_of(const struct pipeline_row *row, const struct lc_row *stored) {
+static const char *difference_of(const struct guard *self, const struct pipeline_row *row,
+                                 const struct lc_row *stored) {
     if (stored->type != row->type) { return "type"; }
     if (!slice_equal(stored->value, row->value)) { return "value"; }
-    return has_same_expiry(row, lc_row_expires_at(stored)) ? NULL : "expiry time";
+    return has_same_expiry(self, row, lc_row_expires_at(stored)) ? NULL : "expiry time";
 }
 
 static void set_conflict(struct guard *self, const struct pipeline_row *row,
@@ -83,7 +85,7 @@ void guard_compare(struct guard *self, const struct batch *batch, const struct l
     for (uint32_t i = 0; i < batch->count; i++) {
         struct pipeline_row row = batch_row(batch, i);
         const bool is_foreign = stored[i].found && !is_own(self, row.key, stored[i].version);
-        set_conflict(self, &row, is_foreign ? difference_of(&row, &stored[i]) : NULL);
+        set_conflict(self, &row, is_foreign ? difference_of(self, &row, &stored[i]) : NULL);
         if (is_foreign) { continue; }
         row.replaces = stored[i].found ? stored[i].version : 0;
         batch_add(out_rest, &row);

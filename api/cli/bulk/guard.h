@@ -13,11 +13,12 @@
 struct guard {
     // private
     bool last_wins;
+    bool has_default_ttl;
     struct keyset written;  // of keys with their versions; only if the last row wins
     struct guard_conflict *conflicts;
 };
 
-void guard_init(struct guard *self, bool last_wins);
+void guard_init(struct guard *self, bool last_wins, bool has_default_ttl);
 void guard_deinit(struct guard *self);
 
 // Compares the rows of a batch with what their keys hold, one result per row. Adds those that are

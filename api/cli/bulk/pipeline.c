@@ -481,7 +481,7 @@ struct pipeline *pipeline_create(const struct pipeline_options *options) {
     self->vacant_at = options->guards ? options->vacant_at : 0;
     buf_init(&self->last_key, TEXT_BUF_MAX);
     buf_init(&self->span_end, TEXT_BUF_MAX);
-    guard_init(&self->guard, options->guards && options->last_wins);
+    guard_init(&self->guard, options->guards && options->last_wins, options->has_default_ttl);
     (void)pthread_mutex_init(&self->mu, NULL);
     (void)pthread_cond_init(&self->work, NULL);
     (void)pthread_cond_init(&self->room, NULL);

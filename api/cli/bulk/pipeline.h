@@ -40,6 +40,7 @@ struct pipeline_options {
     // A snapshot at which no key existed from the first row's to the last row's; 0 = none is known.
     // It makes `guards` nearly free for as long as the keys ascend.
     uint64_t vacant_at;
+    bool has_default_ttl;  // with `guards`: rows with LIFETIME_DEFAULT will expire
 };
 
 struct pipeline_row {

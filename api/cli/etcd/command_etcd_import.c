@@ -125,6 +125,7 @@ const struct cli_command commands_etcd_import = {
     .operand_min = 1,
     .operand_max = 1,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .runs_until_stopped = true,
 };

@@ -318,6 +318,7 @@ const struct cli_command commands_feed_send = {
     .operand_min = 2,
     .operand_max = 3,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .runs_until_stopped = true,
 };

@@ -487,7 +487,8 @@ static enum status take_key(struct rows *self, uint64_t line, struct err *err) {
     return STATUS_OK;
 }
 
-// Returns whether the field has a backslash, and notes one that PostgreSQL would not write.
+// Returns whether the field may have an escape, and notes a backslash that COPY would not write.
+// With another delimiter than COPY's default, only its NULL counts: C:\temp is more likely a path.
 static bool inspect_backslashes(struct rows_table *table, struct slice field) {
     if (field.size == 0 || memchr(field.data, '\\', field.size) == NULL) { return false; }
     if (slice_equal(field, SLICE_LITERAL("\\N"))) { return true; }
@@ -495,7 +496,7 @@ static bool inspect_backslashes(struct rows_table *table, struct slice field) {
         if (field.data[i] != '\\') { continue; }
         table->is_not_copy |= ++i == field.size || strchr("\\bfnrtv", field.data[i]) == NULL;
     }
-    return true;
+    return table->dialect.delimiter == '\t';
 }
 
 static enum status check_escapes(struct rows_table *table, struct err *err) {

@@ -136,6 +136,7 @@ const struct cli_command commands_elect = {
     .operand_min = 2,
     .operand_max = UINT32_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .runs_until_stopped = true,
     .takes_command = true,

@@ -25,6 +25,7 @@ const struct cli_command commands_lock = {
     .operand_min = 2,
     .operand_max = UINT32_MAX,
     .options = {options, sizeof(options) / sizeof(options[0])},
+    .uses_data = true,
     .run = run,
     .takes_command = true,
 };

@@ -96,24 +96,32 @@ void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows) 
                     rows, plural(rows), keyspace);
 }
 
-bool home_is_catching_up(struct lc_client *client, const char *keyspace) {
+enum status home_is_catching_up(struct lc_client *client, const char *keyspace,
+                                bool *out_catching_up, struct err *err) {
     ARENA_SCOPE;
-    if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return false; }
+    *out_catching_up = false;
+    if (keyspace == NULL || strchr(keyspace, '@') == NULL) { return STATUS_OK; }
     Lightcone__V1__KeyspaceHomesRequest request = LIGHTCONE__V1__KEYSPACE_HOMES_REQUEST__INIT;
     request.keyspace = (char *)keyspace;
     const Lightcone__V1__KeyspaceHomesResponse *response =
-        CALL(&(struct session){.client = client}, KeyspaceHomes, &request, NULL);
-    for (size_t i = 0; response != NULL && i < response->n_homes; i++) {
+        CALL(&(struct session){.client = client}, KeyspaceHomes, &request, err);
+    if (response == NULL) { return err->status; }
+    for (size_t i = 0; i < response->n_homes; i++) {
         const Lightcone__V1__HomeStatus *it = response->homes[i];
-        if (it->catching_up && it->keyspace != NULL && strcmp(it->keyspace->name, keyspace) == 0) {
-            return true;
+        if (it->reachable && it->keyspace != NULL && strcmp(it->keyspace->name, keyspace) == 0) {
+            *out_catching_up = it->catching_up;
+            return STATUS_OK;
         }
     }
-    return false;
+    return err_set(err, STATUS_UNAVAILABLE, "the home did not respond");
 }
 
 void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace) {
-    if (!home_is_catching_up(client, keyspace)) { return; }
+    bool catching_up = false;
+    struct err err = {0};
+    if (home_is_catching_up(client, keyspace, &catching_up, &err) != STATUS_OK || !catching_up) {
+        return;
+    }
     cli_warn_always(
         cli, "warning: %s is catching up, so this copy may lack rows or hold parts of transactions",
         keyspace);

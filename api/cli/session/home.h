@@ -23,8 +23,9 @@ void home_json_others(json_t *object, const char *name, const struct lc_row *row
 void home_warn_of_others(struct cli *cli, struct slice key, const struct lc_row *row);
 // Warns that a copy lacks the concurrent values of `rows` rows. Even --quiet does not hide it.
 void home_warn_of_omitted(struct cli *cli, const char *keyspace, uint64_t rows);
-// Returns whether `keyspace`, which may be NULL, is a home that is catching up. Such a home may
-// lack rows, or hold parts of transactions.
-bool home_is_catching_up(struct lc_client *client, const char *keyspace);
-// Warns if it is, even with --quiet.
+// Finds out whether `keyspace`, which may be NULL, is a home that is catching up. Such a home may
+// lack rows, or hold parts of transactions. Fails if its state is unknown.
+NODISCARD enum status home_is_catching_up(struct lc_client *client, const char *keyspace,
+                                          bool *out_catching_up, struct err *err);
+// Warns if it is known to be, even with --quiet.
 void home_warn_if_incomplete(struct cli *cli, struct lc_client *client, const char *keyspace);

@@ -69,7 +69,8 @@ class StatementsTest(CommandCase):
             self.assertEqual(self.rows(), {}, line)
 
     def test_a_data_command_is_refused_in_a_transaction(self) -> None:
-        for command in "kv put KS a 1", "kv get KS a", "txn run KS -":
+        for command in ("kv put KS a 1", "kv get KS a", "txn run KS -", "outbox skip KS mail 1", "outbox dead back KS mail",
+                        "outbox dead drop KS mail", "outbox topics delete KS mail"):
             script = f"begin\nput b 1\n{command.replace('KS', self.keyspace)}\ncommit\n"
             self.sh("lightcone shell $KS", script.encode(), 1, "outside the open transaction")
         self.assertEqual(self.rows(), {})

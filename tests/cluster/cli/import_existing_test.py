@@ -40,10 +40,17 @@ class ExistingTest(CommandCase):
         for row, options, difference in [
                 ({"key": "n"}, "", "type"), ({"key": "plain", "type": "counter"}, "", "type"), ({"key": "n", "type": "grow_counter"}, "", "type"),
                 ({"key": "n", "type": "counter", "value": "6"}, "", "value"), ({"key": "plain"}, "--ttl 1h", "expiry"),
-                ({"key": "plain", "expires_at": "2090-01-01T00:00:00Z"}, "", "expiry"), ({"key": "brief", "expires_at": "never"}, "", "expiry")]:
+                ({"key": "plain", "expires_at": "2090-01-01T00:00:00Z"}, "", "expiry"), ({"key": "brief", "expires_at": "never"}, "", "expiry"),
+                ({"key": "brief"}, "", "expiry")]:
             self.sh(f"{IMPORT} - {options}", json.dumps({"value": "5", **row}).encode(), 1, f"different {difference}")
         self.sh(IMPORT + "- --ttl 1h", lines(("brief", "5")))
         self.assertEqual(self.versions(), before)
+
+    def test_a_row_that_gets_the_default_ttl_matches_only_an_expiring_key(self):
+        self.sh("lightcone kv put $KS plain 5; lightcone keyspace alter $KS --ttl 1h; lightcone kv put $KS brief 5")
+        command = IMPORT + "- --value-column v"
+        self.assertIn(b"already there: 1", self.sh(command, b"id,v\nbrief,5\n", says="will expire"))
+        self.sh(command, b"id,v\nplain,5\n", 1, "different expiry")
 
     def test_a_rerun_writes_only_what_is_missing(self):
         self.sh("seq 5000 | lightcone kv import $KS - --no-header; lightcone kv put $KS ttl x --ttl 1h; lightcone kv incr $KS n -- -3")

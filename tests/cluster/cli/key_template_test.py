@@ -160,6 +160,10 @@ class CopyTest(CommandCase):
     def test_another_delimiter_is_recognized(self):
         self.sh(IMPORT, b"id|v\n1|\\N\n", 1, "line 2: .*--backslashes copy")
 
+    def test_a_path_in_a_semicolon_file_is_no_escape(self):
+        self.sh(IMPORT, b"id;v\n1;C:\\temp\n")
+        self.assertEqual(self.rows(), {b"1": b"C:\\temp"})
+
     def test_a_null_value_is_empty(self):
         self.sh(IMPORT + "--backslashes copy --delimiter '|'", b"id|v\na\\|b|\\N\n", says='line 2: "v" is NULL')
         self.assertEqual(self.rows(), {b"a|b": b""})

@@ -172,8 +172,10 @@ class CommandTest(CounterCase):
         self.sh("lightcone kv incr $KS a --ttl 1h", code=1, says="exists without a TTL.*key 'a'")
         self.sh("lightcone kv incr $KS g --ttl 1h --grow-only", code=2, says="cannot be used")
         self.sh("lightcone kv incr $KS a --ttl never; lightcone shell $KS", b"incr y ttl 1h\nincr z 5 ttl 1h\n")
-        self.sh("lightcone kv incr $KS z --ttl never", says="keeps its expiry")
-        self.assertEqual({key: row[0] for key, row in self.scan().items() if row[2]}, {b"y": b"1", b"z": b"6"})
+        self.sh("lightcone kv incr $KS z --ttl never", code=1, says="keeps its expiry")
+        self.sh("lightcone txn run $KS -", b"incr z ttl never\n", 1, "keeps its expiry")
+        self.sh("lightcone txn run $KS -", b"incr new ttl never\nincr new ttl never\n", says="does not apply")
+        self.assertEqual({key: row[0] for key, row in self.scan().items() if row[2]}, {b"y": b"1", b"z": b"5"})
 
     def test_an_id_of_an_older_client_can_be_retried(self):
         self.assertEqual(self.sh(f"lightcone kv incr $KS a --txn-id {self.commit(add(b'a')).txn_id.hex()}"), b"1\n")
