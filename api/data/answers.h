@@ -30,13 +30,24 @@ uint64_t data_step_deadline_ns(uint64_t now_ns, const struct rpc_call *call);
 
 // Who sends a Commit or TxnStatus, and how.
 struct data_asker {
-    uint64_t user;  // as in command_outcome; 0 for a generated id
-    bool sees_all;  // TxnStatus: it finds and settles the transactions of all users
+    uint64_t user;   // as in command_outcome; 0 for a generated id
+    bool sees_all;   // TxnStatus: it finds and settles the transactions of all users
+    bool is_reader;  // TxnStatus: it may not write the key
     bool settles;
     enum gateway_rate_mode rate_mode;
 };
 
-enum data_settle_step { DATA_FIND_PRIVATE, DATA_COMMIT, DATA_FIND_HOLDER, DATA_ASK, DATA_SETTLE };
+enum data_settle_step {
+    DATA_FIND_PRIVATE,
+    DATA_COMMIT,
+    DATA_FIND_HOLDER,
+    DATA_RESERVE,
+    DATA_ASK,
+    DATA_SETTLE,
+    DATA_CLOSE_KEY,
+    DATA_ASK_RIVAL,
+    DATA_SETTLE_RIVAL
+};
 
 struct data_settle {
     bool is_active;  // read-only: the call's `done` must pass its result to data__settle_step
@@ -45,13 +56,20 @@ struct data_settle {
     enum status refusal;  // of the commit
     struct data_asker asker;
     struct txn_id txn;      // as it was sent
-    struct txn_id running;  // the same, or the user's private id
+    struct txn_id running;  // the same, or a private id
     struct slice commit;    // empty for TxnStatus
     struct slice key;
     struct slice key_high;
     uint8_t id_key[COMMAND_ID_KEY_SIZE];
-    struct buf payload;  // of the step, if it has more than an id
+    struct buf payload;    // of the step, if it has more than an id
+    uint32_t reservation;  // the next one to take or close
+    // The outcome that is reported once the key is closed.
+    enum status verdict;
+    struct hlc_ts verdict_at;
+    uint32_t failed_condition;
     bool has_asked_again;
+    bool aborts_for_all;  // its aborts name no user
+    bool is_refused;      // a plain commit that has turned to settling
 };
 
 // Call it just before gateway_admit. It turns a COMMIT or TXN_STATUS into its first step, if it

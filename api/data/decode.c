@@ -176,6 +176,9 @@ enum status data__decode_txn_status(struct data_scratch *scratch, struct slice r
     if (st != STATUS_OK) { return st; }
     out->asker.user = data__user(scratch, out->txn);
     out->asker.sees_all = access_view_oversees(&scratch->access);
+    const struct access_span span = access_span_of_key(key);
+    out->asker.is_reader = !access_view_is_free(&scratch->access) &&
+                           !access_view_covers(&scratch->access, &span, ACCESS_WRITE);
     st =
         data_place_key(scratch, slice_make(out->txn.v, sizeof(out->txn.v)), &out->payload, refusal);
     if (st != STATUS_OK) { return st; }

@@ -1,14 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 // The steps of a request that depend on the history of its transaction ID.
 //
-//   FIND_PRIVATE --> COMMIT --- refused ---> FIND_HOLDER --- another user ---> COMMIT (private ID)
-//        |
+//   FIND_PRIVATE --> COMMIT --- refused ---> FIND_HOLDER --- another user ---> RESERVE
+//        |                                                                        |
+//        |                                                           COMMIT (private ID)
 //        '---------> ASK --- no outcome ---> SETTLE --- prepared meanwhile ---> ASK
 //                                              '--- none of this user ---> SETTLE (private ID)
+//                                                                                 |
+//                   SETTLE_RIVAL <--> ASK_RIVAL <--- reserved ---> CLOSE_KEY <----'
+//
+// A commit that meets an abort, or a reservation that is not its user's, goes on with ASK.
 //
 // A user's requests run under the ID as it was sent, unless another user has taken it. Deriving a
 // private ID every time would be simpler, but a retry would then apply twice after an upgrade, or
 // when its user has changed.
+//
+// A reservation is an ID of its own, at the ID key. Settling it stores a user unless it already has
+// one, and returns the stored user. So either a request reserves a key before that is closed, and
+// whoever closes it finds the request's private ID, or the request never runs.
 //
 // The steps reuse the caller's call, so gateway_cancel works throughout.
 #include "api/data/answers.h"
@@ -16,10 +25,12 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/cluster_version.h"
 #include "dataplane/base/mark.h"
+#include "dataplane/base/minmax.h"
 #include "txn/command/command_records.h"
 #include "txn/command/command_text.h"
 
 enum { ENCODED_SIZE_MAX = sizeof(struct txn_id) + SHARD_KEY_SIZE_MAX };
+enum { RESERVED_AT_ONCE = 256, RESOLVE_SIZE_MAX = 1 << 16 };
 
 // Outcomes are kept for 24 hours. The last hour is a margin for clocks and delayed requests.
 #define SURELY_KEPT_MS (UINT64_C(23) * 3600 * 1000)
@@ -88,19 +99,26 @@ static bool is_commit(const struct data_settle *self) {
     return self->commit.size > 0;
 }
 
+// The first mutation's shard also has rejections, which saves asking the others.
+static struct slice named_key(const struct data_settle *self) {
+    if (!is_commit(self)) { return self->key; }
+    struct command_commit_reader reader = command_commit_mutations(self->commit);
+    struct command_mutation first;
+    return command_commit_each(&reader, &first) ? first.key : self->key;
+}
+
+static struct slice id_key_of(const struct data_settle *self) {
+    return slice_make(self->id_key, sizeof(self->id_key));
+}
+
 static void look_up(struct data_settle *self, struct router_call *call,
                     enum data_settle_step step) {
     self->step = step;
     call->kind = COMMAND_TXN_STATUS;
-    call->key = step == DATA_ASK ? self->key : slice_make(self->id_key, sizeof(self->id_key));
+    call->key = step == DATA_ASK ? named_key(self) : id_key_of(self);
     call->key_high = SLICE_EMPTY;
     call->payload = slice_make(self->running.v, sizeof(self->running.v));
-    if (step == DATA_ASK && is_commit(self)) {
-        // The first mutation's shard also has rejections, which saves asking the others.
-        struct command_commit_reader reader = command_commit_mutations(self->commit);
-        struct command_mutation first;
-        if (command_commit_each(&reader, &first)) { call->key = first.key; }
-    } else if (step == DATA_ASK && self->asker.user != 0) {
+    if (step == DATA_ASK && !is_commit(self) && self->asker.user != 0) {
         buf_init(&self->payload, ENCODED_SIZE_MAX);
         struct codec_writer w = codec_rewrite(&self->payload);
         codec_put_raw(&w, call->payload);
@@ -130,11 +148,79 @@ static bool is_private(const struct data_settle *self) {
     return !txn_id_equal(self->running, self->txn);
 }
 
-static void use_private_id(struct data_settle *self) {
-    self->running = command_id_private(self->txn, self->asker.user);
+static void use_id(struct data_settle *self, struct txn_id txn) {
+    self->running = txn;
     if (is_commit(self)) {
-        command_commit_set_id((uint8_t *)self->commit.data, self->commit.size, self->running);
+        command_commit_set_id((uint8_t *)self->commit.data, self->commit.size, txn);
     }
+}
+
+static void use_private_id(struct data_settle *self) {
+    use_id(self, command_id_private(self->txn, self->asker.user));
+}
+
+// Prepares a RESOLVE that settles the IDs at the ID key.
+static void prepare_settling(struct data_settle *self, struct router_call *call,
+                             const struct txn_id *ids, uint32_t count, uint64_t user) {
+    buf_init(&self->payload, RESOLVE_SIZE_MAX);
+    struct codec_writer w = codec_rewrite(&self->payload);
+    command_resolve_begin(&w, count);
+    for (uint32_t i = 0; i < count; i++) {
+        command_resolution_encode(
+            &w, &(struct command_resolution){
+                    .txn = ids[i], .decision = COMMAND_DECIDE_SETTLE, .user = user});
+    }
+    ASSERT(w.status == STATUS_OK);
+    call->kind = COMMAND_RESOLVE;
+    call->key = id_key_of(self);
+    call->key_high = SLICE_EMPTY;
+    call->payload = buf_slice(&self->payload);
+    call->settles_everywhere = false;
+}
+
+// Takes the keys of a commit's next operation. Returns false after the last one.
+static bool next_span(struct command_commit_reader *reader, uint32_t position,
+                      struct command_span *out) {
+    if (position < reader->read_count) {
+        return command_commit_next_read(reader, out) == STATUS_OK;
+    }
+    if (position < reader->read_count + reader->condition_count) {
+        struct command_condition condition = {0};
+        const enum status st = command_commit_next_condition(reader, &condition);
+        *out = (struct command_span){condition.key, SLICE_EMPTY};
+        return st == STATUS_OK;
+    }
+    struct command_mutation mutation;
+    if (!command_commit_each(reader, &mutation)) { return false; }
+    *out = (struct command_span){
+        mutation.key, mutation.kind == COMMAND_DELETE_RANGE ? mutation.value : SLICE_EMPTY};
+    return true;
+}
+
+// These two list reservations from self->reservation on, and return their number.
+// A commit needs one for each operation.
+static uint32_t list_needed(const struct data_settle *self, struct txn_id out[RESERVED_AT_ONCE]) {
+    struct command_commit_reader reader;
+    const enum status st = command_commit_open(&reader, self->commit);
+    ASSERT(st == STATUS_OK);
+    uint32_t count = 0;
+    struct command_span span;
+    for (uint32_t i = 0; count < RESERVED_AT_ONCE && next_span(&reader, i, &span); i++) {
+        if (i >= self->reservation) { out[count++] = command_id_span_reservation(self->txn, span); }
+    }
+    return count;
+}
+
+// A request that involves the named key needs its reservation, or that of one of its prefixes.
+static uint32_t list_covering(const struct data_settle *self, struct txn_id out[RESERVED_AT_ONCE]) {
+    const struct slice key = shard_user_key(named_key(self));
+    const size_t longest = min_u64(key.size, COMMAND_ID_PREFIX_SIZE_MAX);
+    uint32_t count = 0;
+    for (uint32_t i = self->reservation; i <= longest + 1; i++) {
+        out[count++] =
+            command_id_reservation(self->txn, i == 0 ? key : slice_make(key.data, i - 1), i > 0);
+    }
+    return count;
 }
 
 void data__settle_begin(struct data_settle *self, struct data *data, struct router_call *call,
@@ -156,7 +242,8 @@ void data__settle_begin(struct data_settle *self, struct data *data, struct rout
                                  .running = txn,
                                  .commit = commits ? call->payload : SLICE_EMPTY,
                                  .key = call->key,
-                                 .key_high = call->key_high};
+                                 .key_high = call->key_high,
+                                 .aborts_for_all = asker.sees_all};
     if (asker.user == 0) {
         prepare_request(self, call);
         return;
@@ -197,6 +284,9 @@ static void as_commit(const struct data_settle *self, struct router_result *resu
             .status = STATUS_UNKNOWN_OUTCOME,
             .detail = is_pending ? SLICE_LITERAL("the transaction is prepared but not decided yet")
                                  : result->detail};
+    } else if (outcome.status == STATUS_CANCELLED && self->is_refused) {
+        result->status = STATUS_CANCELLED;
+        result->detail = slice_from_string(command_outcome_text(result->status));
     } else if (outcome.status == STATUS_CANCELLED) {
         result->status = STATUS_OK;  // the response says ABORTED
     } else if (outcome.request_hash == COMMAND_HASH_DOUBTFUL) {
@@ -241,20 +331,143 @@ static void start_request(struct data_settle *self, struct data *data, struct ro
 // One shard is enough if every request with the ID must pass it. That holds for the ID key of a
 // private ID, and for a key of the only request that a generated ID has.
 static void start_settling(struct data_settle *self, struct data *data, struct router_call *call) {
-    const struct command_resolution item = {.txn = self->running,
-                                            .decision = COMMAND_DECIDE_SETTLE,
-                                            .user = self->asker.sees_all ? 0 : self->asker.user};
-    buf_init(&self->payload, ENCODED_SIZE_MAX);
-    struct codec_writer w = codec_rewrite(&self->payload);
-    command_resolve_begin(&w, 1);
-    command_resolution_encode(&w, &item);
-    ASSERT(w.status == STATUS_OK);
     self->step = DATA_SETTLE;
-    call->kind = COMMAND_RESOLVE;
-    call->payload = buf_slice(&self->payload);
-    if (is_private(self)) { call->key = slice_make(self->id_key, sizeof(self->id_key)); }
-    call->settles_everywhere =
-        !is_private(self) && !(is_commit(self) && txn_id_is_generated(self->txn));
+    prepare_settling(self, call, &self->running, 1, self->aborts_for_all ? 0 : self->asker.user);
+    if (!is_private(self)) {
+        call->key = named_key(self);
+        call->settles_everywhere = !(is_commit(self) && txn_id_is_generated(self->txn));
+    }
+    gateway_start(data->config.gateway, call);
+}
+
+// The request cannot commit for this user, but another one may have sent it too. Only settling can
+// tell whether it is aborted.
+static void turn_to_settling(struct data_settle *self, struct data *data,
+                             struct router_call *call) {
+    self->is_refused = is_commit(self) && !self->asker.settles;
+    self->asker.settles |= !self->asker.is_reader;
+    use_id(self, self->txn);
+    start_request(self, data, call);
+}
+
+// Takes the next reservations, or starts the request under its private ID once it has them all.
+static void start_reserving(struct data_settle *self, struct data *data, struct router_call *call) {
+    struct txn_id ids[RESERVED_AT_ONCE];
+    const uint32_t count = self->asker.settles || !is_commit(self) ? 0 : list_needed(self, ids);
+    if (count == 0) {
+        use_private_id(self);
+        start_request(self, data, call);
+        return;
+    }
+    self->step = DATA_RESERVE;
+    prepare_settling(self, call, ids, count, self->asker.user);
+    gateway_start(data->config.gateway, call);
+}
+
+// Reserves the named key for nobody, and reports the verdict once that is done. `last` is the
+// result of the previous step.
+static void start_closing(struct data_settle *self, struct data *data, struct router_call *call,
+                          const struct router_result *last) {
+    struct txn_id ids[RESERVED_AT_ONCE];
+    const uint32_t count = list_covering(self, ids);
+    if (count == 0) {
+        finish_with(self, call, *last,
+                    &(struct command_outcome){.status = self->verdict,
+                                              .timestamp = self->verdict_at,
+                                              .failed_condition = self->failed_condition});
+        return;
+    }
+    self->step = DATA_CLOSE_KEY;
+    prepare_settling(self, call, ids, count, 0);
+    gateway_start(data->config.gateway, call);
+}
+
+static void close_key(struct data_settle *self, struct data *data, struct router_call *call,
+                      const struct router_result *last, const struct command_outcome *verdict) {
+    self->verdict = verdict->status;
+    self->verdict_at = verdict->timestamp;
+    self->failed_condition = verdict->failed_condition;
+    self->reservation = 0;
+    start_closing(self, data, call, last);
+}
+
+// An administrator sees it, but it does not stop the requests of other users.
+static bool is_foreign_rejection(const struct data_settle *self,
+                                 const struct command_outcome *outcome) {
+    return outcome->status != STATUS_OK && self->asker.sees_all && is_of_other_user(self, outcome);
+}
+
+static void finish_failed(struct data_settle *self, struct router_call *call,
+                          struct router_result result) {
+    if (result.status == STATUS_OK) { result.status = STATUS_CORRUPT; }
+    result.payload = SLICE_EMPTY;
+    finish(self, call, result);
+}
+
+static void on_reserved(struct data_settle *self, struct data *data, struct router_call *call,
+                        const struct router_result *result) {
+    struct codec_reader r;
+    codec_reader_init(&r, result->payload);
+    do {
+        struct command_txn_answer told;
+        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &told) != STATUS_OK) {
+            finish_failed(self, call, *result);
+            return;
+        }
+        if (!told.has_outcome || told.outcome.user != self->asker.user) {
+            turn_to_settling(self, data, call);
+            return;
+        }
+        self->reservation++;
+    } while (codec_remaining(&r) > 0);
+    start_reserving(self, data, call);
+}
+
+// A rival is another user who has reserved the key.
+static void on_closed(struct data_settle *self, struct data *data, struct router_call *call,
+                      const struct router_result *result) {
+    struct codec_reader r;
+    codec_reader_init(&r, result->payload);
+    do {
+        struct command_txn_answer told;
+        if (result->status != STATUS_OK || command_txn_answer_decode(&r, &told) != STATUS_OK ||
+            !told.has_outcome) {
+            finish_failed(self, call, *result);
+            return;
+        }
+        self->reservation++;
+        if (is_of_other_user(self, &told.outcome)) {
+            use_id(self, command_id_private(self->txn, told.outcome.user));
+            look_up(self, call, DATA_ASK_RIVAL);
+            gateway_start(data->config.gateway, call);
+            return;
+        }
+    } while (codec_remaining(&r) > 0);
+    start_closing(self, data, call, result);
+}
+
+static void on_rival_asked(struct data_settle *self, struct data *data, struct router_call *call,
+                           const struct router_result *result) {
+    struct command_outcome outcome;
+    if (is_absent(result)) {
+        self->step = DATA_SETTLE_RIVAL;
+        prepare_settling(self, call, &self->running, 1, 0);
+        gateway_start(data->config.gateway, call);
+    } else if (!has_outcome(result, &outcome) || outcome.status == STATUS_OK ||
+               (is_commit(self) && is_of_request(self, &outcome))) {
+        finish(self, call, *result);
+    } else {
+        start_closing(self, data, call, result);
+    }
+}
+
+static void on_rival_settled(struct data_settle *self, struct data *data, struct router_call *call,
+                             const struct router_result *result) {
+    if (result->status != STATUS_OK) {
+        finish_failed(self, call, *result);
+        return;
+    }
+    look_up(self, call, DATA_ASK_RIVAL);
     gateway_start(data->config.gateway, call);
 }
 
@@ -264,22 +477,27 @@ static void on_private_found(struct data_settle *self, struct data *data, struct
     const bool is_known = has_outcome(result, &outcome);
     if (is_absent(result) || (is_known && is_of_other_user(self, &outcome))) {
         self->running = self->txn;
-    } else if (is_known && !is_commit(self)) {
-        finish(self, call, *result);
-        return;
-    } else if (is_known || (result->status == STATUS_NOT_FOUND && is_certified(result))) {
+        start_request(self, data, call);
+    } else if (is_known && outcome.status == STATUS_CANCELLED) {
+        turn_to_settling(self, data, call);
+    } else if (is_known && is_commit(self)) {
         use_private_id(self);
+        start_request(self, data, call);
+    } else if (result->status == STATUS_NOT_FOUND && is_certified(result)) {
+        start_reserving(self, data, call);  // what is prepared may be another request, and abort
     } else {
         finish(self, call, *result);
-        return;
     }
-    start_request(self, data, call);
 }
 
 static void on_committed(struct data_settle *self, struct data *data, struct router_call *call,
                          const struct router_result *result) {
     const bool is_refused = is_certified(result) && (result->status == STATUS_INVALID_ARGUMENT ||
                                                      result->status == STATUS_CANCELLED);
+    if (is_refused && is_private(self) && result->status == STATUS_CANCELLED) {
+        turn_to_settling(self, data, call);
+        return;
+    }
     if (!is_refused || is_private(self)) {
         finish(self, call, *result);
         return;
@@ -298,15 +516,15 @@ static void on_holder_found(struct data_settle *self, struct data *data, struct 
     if (is_known && is_of_other_user(self, &outcome) &&
         hlc_before(result->certificate.timestamp,
                    hlc_add_us(outcome.timestamp, SURELY_KEPT_MS * 1000))) {
-        use_private_id(self);
-        start_request(self, data, call);
+        start_reserving(self, data, call);
+    } else if (is_certified(result) && self->refusal == STATUS_CANCELLED) {
+        turn_to_settling(self, data, call);
     } else if (is_certified(result)) {
         finish(self, call,
-               (struct router_result){
-                   .status = self->refusal,
-                   .certificate = result->certificate,
-                   .payload = outcome.status == STATUS_CANCELLED ? result->payload : SLICE_EMPTY,
-                   .detail = slice_from_string(command_outcome_text(self->refusal))});
+               (struct router_result){.status = self->refusal,
+                                      .certificate = result->certificate,
+                                      .detail =
+                                          slice_from_string(command_outcome_text(self->refusal))});
     } else {
         finish(self, call, *result);
     }
@@ -324,6 +542,8 @@ static void on_asked(struct data_settle *self, struct data *data, struct router_
     } else if (is_open) {
         finish(self, call,
                (struct router_result){STATUS_NOT_FOUND, .certificate = result->certificate});
+    } else if (is_known && self->asker.settles && is_foreign_rejection(self, &outcome)) {
+        close_key(self, data, call, result, &outcome);
     } else {
         finish(self, call, *result);
     }
@@ -341,9 +561,9 @@ static void on_settled(struct data_settle *self, struct data *data, struct route
     const bool may_be_private =
         self->asker.user != 0 && !is_private(self) &&
         (told.outcome.status == STATUS_CANCELLED || is_hidden(self, &told.outcome));
+    const bool is_aborted = told.outcome.status == STATUS_CANCELLED;
     if (result.status != STATUS_OK) {
-        result.payload = SLICE_EMPTY;
-        finish(self, call, result);
+        finish_failed(self, call, result);
     } else if (!told.has_outcome) {
         MARK("data.settle.prepared_meanwhile");
         start_request(self, data, call);
@@ -351,10 +571,18 @@ static void on_settled(struct data_settle *self, struct data *data, struct route
         self->has_asked_again = true;  // it may have committed since, and may cover the key
         start_request(self, data, call);
     } else if (may_be_private) {
+        self->aborts_for_all |= is_aborted && told.outcome.user == 0;
         use_private_id(self);
         start_settling(self, data, call);
-    } else {
+    } else if ((!is_aborted && !is_foreign_rejection(self, &told.outcome)) ||
+               self->asker.user == 0) {
         finish_with(self, call, result, &told.outcome);
+    } else if (self->asker.is_reader && !self->aborts_for_all) {
+        // It may not stop the writers of the key, so their outcome is still open.
+        finish(self, call,
+               (struct router_result){STATUS_NOT_FOUND, .certificate = result.certificate});
+    } else {
+        close_key(self, data, call, &result, &told.outcome);
     }
 }
 
@@ -371,6 +599,18 @@ void data__settle_step(struct data_settle *self, struct data *data, struct route
         return;
     case DATA_FIND_HOLDER:
         on_holder_found(self, data, call, result);
+        return;
+    case DATA_RESERVE:
+        on_reserved(self, data, call, result);
+        return;
+    case DATA_CLOSE_KEY:
+        on_closed(self, data, call, result);
+        return;
+    case DATA_ASK_RIVAL:
+        on_rival_asked(self, data, call, result);
+        return;
+    case DATA_SETTLE_RIVAL:
+        on_rival_settled(self, data, call, result);
         return;
     case DATA_ASK:
         on_asked(self, data, call, result);

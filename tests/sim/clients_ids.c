@@ -68,6 +68,13 @@ static void encode_commit(struct sim_ids *self, uint32_t which) {
         const struct slice key = key_of(self, pair, which, shard, keys[at]);
         puts[at] = (struct command_mutation){COMMAND_PUT, key, .value = SLICE_LITERAL("id")};
     }
+    // Only this request writes the key, so the condition fails.
+    const struct command_condition exists = {COMMAND_EXISTS,
+                                             .key = puts[commit.mutation_count - 1].key};
+    if (which == 0 && self->pairs[pair].has_condition) {
+        commit.condition_count = 1;
+        commit.conditions = &exists;
+    }
     sim_call_set_commit(call, &commit);
     if (!self->pairs[pair].is_registered) { return; }
     uint8_t id_key[COMMAND_ID_KEY_SIZE];
@@ -91,6 +98,7 @@ static void begin_pair(struct sim_ids *self, struct sim_node *gateway) {
     // The others stand for requests from before an upgrade.
     pair->is_registered = self->count % 4 != 0 &&
                           node_core_cluster_version(gateway->core) >= CLUSTER_VERSION_REQUEST_IDS;
+    pair->has_condition = pair->is_registered && !pair->same && self->count % 3 == 0;
     self->settling = false;
     self->begun_ns = self->world->now_ns;
     for (uint32_t i = 0; i < SIM_IDS_REQUESTS; i++) {
@@ -146,6 +154,7 @@ static void call_done(struct sim_call *call, const struct router_result *result)
         pair->at[request] = result->certificate.timestamp;
     } else if (result != NULL && result->status != STATUS_UNKNOWN_OUTCOME) {
         pair->told[request] = SIM_IDS_REFUSED;
+        pair->is_rejected |= result->status == STATUS_CONDITION_FAILED;
         pair->mistaken |= pair->same && result->status == STATUS_INVALID_ARGUMENT;
     }
     if (self->under_way > 0) { return; }
@@ -225,6 +234,7 @@ static const char *judge(const struct sim_ids_pair *pair, const struct found fou
         if (there[i] && pair->told[i] == SIM_IDS_REFUSED && !pair->same) { return "was refused"; }
         if (there[i] && pair->settled == SIM_IDS_REFUSED) { return "was settled"; }
     }
+    if (pair->is_rejected && there[1]) { return "was rejected, and committed another request"; }
     if (pair->settled == SIM_IDS_COMMITTED && !there[0] && !there[1]) {
         return "was settled as committed";
     }

@@ -21,6 +21,8 @@ struct sim_ids_pair {
     bool is_registered;                 // both carry the ID key
     bool same;                          // the second is the first in another order
     bool mistaken;                      // and was taken for another one
+    bool has_condition;                 // the first request has one that fails
+    bool is_rejected;                   // and was told so
     enum sim_ids_told told[SIM_IDS_REQUESTS];
     struct hlc_ts at[SIM_IDS_REQUESTS];
     enum sim_ids_told settled;

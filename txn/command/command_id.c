@@ -4,6 +4,7 @@
 
 #include "dataplane/base/assert.h"
 #include "dataplane/base/checksum.h"
+#include "dataplane/base/minmax.h"
 #include "txn/command/command_context.h"
 #include "txn/command/command_internal.h"
 
@@ -32,6 +33,33 @@ struct txn_id command_id_private(struct txn_id txn, uint64_t user) {
     codec_store_u64(out.v, hash_of(txn, user) | 1);
     codec_store_u64(out.v + sizeof(uint64_t), hash_of(txn, ~user));
     return out;
+}
+
+// Users are odd, so no reservation is a private ID.
+struct txn_id command_id_reservation(struct txn_id txn, struct slice key, bool is_prefix) {
+    return command_id_private(txn, hash64(key, is_prefix) << 2 | 2);
+}
+
+// The range from "a/" to "a0" has the prefix "a/", although its end does not.
+static size_t prefix_size_of(struct command_span range) {
+    const struct slice start = range.start;
+    size_t size = slice_common_prefix_size(start, range.end);
+    if (size < start.size && range.end.size == size + 1 &&
+        range.end.data[size] == start.data[size] + 1) {
+        do {
+            size++;
+        } while (size < start.size && start.data[size] == UINT8_MAX);
+    }
+    return size;
+}
+
+struct txn_id command_id_span_reservation(struct txn_id txn, struct command_span span) {
+    const struct slice key = shard_user_key(span.start);
+    if (span.end.size == 0) { return command_id_reservation(txn, key, false); }
+    const size_t size =
+        max_u64(prefix_size_of(span), SHARD_KEYSPACE_PREFIX_SIZE) - SHARD_KEYSPACE_PREFIX_SIZE;
+    return command_id_reservation(
+        txn, slice_make(key.data, min_u64(size, COMMAND_ID_PREFIX_SIZE_MAX)), true);
 }
 
 void command__put_user(struct codec_writer *w, uint64_t user) {

@@ -103,7 +103,7 @@ struct command_resolution {
     enum command_decision decision;
     // COMMIT: c. FORGET: zero, or all commits up to this one are resolved in the whole keyspace.
     struct hlc_ts commit;
-    // ABORT at the home: the id ends with this outcome (CONDITION_FAILED, RESOURCE_EXHAUSTED),
+    // ABORT: the id ends with this outcome (CONDITION_FAILED, RESOURCE_EXHAUSTED),
     // which a repeat is told again; OK = none, another attempt may follow.
     enum status outcome;
     uint32_t failed_condition;

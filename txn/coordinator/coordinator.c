@@ -66,6 +66,9 @@ enum coordinator_send coordinator_next(const struct coordinator *self, uint32_t 
     case COORDINATOR_COMMITTING:
         return p->resolved ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_COMMIT;
     case COORDINATOR_ABORTING:
+        if (i == 0 && self->arbiter != 0 && coordinator_wants_outcome(self)) {
+            return COORDINATOR_SEND_NOTHING;
+        }
         return p->resolved ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_ABORT;
     case COORDINATOR_FORGETTING:
         return p->forgotten ? COORDINATOR_SEND_NOTHING : COORDINATOR_SEND_FORGET;
@@ -128,13 +131,13 @@ static void commit_if_all_prepared(struct coordinator *self) {
                                             .reason = COMMAND_REASON_SUPERSEDED};
 }
 
-// The home's refusal counts once it is a record: below the horizon it refuses without one, and a
-// refusal that ends the id is no outcome before it is noted as one.
-static bool home_has_record(const struct coordinator *self, enum coordinator_send sent,
-                            const struct command_txn_answer *answer) {
-    if (answer->has_outcome) { return true; }
-    if (sent == COORDINATOR_SEND_ABORT) { return true; }
-    return answer->reason != COMMAND_REASON_HORIZON && !coordinator_wants_outcome(self);
+// The home's refusal counts once it is a record: below the horizon it refuses without one. A
+// refusal that ends the id is no outcome before the arbiter has noted it as one.
+static bool is_final(const struct coordinator *self, uint32_t i, enum coordinator_send sent,
+                     const struct command_txn_answer *answer) {
+    if (answer->has_outcome || sent == COORDINATOR_SEND_ABORT) { return true; }
+    if (i == 0 && answer->reason == COMMAND_REASON_HORIZON) { return false; }
+    return (i != 0 && i != self->arbiter) || !coordinator_wants_outcome(self);
 }
 
 // Who keeps how the id ended refuses it ever after, so that is how it ended. It need not be the
@@ -154,9 +157,9 @@ static void note_aborted(struct coordinator *self, uint32_t i, enum coordinator_
     struct coordinator_participant *p = &self->participants[i];
     p->state = COMMAND_TXN_ABORTED;
     note_outcome(self, i, answer);
-    if (i > 0 || home_has_record(self, sent, answer)) {
-        if (i == 0 && coordinator_wants_outcome(self)) {
-            // A higher attempt is at the home: the id may still end otherwise.
+    if (is_final(self, i, sent, answer)) {
+        if (i == self->arbiter && coordinator_wants_outcome(self)) {
+            // A higher attempt is there: the id may still end otherwise.
             MARK("coordinator.outcome_superseded");
             self->why.reason = COMMAND_REASON_SUPERSEDED;
         }
@@ -170,7 +173,8 @@ static void note_aborted(struct coordinator *self, uint32_t i, enum coordinator_
 // home gets one, which lower attempts of the id will meet.
 static void pass_by_unasked(struct coordinator *self) {
     for (uint32_t i = 1; self->first < self->count && i < self->count; i++) {
-        if (self->participants[i].sent) { continue; }
+        const bool gets_outcome = i == self->arbiter && coordinator_wants_outcome(self);
+        if (self->participants[i].sent || gets_outcome) { continue; }
         self->participants[i].state = COMMAND_TXN_ABORTED;
         self->participants[i].resolved = true;
     }

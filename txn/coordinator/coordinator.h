@@ -27,7 +27,7 @@ enum coordinator_send {
     COORDINATOR_SEND_PREPARE,
     COORDINATOR_SEND_PROBE,
     COORDINATOR_SEND_COMMIT,
-    COORDINATOR_SEND_ABORT,  // to the home with the outcome, when coordinator_wants_outcome
+    COORDINATOR_SEND_ABORT,  // to the arbiter with the outcome, when coordinator_wants_outcome
     COORDINATOR_SEND_FORGET,
 };
 
@@ -54,10 +54,13 @@ struct coordinator {
     bool skips_forget;  // set by the caller: a watermark tells participants instead
     // The participant that is prepared before any other is asked; `count` = all are asked at once.
     uint32_t first;
+    // Set by the caller: the participant that every request with this id has, or else the home. It
+    // stores a rejection before the home does, because another request may have taken the id.
+    uint32_t arbiter;
     struct hlc_ts commit;              // COMMITTED: c
     struct command_counters counters;  // COMMITTED: of all participants
     // ABORTED: the refusal that decided; key is not kept. A condition that nobody could note at the
-    // home (a higher attempt is there) has become SUPERSEDED once the client may be told.
+    // arbiter (a higher attempt is there) has become SUPERSEDED once the client may be told.
     struct command_txn_answer why;
     uint32_t why_participant;
     struct hlc_ts until;  // the smallest that a participant has named; HLC_MAX = none
@@ -97,8 +100,8 @@ void coordinator_on_answer(struct coordinator *self, uint32_t i, enum coordinato
                            const struct command_txn_answer *answer);
 // The request ended without a certified answer; it may or may not have had its effect.
 void coordinator_on_silence(struct coordinator *self, uint32_t i, enum coordinator_send sent);
-// The refusal ends the id, not only the attempt: ABORT carries the outcome to the home, so that a
-// repeat is told the same.
+// The refusal ends the id, not only the attempt: ABORT carries the outcome to the arbiter, so that
+// a repeat is told the same.
 bool coordinator_wants_outcome(const struct coordinator *self);
 // The client may be told: result is COMMITTED or ABORTED for good.
 bool coordinator_may_tell(const struct coordinator *self);

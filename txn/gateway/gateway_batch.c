@@ -148,6 +148,19 @@ static void put_outcome(const struct gateway_txn *txn, struct command_resolution
     out->user = txn->user;
 }
 
+// The home gets a copy of the arbiter's rejection, so that a lookup by the first key finds it.
+static void copy_outcome(const struct gateway_txn *txn, struct command_resolution *out) {
+    const struct command_outcome *outcome = &txn->coordinator.outcome;
+    if (outcome->status == STATUS_OK || outcome->status == STATUS_CANCELLED ||
+        outcome->request_hash != txn->request_hash) {
+        return;
+    }
+    out->outcome = outcome->status;
+    out->failed_condition = outcome->failed_condition;
+    out->request_hash = outcome->request_hash;
+    out->user = outcome->user;
+}
+
 static struct command_resolution make_resolution(const struct gateway_txn *txn, uint32_t member,
                                                  enum coordinator_send send) {
     struct command_resolution out = {
@@ -161,9 +174,12 @@ static struct command_resolution make_resolution(const struct gateway_txn *txn, 
         out.commit = txn->coordinator.commit;
         out.counters = txn->coordinator.counters;
     }
-    if (send == COORDINATOR_SEND_ABORT && member == 0 &&
-        coordinator_wants_outcome(&txn->coordinator)) {
+    if (send != COORDINATOR_SEND_ABORT) { return out; }
+    const struct coordinator *coordinator = &txn->coordinator;
+    if (member == coordinator->arbiter && coordinator_wants_outcome(coordinator)) {
         put_outcome(txn, &out);
+    } else if (member == 0 && coordinator->arbiter != 0 && coordinator->has_outcome) {
+        copy_outcome(txn, &out);
     }
     return out;
 }

@@ -51,7 +51,7 @@ static bool is_committed(const struct gateway_settling *self) {
     return self->known && self->outcome.status == STATUS_OK;
 }
 
-// A rejection is stored on one shard, where it stops only the request that it belongs to.
+// A rejection stops the requests of its own user. Those of others may turn to a private id.
 static bool is_decided(const struct gateway_settling *self) {
     const uint64_t user = self->outcome.user;
     const bool is_own = self->user == 0 || user == 0 || user == self->user;

@@ -317,6 +317,11 @@ static void begin_attempt(struct gateway_txn *txn, const struct gateway_split *s
     txn->relays = env_has_version(self->config.env, CLUSTER_VERSION_4) &&
                   command_commit_relays(txn->call->payload);
     gateway__txn_begin(txn, split->part_count);
+    for (uint32_t i = 0; split->registration.key.size > 0 && i < split->part_count; i++) {
+        if (shard_id_equal(split->parts[i].shard, split->id_shard)) {
+            txn->coordinator.arbiter = i;
+        }
+    }
     gateway__trace(txn, (struct trace_event){.kind = TRACE_BEGUN, .value = txn->begin.v});
     const enum status st = encode_parts(txn, split);
     if (st == STATUS_OK) {

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A transaction ID means one request: across shards, splits and users, and only while its outcome is kept."""
 import os
+import time
 import unittest
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
@@ -25,6 +27,10 @@ class User:
     def commit(self, txn_id, *keys, **more):
         request = pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id, mutations=map(add, keys), **more)
         return self.data.Commit(request, timeout=60)
+
+    def clear(self, txn_id, start, end):
+        mutation = pb.Mutation(delete_range=pb.DeleteRange(start=start, end=end))
+        return self.data.Commit(pb.CommitRequest(keyspace=self.keyspace, txn_id=txn_id, mutations=[mutation]), timeout=60)
 
     def transact(self, txn_id, key):
         steps = [pb.TransactRequest(begin=pb.TransactBegin(keyspace=self.keyspace, txn_id=txn_id)),
@@ -95,6 +101,16 @@ class IdsTest(Case):
             response = root.commit(txn_id, b"order/7", conditions=conditions)
             self.assertEqual((response.result, response.failed_condition), (pb.COMMIT_RESULT_CONDITION_FAILED, 1))
 
+    def test_a_rejection_uses_up_the_id(self):
+        root = self.create(b"g", b"p")
+        for _ in range(24):
+            txn_id, conditions = os.urandom(16), [pb.Condition(key=b"a", exists=True)]
+            first = root.commit(txn_id, b"a", conditions=conditions)
+            self.assertEqual(first.result, pb.COMMIT_RESULT_CONDITION_FAILED)
+            self.refused("INVALID_ARGUMENT", root.commit, txn_id, b"h")
+            self.assertEqual(root.commit(txn_id, b"a", conditions=conditions).timestamp, first.timestamp)
+            self.assertEqual([root.status(txn_id, b"a").result, root.status(txn_id, b"h", settle=True).result], [first.result] * 2)
+
     def test_settling_with_an_unrelated_key_is_final(self):
         root = self.create(b"order/5", b"order/9")
         for txn_id in (generated_id(), os.urandom(16)):
@@ -157,6 +173,78 @@ class IdsTest(Case):
         self.assertEqual([new.commit(txn_id, b"a/1").timestamp, new.commit(txn_id, b"a/1", settle=True).timestamp,
                           new.status(txn_id, b"a/1", settle=True).timestamp], [first] * 3)
         self.assertEqual(self.values(b"a/1"), [1])
+
+    def taken_id(self):
+        """Returns an ID under which an unrelated user has committed."""
+        self.user("other", b"z/").commit(txn_id := os.urandom(16), b"z/1")
+        return txn_id
+
+    def test_an_abort_binds_every_user_of_its_key(self):
+        self.create(b"a/5", b"b/")
+        app, checker, bob = self.user("app", b"a/"), self.user("checker", b"a/"), self.user("bob", b"ab/")
+        many = [b"a/0/%d" % i for i in range(600)]
+        for txn_id in (os.urandom(16), self.taken_id()):
+            self.assertEqual(checker.status(txn_id, b"a/7", settle=True).result, ABORTED)
+            self.refused("CANCELLED", app.commit, txn_id, *many, b"a/7")
+            self.assertEqual(self.user("late", b"a/").transact(txn_id, b"a/7").error.status, "CANCELLED")
+            self.refused("CANCELLED", self.user("sweeper", b"a/").clear, txn_id, b"a/", b"a0")
+            self.refused("CANCELLED", app.commit, txn_id, b"a/8")
+            self.assertEqual([user.status(txn_id, b"a/7").result for user in (checker, app)], [ABORTED] * 2)
+            self.assertEqual(bob.clear(txn_id, b"ab/", b"ab0").result, COMMITTED)
+        self.assertEqual(self.values(b"a/7", many[0]), [0, 0])
+
+    def test_settling_finds_any_users_commit_to_its_key(self):
+        root = self.create(b"a/5", b"b/")
+        app, checker, bob = self.user("app", b"a/"), self.user("checker", b"a/"), self.user("bob", b"ab/")
+        for send in (lambda txn_id: app.commit(txn_id, b"a/1", b"a/7"), lambda txn_id: app.clear(txn_id, b"a/", b"a0")):
+            txn_id = os.urandom(16)
+            self.assertEqual(self.user("other", b"z/").status(txn_id, b"z/1", settle=True).result, ABORTED)
+            first = send(txn_id).timestamp
+            for user, settle in ((checker, True), (checker, False), (root, False), (root, True)):
+                response = user.status(txn_id, b"a/7", settle=settle)
+                self.assertEqual((response.result, response.timestamp), (COMMITTED, first))
+            self.assertEqual(bob.status(txn_id, b"ab/1", settle=True).result, ABORTED)
+
+    def test_an_administrator_settles_past_another_users_rejection(self):
+        root = self.create(b"b/")
+        ann, bob, txn_id = self.user("ann", b"a/"), self.user("bob", b"b/"), os.urandom(16)
+        rejected = bob.commit(txn_id, b"b/1", conditions=[pb.Condition(key=b"b/2", absent=True), pb.Condition(key=b"b/1", exists=True)])
+        ann.commit(txn_id, b"a/1")
+        self.assertEqual(root.status(txn_id, b"a/1", settle=True).result, COMMITTED)
+        response = root.status(txn_id, b"b/1", settle=True)
+        self.assertEqual((response.result, response.failed_condition), (rejected.result, 1))
+
+    def test_a_reader_of_a_key_cannot_abort_its_writers(self):
+        root = self.create()
+        ann, bob, txn_id = self.user("ann", b"a/"), self.user("bob", b"b/"), os.urandom(16)
+        self.node.admin.GrantAdd(pb.GrantAddRequest(user="bob", role=pb.ROLE_READER, keyspace=self.keyspace, prefix=b"a/"), timeout=60)
+        self.assertEqual(bob.status(txn_id, b"b/1", settle=True).result, ABORTED)
+        self.assertFalse(bob.status(txn_id, b"a/1").known)
+        self.assertEqual(ann.commit(txn_id, b"a/1").result, COMMITTED)
+        root.status(txn_id := os.urandom(16), b"a/1", settle=True)
+        self.assertEqual([bob.status(txn_id, b"a/1").result for _ in range(2)], [ABORTED] * 2)
+
+    def test_a_retry_by_another_user_finds_a_private_id(self):
+        self.create(b"a/5")
+        old, new, txn_id = self.user("old", b"a/"), self.user("new", b"a/"), self.taken_id()
+        first = old.commit(txn_id, b"a/1", b"a/7").timestamp
+        self.assertEqual([new.commit(txn_id, b"a/7", b"a/1").timestamp, new.commit(txn_id, b"a/1", b"a/7").timestamp,
+                          new.commit(txn_id, b"a/1", b"a/7", settle=True).timestamp], [first] * 3)
+        self.refused("INVALID_ARGUMENT", new.commit, txn_id, b"a/1")
+        self.assertEqual(self.values(b"a/1", b"a/7"), [1, 1])
+
+    def test_a_commit_races_with_another_users_settling(self):
+        self.create(b"a/5")
+        app, checker = self.user("app", b"a/"), self.user("checker", b"a/")
+        with ThreadPoolExecutor(1) as pool:
+            for i in range(40):
+                txn_id, key = self.taken_id(), b"a/%d" % i
+                sent = pool.submit(app.commit, txn_id, key)
+                time.sleep(i / 4000)
+                told = checker.status(txn_id, key, settle=True)
+                sent.exception()
+                if told.known:
+                    self.assertEqual(self.values(key), [int(told.result == COMMITTED)])
 
 
 class AuthenticationTest(Case):

@@ -79,10 +79,36 @@ static void test_outcomes_and_resolutions_keep_their_user(void **state) {
     buf_deinit(&encoded);
 }
 
+#define RANGE(start, end) \
+    { SLICE_LITERAL("\0\0\0\1" start), SLICE_LITERAL("\0\0\0\1" end) }
+
+static void test_a_range_is_reserved_by_the_prefix_of_all_its_keys(void **state) {
+    (void)state;
+    const struct {
+        struct command_span range;
+        const char *prefix;
+    } cases[] = {
+        {RANGE("a/1", "a/5"), "a/"},
+        {RANGE("a/", "a0"), "a/"},
+        {RANGE("a/7", "a0"), "a/"},
+        {RANGE("a/", "a00"), "a"},
+        {RANGE("a\xff", "b"), "a\xff"},
+        {RANGE("a", "c"), ""},
+        {{SLICE_LITERAL("\0\0\0\1k"), SLICE_LITERAL("\0\0\0\2")}, ""},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct slice prefix = slice_from_string(cases[i].prefix);
+        const struct txn_id found = command_id_span_reservation(txn, cases[i].range);
+        assert_true(txn_id_equal(found, command_id_reservation(txn, prefix, true)));
+        assert_false(txn_id_equal(found, command_id_reservation(txn, prefix, false)));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_registration_changes_no_hash),
         cmocka_unit_test(test_a_commit_takes_a_private_id),
+        cmocka_unit_test(test_a_range_is_reserved_by_the_prefix_of_all_its_keys),
         cmocka_unit_test(test_outcomes_and_resolutions_keep_their_user),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -469,6 +469,29 @@ static void test_coordinator_late_answers(void **state) {
     wants(&f, FORGET, FORGET, FORGET);
 }
 
+// Goal: nobody hears of a rejection before the arbiter has it, even one that was never prepared.
+static void test_coordinator_notes_a_rejection_at_the_arbiter_first(void **state) {
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const bool begins_alone = i % 2 == 1;
+        struct command_txn_answer noted = refusal(COMMAND_REASON_SUPERSEDED);
+        noted.has_outcome = i / 2 == 1;
+        noted.outcome.status = STATUS_CONDITION_FAILED;
+        struct fixture f;
+        init(&f, false);
+        f.self.arbiter = 2;
+        if (begins_alone) { coordinator_begin_with(&f.self, 0, &(struct command_txn_answer){0}); }
+        answer(&f, 0, PREPARE, refusal(COMMAND_REASON_CONDITION));
+        wants(&f, NOTHING, begins_alone ? NOTHING : ABORT, ABORT);
+        answer(&f, 2, ABORT, noted);
+        assert_false(coordinator_may_tell(&f.self));
+        assert_false(coordinator_wants_outcome(&f.self));
+        answer(&f, 0, ABORT, refusal(COMMAND_REASON_SUPERSEDED));
+        assert_true(coordinator_may_tell(&f.self));
+        assert_int_equal(f.self.has_outcome, noted.has_outcome);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_coordinator_recovers_all_counters_from_a_committed_shard),
@@ -490,6 +513,7 @@ int main(void) {
         cmocka_unit_test(test_coordinator_repeat_is_told_the_outcome_of_another),
         cmocka_unit_test(test_coordinator_recoverer_probes),
         cmocka_unit_test(test_coordinator_late_answers),
+        cmocka_unit_test(test_coordinator_notes_a_rejection_at_the_arbiter_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
