@@ -116,7 +116,7 @@ class RecordTest(ModeCase):
 class ConversionTest(ModeCase):
     def test_a_restore_makes_a_keyspace_strict_for_good(self) -> None:
         records = self.keyspace
-        self.renew("")
+        self.renew("--no-strict")
         self.command("kv put KS a old --ttl 1h")
         self.command("backup create KS --to DIR")
         self.refused(f"backup restore DIR --into {records} --replace --swap", "kv import")
@@ -193,10 +193,7 @@ class ClusterTest(unittest.TestCase):
         def run(line: str, check: bool = True) -> Any:
             return cli(*line.split(), address=cluster.addresses, timeout=180, check=check)
 
-        self.assertIn("several regions", run("keyspace create a --strict").stderr)
-        self.assertNotIn("several regions", run("keyspace alter a --leaders region1").stderr)
-        self.assertIn("several regions", run("keyspace alter a --leaders any").stderr)
-        self.assertNotIn("several regions", run("keyspace create b --etcd --regions region2").stderr)
+        self.assertEqual(run("keyspace create a").stderr, "")
         self.assertIn("cannot be strict", run("keyspace create c --strict --everywhere", check=False).stderr)
         run("keyspace create c --everywhere")
         run("kv put c@region2 key kept")

@@ -561,7 +561,7 @@ class UnobservedTest(CatalogCase):
         with self.subTest("all"):
             self.assertEqual(self.restore_all("latest", code=4)[0], {"x": "x"})
         self.assertEqual(prune(), [])
-        segments = sorted(self.saved.glob("log-*-1/*.log"))
+        segments = sorted(self.saved.glob(f"log-*-{self.ask('keyspace', 'show', 'x')['id']}/*.log"))
         self.cli("backup", "create", "x", "--to", self.saved)
         self.assertEqual((prune(), segments[-1].exists()), (["x"], False))
         self.delete("x")

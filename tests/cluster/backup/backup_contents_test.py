@@ -12,7 +12,7 @@ from cluster import Cluster, cli, get, wait
 from command_case import CommandCase
 from consumer import Consumer
 from secure import SecureCluster
-from stubs import pb
+from stubs import generated_id, pb
 from topic_case import TopicCase, consume, emit, put
 
 
@@ -97,7 +97,8 @@ class ContentsTest(TopicCase):
     # Regression: a restored keyspace applied a retried commit again.
     # Regression: a retry was refused as a different commit, because the keyspace had another id.
     def test_a_retried_commit_gets_its_outcome(self):
-        first, second, mailed, lost = (os.urandom(16) for _ in range(4))
+        first, mailed, lost = (os.urandom(16) for _ in range(3))
+        second = generated_id()  # its outcome is on one shard only
         commits = {first: [count(b"a"), count(b"z")], second: [count(b"z")], mailed: [emit(b"k", topic="late")]}
         self.cli("outbox", "topics", "create", self.name, "late")
         times = {txn: self.commit(*commits[txn], txn_id=txn).timestamp for txn in (first, mailed)}

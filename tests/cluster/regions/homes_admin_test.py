@@ -96,7 +96,7 @@ class SettingsTest(HomesCase):
 
     def test_unsupported_settings_are_refused(self) -> None:
         self.run_cli("keyspace create NAME --everywhere")
-        self.run_cli("keyspace create NAME-plain")
+        self.run_cli("keyspace create NAME-plain --no-strict")
         for command in ("create NAME-new --everywhere", "alter NAME", "alter NAME@region1"):
             self.refused(f"keyspace {command} --ttl 1h", "cannot expire")
             for option in ("--regions region2", "--leaders region2", "--read-regions region2", "--survive region"):

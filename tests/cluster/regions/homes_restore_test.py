@@ -527,7 +527,8 @@ class ReplaceTest(RestoreCase):
 
     def test_a_fenced_target_resumes_from_its_own_past(self) -> None:
         self.converge()
-        self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", "ordinary")
+        self.cli("keyspace", "create", "ordinary", "--no-strict")
+        self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", "ordinary", "--replace")
         for self.name, endings in (self.name, ["--resume"]), ("ordinary", ["--abort", "--resume"]):
             source = (self.name, "--from", "live", "--at", "now", "--homes", "eu,us")
             for ending in endings:
@@ -612,7 +613,7 @@ class ClusterTest(RestoreCase):
         self.eu.put("k", "bad")
         self.spawn("backup", "follow", "--all", "--to", self.enterContext(tempfile.TemporaryDirectory()))  # must not pin the staging homes
         report = json.JSONDecoder().raw_decode(self.cli("--format", "json", "backup", "restore", self.folder, "--all", "--replace"))[0]
-        self.assertEqual([(it["keyspace"], it.get("homes")) for it in report["keyspaces"]], [("shop", None), (self.name, ["eu", "us"])])
+        self.assertEqual([(it["keyspace"], it.get("homes")) for it in report["keyspaces"]], [(self.name, ["eu", "us"]), ("shop", None)])
         self.reconnect()
         self.check_rows()
         self.eu.put("k", "kept")
@@ -679,12 +680,12 @@ class LostRegionTest(RestoreCase):
         earlier = self.json("backup", "create", "us-only", "--to", self.folder)["backup"]["id"]
         self.converge()
         self.nodes["us"].kill()
-        missing = f"without us-only, {self.in_us}"
+        missing = f"without {self.in_us}, us-only"
         self.assertIn(missing, self.cli("backup", "create", "--all", "--to", self.folder, code=4))
         self.cli("backup", "prune", self.folder, "--keep", "1")
         for verb in "list", "verify":
             self.assertIn(missing, self.cli("backup", verb, self.folder))
-        self.assertEqual(self.json("backup", "list", self.folder)["cluster_backups"][0]["missing"], ["us-only", self.in_us])
+        self.assertEqual(self.json("backup", "list", self.folder)["cluster_backups"][0]["missing"], [self.in_us, "us-only"])
         refusal = self.cli("backup", "restore", self.folder, "--keyspace", self.name, "--into", self.name, "--replace", code=1)
         self.assertIn("--replace --swap", refusal)
         output = self.cli("backup", "restore", self.folder, "--all", "--replace", "--swap", code=4)
