@@ -12,7 +12,7 @@ import grpc
 
 from cluster import Cluster, cli, detail, get, put, wait
 from secure import SecureCluster
-from stubs import pb, rpc
+from stubs import generated_id, pb, rpc
 from transaction import Failed, Transaction
 
 KEYS = [bytes([letter]) for letter in b"abchijpqr"]
@@ -247,11 +247,14 @@ class CommitTest(NodeCase):
             found = self.data.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=request.txn_id, key=key, settle=True), timeout=30)
             return found.result, found.timestamp, found.failed_condition
 
-        for key, holds in itertools.product((b"a", b"i", b"q"), (True, False)):
+        for key, holds, is_supplied in itertools.product((b"a", b"i", b"q"), (True, False), (True, False)):
             conditions = [pb.Condition(key=b"a", exists=True), pb.Condition(key=b"q", value_equals=b"v" if holds else b"other")]
-            request = self.request(write(b"i"), write(b"a"), conditions=conditions)
+            request = self.request(write(b"i"), write(b"a"), conditions=conditions, txn_id=os.urandom(16) if is_supplied else generated_id())
             response = self.data.Commit(request, timeout=30)
-            self.assertEqual(status(request, key), (response.result, response.timestamp, response.failed_condition))
+            result, timestamp, failed_condition = status(request, key)
+            self.assertEqual((result, failed_condition), (response.result, response.failed_condition))
+            if holds or not is_supplied:  # otherwise two shards store the rejection, each with its own time
+                self.assertEqual(timestamp, response.timestamp)
             late = self.request(write(b"i", b"late"), write(b"a"), conditions=conditions)
             self.assertEqual(status(late, key)[0], pb.COMMIT_RESULT_ABORTED)
             self.error(lambda: self.data.Commit(late, timeout=30))

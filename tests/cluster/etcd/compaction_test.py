@@ -130,7 +130,7 @@ class HistoryTest(Case):
         self.assertEqual(self.replay(first, 4), [b"1", b"2", b"3", b"4"])
         self.assertIn("a shard of their own", self.cli(f"shard merge {self.shards()[1].id}", check=False))
 
-        self.assertEqual(len(self.cli("kv export etcd").splitlines()), 2)
+        self.assertEqual(len(self.cli("kv export etcd --lossy").splitlines()), 2)
         self.cli("backup create etcd --to DIR")
         self.cli("backup restore DIR --into copy")
         self.assertEqual(self.cli("kv count copy").strip(), "2")

@@ -26,6 +26,7 @@ class Side:
     node: Node
     before: int  # a timestamp from before the cut, and one from after it
     after: int
+    shop: int  # the id of that keyspace
     token: int  # the id of one that can be revoked
     timeout: float
 
@@ -166,7 +167,7 @@ def admin(side: Side, method: str) -> str:
         "KeyspaceDelete": {"keyspace": "to-delete"},
         "KeyspaceRestore": {"keyspace": "to-restore"},
         "KeyspaceErase": {"keyspace": "to-erase"},
-        "KeyspaceFence": {"keyspace_id": 1},
+        "KeyspaceFence": {"keyspace_id": side.shop},
         "TopicCreate": {"keyspace": "notes", "name": "fresh"},
         "TopicDelete": {"keyspace": "notes", "name": "old", "force": True},
         "TopicAlter": {"keyspace": "shop", "name": "mail", "refusals_max": 5},
@@ -177,14 +178,14 @@ def admin(side: Side, method: str) -> str:
         "ClusterUnsafeRecover": {"gone": [1, 2] if side.node.number == 3 else [3]},
         "ShardSplit": {"shard": 17, "key": b"x"},
         "ShardMerge": {"shard": 24, "right": 25},
-        "ShardRetain": {"keyspace_id": 1},
+        "ShardRetain": {"keyspace_id": side.shop},
         "ShardTransferLeader": {"shard": 16, "target_node": 2},
         "TxnWhy": {"txn_id": generated_id()},
         "TxnTrace": {"txn_id": generated_id()},
         "NodeRescue": {"keyspace": "shop"},
         "KeyHistory": {"keyspace": "shop", "key": KEYS[0]},
-        "RecordExport": {"keyspace_id": 1, "at": 1},
-        "RecordImport": {"keyspace_id": 1},
+        "RecordExport": {"keyspace_id": side.shop, "at": 1},
+        "RecordImport": {"keyspace_id": side.shop},
         "GrantAdd": {"user": "bob", "role": "ROLE_OPERATOR"},
         "GrantRemove": {"user": "ann"},
         "TokenCreate": {"user": "bob"},

@@ -61,6 +61,7 @@ class PartitionTest(unittest.TestCase):
                          "shard place 20 --voters 3 --wait", "shard transfer 1 --to 3", "shard transfer 16 --to 3", "shard transfer 17 --to 1"):
                 command(cluster, line)
             token = one.admin.TokenCreate(pb.TokenCreateRequest(user="carl"), timeout=PATIENCE_S).token.id
+            [shop] = [it.id for it in one.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=PATIENCE_S).keyspaces if it.name == "shop"]
             before = write(one, b"old", calls.KEYS)
 
             def has_closed(shard):
@@ -76,9 +77,9 @@ class PartitionTest(unittest.TestCase):
             after = write(one, b"newest", [*calls.KEYS, calls.ADDED], pb.Mutation(emit=pb.Effect(topic="mail", key=b"alice", payload=b"newest")))
 
             # The calls of the small side wait together. Those of the large side change what the next ones find, so they take turns.
-            self.assertEqual(faults_of(calls.Side(three, before, after, token, PATIENCE_S), 1, 200), [])
+            self.assertEqual(faults_of(calls.Side(three, before, after, shop, token, PATIENCE_S), 1, 200), [])
             command(cluster, "shard transfer 16 --to 1")
-            self.assertEqual(faults_of(calls.Side(one, before, after, token, PATIENCE_S), 0, 1), [])
+            self.assertEqual(faults_of(calls.Side(one, before, after, shop, token, PATIENCE_S), 0, 1), [])
 
             net.heal()
             self.assertEqual(get(three, "shop", calls.KEYS[0], PATIENCE_S), b"newest")

@@ -527,7 +527,7 @@ class ReplaceTest(RestoreCase):
 
     def test_a_fenced_target_resumes_from_its_own_past(self) -> None:
         self.converge()
-        self.cli("keyspace", "create", "ordinary", "--no-strict")
+        self.cli("keyspace", "create", "ordinary", "--no-strict", "--regions", "eu")
         self.cli("backup", "restore", self.in_eu, "--from", "live", "--at", "now", "--into", "ordinary", "--replace")
         for self.name, endings in (self.name, ["--resume"]), ("ordinary", ["--abort", "--resume"]):
             source = (self.name, "--from", "live", "--at", "now", "--homes", "eu,us")
