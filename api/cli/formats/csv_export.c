@@ -63,7 +63,7 @@ static size_t skip_digits(struct slice text, size_t at) {
 }
 
 static bool has_one_of(struct slice text, size_t at, const char *signs) {
-    return at < text.size && memchr(signs, text.data[at], strlen(signs)) != NULL;
+    return at < text.size && text.data[at] != '\0' && strchr(signs, text.data[at]) != NULL;
 }
 
 // Matches -5, +1.25 and -1e-9.

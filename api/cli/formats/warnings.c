@@ -91,8 +91,7 @@ bool warnings_describe(const struct warnings *self, enum warnings_kind kind, str
         [WARNINGS_SPACES] = "was imported as a key, including the whitespace around it",
         [WARNINGS_CONTROL] = "was imported as a key, including a control character",
         [WARNINGS_NUMBER] =
-            "looks like an ID that a spreadsheet reformatted, but was imported as a key exactly "
-            "as written",
+            "looks like an ID that a spreadsheet reformatted, but was imported as written",
         [WARNINGS_PLACEHOLDER] = "looks like a missing value, but was imported as a key",
         [WARNINGS_TOTAL] = "looks like a totals row, but was imported as a key",
         [WARNINGS_NOT_NUMERIC] = "was imported as a key, although the other keys are integers",

@@ -229,7 +229,8 @@ class LostShardCase(unittest.TestCase):
         ids = {it.name: it.id for it in node.admin.KeyspaceList(pb.KeyspaceListRequest(), timeout=10).keyspaces}
         lost.kill()
         with self.assertRaises(grpc.RpcError) as refused:
-            node.admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=ids["old"], action=pb.FENCE_ACTION_FENCE, restore=restore_id(ids["new"])), timeout=3)
+            node.admin.KeyspaceFence(pb.KeyspaceFenceRequest(keyspace_id=ids["old"], action=pb.FENCE_ACTION_FENCE, restore=restore_id(ids["new"])),
+                                     timeout=3)
         self.assertIn(refused.exception.code(), (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED))
         put(node, "old", b"\x01", b"not fenced")
         put(node, "new", b"a", b"new")
