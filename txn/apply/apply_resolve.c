@@ -61,7 +61,8 @@ static void keep_refusal(struct resolving *self) {
     const struct command_resolution *item = self->item;
     if (item->outcome == STATUS_OK || self->answer.has_outcome) { return; }
     const struct command_outcome outcome = {.status = item->outcome,
-                                            .timestamp = self->now,
+                                            .timestamp =
+                                                item->commit.v != 0 ? item->commit : self->now,
                                             .failed_condition = item->failed_condition,
                                             .request_hash = item->request_hash,
                                             .user = item->user};

@@ -199,7 +199,8 @@ void command_resolve_begin(struct codec_writer *w, uint32_t count) {
 }
 
 static bool has_fitting_commit(const struct command_resolution *item) {
-    return item->decision == COMMAND_DECIDE_FORGET ||
+    const bool is_rejection = item->decision == COMMAND_DECIDE_ABORT && item->outcome != STATUS_OK;
+    return item->decision == COMMAND_DECIDE_FORGET || is_rejection ||
            (item->decision == COMMAND_DECIDE_COMMIT) == (item->commit.v != 0);
 }
 

@@ -102,6 +102,7 @@ struct command_resolution {
     struct hlc_ts begin;
     enum command_decision decision;
     // COMMIT: c. FORGET: zero, or all commits up to this one are resolved in the whole keyspace.
+    // ABORT: zero, or the timestamp of an outcome that another shard has stored.
     struct hlc_ts commit;
     // ABORT: the id ends with this outcome (CONDITION_FAILED, RESOURCE_EXHAUSTED),
     // which a repeat is told again; OK = none, another attempt may follow.

@@ -155,6 +155,7 @@ static void copy_outcome(const struct gateway_txn *txn, struct command_resolutio
         outcome->request_hash != txn->request_hash) {
         return;
     }
+    out->commit = outcome->timestamp;
     out->outcome = outcome->status;
     out->failed_condition = outcome->failed_condition;
     out->request_hash = outcome->request_hash;

@@ -251,10 +251,7 @@ class CommitTest(NodeCase):
             conditions = [pb.Condition(key=b"a", exists=True), pb.Condition(key=b"q", value_equals=b"v" if holds else b"other")]
             request = self.request(write(b"i"), write(b"a"), conditions=conditions, txn_id=os.urandom(16) if is_supplied else generated_id())
             response = self.data.Commit(request, timeout=30)
-            result, timestamp, failed_condition = status(request, key)
-            self.assertEqual((result, failed_condition), (response.result, response.failed_condition))
-            if holds or not is_supplied:  # otherwise two shards store the rejection, each with its own time
-                self.assertEqual(timestamp, response.timestamp)
+            self.assertEqual(status(request, key), (response.result, response.timestamp, response.failed_condition))
             late = self.request(write(b"i", b"late"), write(b"a"), conditions=conditions)
             self.assertEqual(status(late, key)[0], pb.COMMIT_RESULT_ABORTED)
             self.error(lambda: self.data.Commit(late, timeout=30))
