@@ -664,6 +664,10 @@ static int teardown_without_leaders(void **state) {
     return teardown(state);
 }
 
+static void test_gateway_publishes_outcomes(void **state) {
+    test_outcomes_are_published(state);
+}
+
 static void test_gateway_publishes_a_cross_shard_commit(void **state) {
     test_cross_shard_commit_is_published(state);
 }
@@ -690,6 +694,7 @@ int main(void) {
         CASE(test_reads_publish_what_they_reveal),
         CASE(test_get_moves_the_mark_only_to_an_expiry),
         CASE(test_retry_sees_the_conflicting_commit),
+        GATEWAY_CASE(test_gateway_publishes_outcomes),
         GATEWAY_CASE(test_gateway_publishes_a_cross_shard_commit),
         GATEWAY_CASE(test_gateway_publishes_a_conflict),
         CASE(test_delivery_waits_for_publication),
