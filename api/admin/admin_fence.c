@@ -112,11 +112,12 @@ static bool is_for_new_homes(const struct catalog *catalog, enum fence_goal goal
     return staging != NULL && shard_is_staging(staging->name);
 }
 
-// Release 0.3 stages every restore in an ordinary keyspace, and would drop the leases of records.
-static bool is_staged_in_other_mode(const struct catalog *catalog, uint32_t target,
-                                    uint32_t restore) {
+// Release 0.3 knows nothing of modes. It names a strict staging keyspace by its whole ID, and would
+// drop the leases of records.
+static bool is_from_old_cli(const struct catalog *catalog, uint32_t target, uint32_t restore) {
     const struct catalog_keyspace *staging = catalog_keyspace_by_id(catalog, restore);
-    return shard_is_strict(target) && staging != NULL && shard_is_staging(staging->name);
+    return (shard_is_strict(target) || shard_is_strict(restore)) && staging != NULL &&
+           shard_is_staging(staging->name);
 }
 
 static enum status take_request(struct admin_call *call, struct fence_config *out,
@@ -146,15 +147,15 @@ static enum status take_request(struct admin_call *call, struct fence_config *ou
             "keep accepting writes; `backup restore --replace` swaps in a new one");
     }
     if (out->goal == FENCE_LOOK || out->goal == FENCE_FLOOR) { return STATUS_OK; }
+    if (is_from_old_cli(catalog, out->keyspace, request->restore)) {
+        return err_set(err, STATUS_FAILED_PRECONDITION,
+                       "this CLI is too old to restore this keyspace: delete the staging "
+                       "keyspace, and use the CLI of the nodes' release");
+    }
     // An id from the future would supersede every later restore.
     if (request->restore == 0 || request->restore >= catalog_keyspace_next(catalog)) {
         return err_set(err, STATUS_INVALID_ARGUMENT,
                        "restore: must be the id of the staging keyspace");
-    }
-    if (is_staged_in_other_mode(catalog, out->keyspace, request->restore)) {
-        return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "this CLI cannot restore a strict keyspace: delete the staging keyspace, "
-                       "and use the CLI of the nodes' release");
     }
     if ((request->run == 0 && out->goal != FENCE_RAISE) || request->run > INT64_MAX) {
         return err_set(err, STATUS_INVALID_ARGUMENT, "run: must be the value returned by FENCE");

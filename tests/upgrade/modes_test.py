@@ -33,7 +33,7 @@ class ModesTest(unittest.TestCase):
         run("kv put k a saved", old)
         run(f"backup create k --to {folder}", old)
         run("kv put k a later", old)
-        self.assertIn("cannot restore a strict keyspace", run(f"backup restore {folder} --into k --replace", old, code=1))
+        self.assertIn("too old to restore this keyspace", run(f"backup restore {folder} --into k --replace", old, code=1))
         self.assertEqual(get(node, "k", b"a"), b"later")
         [staging] = [word for word in subprocess.check_output([old, "--address", node.rpc, "keyspace", "list"], text=True).split()
                      if word.startswith("restoring-")]

@@ -135,7 +135,7 @@ class ConversionTest(ModeCase):
     def test_an_ordinary_staging_keyspace_cannot_fence_a_strict_one(self) -> None:
         staging = self.ask("keyspace create restoring-KS-00000000 --no-strict")["keyspace"]["id"]
         request = pb.KeyspaceFenceRequest(keyspace_id=self.ask("keyspace show KS")["id"], action=pb.FENCE_ACTION_FENCE, restore=staging)
-        with self.assertRaisesRegex(grpc.RpcError, "cannot restore a strict keyspace"):
+        with self.assertRaisesRegex(grpc.RpcError, "too old to restore this keyspace"):
             self.node.admin.KeyspaceFence(request, timeout=60)
 
     def test_the_change_log_keeps_records(self) -> None:
