@@ -122,7 +122,9 @@ void sim_call_deinit(struct sim_call *self) {
 void sim_call_begin(struct sim_call *self, struct sim_node *gateway, uint64_t delay_ns) {
     ASSERT(!self->active);
     enum command_kind kind = self->call.kind;
-    self->call = (struct router_call){.kind = kind, .partial_ms = self->partial_ms};
+    self->call = (struct router_call){.kind = kind,
+                                      .partial_ms = self->partial_ms,
+                                      .settles_everywhere = self->settles_everywhere};
     self->node = gateway;
     self->node_boot = gateway->boot;
     self->active = true;

@@ -22,6 +22,7 @@ struct sim_call {
     bool started;  // the gateway has it
     uint64_t budget_ns;
     uint32_t partial_ms;
+    bool settles_everywhere;
     uint32_t attempt;     // in sim_writers
     struct hlc_ts bound;  // from real_time_begin
     struct buf payload;

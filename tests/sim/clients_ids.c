@@ -121,7 +121,7 @@ static void settle(struct sim_ids *self, struct sim_node *gateway) {
     command_resolve_begin(&w, 1);
     command_resolution_encode(&w, &item);
     ASSERT(w.status == STATUS_OK);
-    call->call.settles_everywhere = true;
+    call->settles_everywhere = true;
     send(self, 0, gateway);
 }
 
