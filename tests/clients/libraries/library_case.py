@@ -68,9 +68,11 @@ def node_project() -> pathlib.Path:
 
 
 class LibraryCase(unittest.TestCase):
+    no_strict = False
+
     def setUp(self) -> None:
         self.cluster, self.name = shared_cluster(), f"test{next(_numbers)}"
-        self.cluster.create(self.name, shards=3, splits=[b"h", b"p"])
+        self.cluster.create(self.name, shards=3, splits=[b"h", b"p"], no_strict=self.no_strict)
         cli("outbox", "topics", "create", self.name, "mails", address=self.cluster.addresses)
         self.db = self.enterContext(lightcone.connect(self.url(), timeout=120))
 

@@ -28,7 +28,7 @@ def texts(values):
     return [value.decode() for value in values]
 
 
-class RestoreTest(LibraryCase):
+class RestoreCase(LibraryCase):
     def setUp(self):
         super().setUp()
         self.node = self.cluster.nodes[2]
@@ -50,6 +50,8 @@ class RestoreTest(LibraryCase):
         with self.db.watch(after=at - 1) as watch:
             self.assertEqual(next(iter(watch)), (key, value, at))
 
+
+class RestoreTest(RestoreCase):
     def check_mirrors(self, action, later_writes, expected):
         url = self.url(self.cluster.nodes[0].rpc)
         program = node_project() / "restore.mjs"
@@ -90,6 +92,30 @@ class RestoreTest(LibraryCase):
     def test_mirrors_never_show_an_aborted_restore(self):
         self.check_mirrors("ABORT", [(b"a", b"old")], OLD)
 
+    def test_a_watch_that_opens_during_a_restore_waits_for_it(self):
+        self.fence("FENCE")
+        self.write(b"a", b"new")
+        impatient = self.enterContext(lightcone.connect(self.url(), timeout=2))
+        with self.assertRaises(lightcone.DeadlineExceeded), impatient.watch() as watch:
+            watch.start()
+        reopened = self.fence("FINISH").reopened
+        self.assertGreaterEqual(self.enterContext(self.db.watch()).start(), reopened)
+
+    def test_the_cli_can_hold_back_a_restore(self):
+        words = [LIGHTCONE, "--address", self.node.rpc, "watch", self.name, "--atomic-restores", "--format", "json"]
+        job = self.enterContext(contextlib.closing(Job(words, {})))
+        job.wait_for(1)
+        self.fence("FENCE")
+        for key in KEYS:
+            self.write(key, b"new")
+        self.assertEqual({it["kind"] for it in job.lines}, {"resolved"})
+        self.fence("FINISH")
+        wait(lambda: "put put put resolved" in " ".join(it["kind"] for it in job.lines), 120, "the whole restore")
+
+
+class NonStrictRestoreTest(RestoreCase):
+    no_strict = True
+
     # Regression: a scan at the start of such a watch failed.
     def test_a_watch_that_opens_during_a_restore_starts_before_it(self):
         frozen = self.fence("FENCE").frozen
@@ -103,17 +129,6 @@ class RestoreTest(LibraryCase):
         self.write(b"x", b"new")
         self.fence("FINISH")
         self.assertEqual(next([it.key for it in batch] for batch, _ in watch.batches() if batch), [b"a", b"x"])
-
-    def test_the_cli_can_hold_back_a_restore(self):
-        words = [LIGHTCONE, "--address", self.node.rpc, "watch", self.name, "--atomic-restores", "--format", "json"]
-        job = self.enterContext(contextlib.closing(Job(words, {})))
-        job.wait_for(1)
-        self.fence("FENCE")
-        for key in KEYS:
-            self.write(key, b"new")
-        self.assertEqual({it["kind"] for it in job.lines}, {"resolved"})
-        self.fence("FINISH")
-        wait(lambda: "put put put resolved" in " ".join(it["kind"] for it in job.lines), 120, "the whole restore")
 
 
 if __name__ == "__main__":
