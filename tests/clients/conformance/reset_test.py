@@ -152,8 +152,13 @@ class ElectionTest(Resets):
         number = next(number for number, it in self.cluster.node_ids(node).items() if it is node)
         node.admin.DevClock(pb.DevClockRequest(offset_ms=3_600_000), timeout=30)
         with contextlib.suppress(grpc.RpcError):  # The wrong clock may be noticed first.
-            leader.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=CATALOG, target_node=number), timeout=30)
-            wait(lambda: epoch_at(node) > before, 120, "a new epoch")
+            for _ in range(12):  # An accepted transfer can still fail.
+                leader.admin.ShardTransferLeader(pb.ShardTransferLeaderRequest(shard=CATALOG, target_node=number), timeout=30)
+                time.sleep(10)
+                if epoch_at(node) > before:
+                    break
+            else:
+                self.fail("no new epoch")
         self.assertLess((epoch_at(node) >> 20) / 1000, time.time() + 600)
 
     def test_a_node_that_is_behind_refuses_only_until_a_peer_tells_it(self):
