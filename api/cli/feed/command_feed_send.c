@@ -2,6 +2,7 @@
 // One thread reads, delivers and saves in turn, so a slow receiver holds back the watch. Each step
 // retries transient errors itself. A step returns false once the command has to end.
 #include "api/cli/base/interrupt.h"
+#include "api/cli/base/key.h"
 #include "api/cli/base/retry.h"
 #include "api/cli/base/runner.h"
 #include "api/cli/base/text.h"
@@ -11,18 +12,22 @@
 #include "api/cli/session/range.h"
 #include "api/client/epoch.h"
 #include "api/client/watch_early.h"
+#include "dataplane/base/checksum.h"
 #include "dataplane/base/mem.h"
+#include "dataplane/base/minmax.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
-enum { LINGER_MS = 50, RESOLVED_MS = 1000, SAVE_MS = 2000 };
+enum { LINGER_MS = 50, RESOLVED_MS = 1000, SAVE_MS = 2000, TICK_MS = 50 };
 
 struct feed {
     struct cli *cli;
     const char *name;
     struct range range;
     const char *fence;              // LIGHTCONE_FENCE; NULL = none
+    const char *skip;               // event IDs; may be NULL
     struct feed_position position;  // what is delivered
     struct wait next_save;
     uint64_t saved;       // the position that all shards have
@@ -95,31 +100,51 @@ static bool save_if_due(struct feed *self) {
 
 // --- Sending
 
-// Saving first renews the pin during a stall, and stops a sender that was frozen and replaced.
-static bool flush(struct feed *self) {
+// Saving renews the pin, and stops a sender that was replaced.
+static bool idle(struct feed *self, uint32_t ms) {
+    const struct wait pause = wait_start(ms, 0);
     while (!interrupt_came() && save_if_due(self)) {
-        struct err err = {0};
-        if (self->batch.count == 0) { return true; }
-        if (feed__batch_send(&self->batch, &err) == STATUS_OK) {
-            retry_succeed(&self->receiver);
-            return true;
-        }
-        retry_pause(&self->receiver, &err);
+        if (wait_is_over(&pause)) { return true; }
+        wait_pause(TICK_MS);
     }
     return false;
 }
 
-static bool add(struct feed *self, struct slice key, json_t *event, uint32_t partition) {
-    if (self->fence != NULL) { cli_json_string(event, "fence", self->fence); }
-    feed__batch_add(&self->batch, key, event, partition);
+static bool flush(struct feed *self) {
+    uint32_t pause_ms = 0;
+    while (idle(self, pause_ms)) {
+        struct err err = {0};
+        if (self->batch.count == 0) { return true; }
+        if (feed__batch_send(&self->batch, &err) == STATUS_OK) {
+            retry_succeed(&self->receiver);
+            pause_ms = 0;
+        } else {
+            retry_fail(&self->receiver, &err);
+            pause_ms =
+                (uint32_t)max_u64(retry_delay_ms(&self->receiver), self->batch.retry_after_ms);
+        }
+    }
+    return false;
+}
+
+static bool add(struct feed *self, struct slice key, json_t *object,
+                const struct feed_event *event) {
+    if (self->fence != NULL) { cli_json_string(object, "fence", self->fence); }
+    feed__batch_add(&self->batch, key, object, event);
     self->progress++;
     retry_succeed(&self->cluster);
     return !feed__batch_is_full(&self->batch) || flush(self);
 }
 
 static bool add_change(struct feed *self, const char *kind, const struct lc_change *change) {
-    return add(self, change->row.key, change_json(self->cli, kind, change, (struct lc_writers){0}),
-               0);
+    const struct slice key = change->row.key;
+    struct feed_event event = {0};
+    (void)snprintf(event.id, sizeof(event.id), "%016" PRIx64, hash64(key, change->row.version));
+    if (self->skip != NULL && strstr(self->skip, event.id) != NULL) {
+        cli_warn_always(self->cli, "skipped event %s, of key %s", event.id, key_quote(key));
+        return true;
+    }
+    return add(self, key, change_json(self->cli, kind, change, (struct lc_writers){0}), &event);
 }
 
 static bool announce(struct feed *self) {
@@ -137,7 +162,9 @@ static bool announce(struct feed *self) {
     for (uint32_t partition = 1; partition <= count; partition++) {
         json_t *event = change_json_event("resolved", self->announced);
         if (home != NULL) { cli_json_string(event, "home", home); }
-        if (!add(self, SLICE_EMPTY, event, partition)) { return false; }
+        if (!add(self, SLICE_EMPTY, event, &(struct feed_event){.partition = partition})) {
+            return false;
+        }
     }
     return flush(self);
 }
@@ -249,12 +276,32 @@ static enum cli_exit report(struct feed *self) {
     return cli_fail_err(self->cli, &lost, runner_is_present() ? NULL : hint);
 }
 
+enum cli_exit feed_check_skip(struct cli *cli) {
+    const char *ids = args_text(&cli->args, "skip");
+    size_t given = 0;
+    for (size_t i = 0; i < cli->args.value_count; i++) {
+        given += strcmp(cli->args.values[i].option->name, "skip") == 0;
+    }
+    for (const char *it = ids; it != NULL; it += FEED_EVENT_ID_SIZE) {
+        const size_t size = strspn(it, "0123456789abcdef");
+        if (given > 1 || size != FEED_EVENT_ID_SIZE - 1 || (it[size] != ',' && it[size] != '\0')) {
+            return cli_usage(cli, "--skip: expected one list of event IDs as the feed prints them, "
+                                  "separated by commas");
+        }
+        if (it[size] == '\0') { break; }
+    }
+    return CLI_OK;
+}
+
 static enum cli_exit read_options(struct feed *self) {
     struct cli *cli = self->cli;
     struct feed_position *position = &self->position;
     self->fence = getenv("LIGHTCONE_FENCE");
     position->fence = self->fence != NULL ? strtoull(self->fence, NULL, 10) : 0;
     position->phase = args_flag(&cli->args, "scan") ? FEED_SCANNING : FEED_STREAMING;
+    self->skip = args_text(&cli->args, "skip");
+    const enum cli_exit skip_exit = feed_check_skip(cli);
+    if (skip_exit != CLI_OK) { return skip_exit; }
     const enum cli_exit exit = read_options_timestamp(cli, "after", &position->at);
     if (exit != CLI_OK) { return exit; }
     if (position->at == 0 && args_has(&cli->args, "after")) {
@@ -269,6 +316,7 @@ static enum cli_exit run(struct cli *cli) {
     struct feed *self = mem_alloc(sizeof(*self));
     self->cli = self->cluster.cli = self->receiver.cli = cli;
     self->name = cli->args.operands[1];
+    self->batch.timeout_ms = cli->timeout_ms;
     buf_init(&self->batch.bytes, TEXT_BUF_MAX);
     enum cli_exit exit = read_options(self);
     if (exit == CLI_OK) { exit = sink_open(cli, &self->batch.sink); }
@@ -301,6 +349,10 @@ static const struct args_option options[] = {
      .help = "where a new feed starts, such as now; ignored once the feed has a position"},
     {.name = "scan", .kind = ARGS_FLAG, .help = "begin a new feed with the existing rows"},
     {.name = "old", .kind = ARGS_FLAG, .help = "also send the value before each change"},
+    {.name = "skip",
+     .kind = ARGS_TEXT,
+     .placeholder = "ID[,...]",
+     .help = "never send these events; a stalled feed prints the ID of the event that is refused"},
 };
 
 const struct cli_command commands_feed_send = {
@@ -310,8 +362,8 @@ const struct cli_command commands_feed_send = {
     .summary = "deliver a range's changes to a webhook, a file or Kafka",
     .details =
         "Runs until interrupted. Each change is sent at least once and in order per key, in "
-        "the JSON of `watch`. Nothing is skipped, so a receiver that refuses a change stalls "
-        "the feed. A pin stores the position under NAME, and keeps it for seven days after "
+        "the JSON of `watch`. A change that the receiver refuses stalls the feed, unless you "
+        "--skip it. A pin stores the position under NAME, and keeps it for seven days after "
         "the feed stops.",
     .examples = "  lightcone feed send shop search --kafka broker:9092/shop --after now --scan\n"
                 "  lightcone feed send shop search --kafka broker:9092/shop   # resume\n",

@@ -17,6 +17,8 @@ uint64_t feed_pin_id(const char *name);
 // as of then. Safe to retry. After a failure, some shards may have the pin.
 NODISCARD enum status feed_reserve(const struct session *session, const char *name, uint64_t at,
                                    bool scans, struct err *err);
+// Checks the syntax of the option --skip.
+NODISCARD enum cli_exit feed_check_skip(struct cli *cli);
 // Returns a hash of the cluster's ID.
 NODISCARD enum status feed_identify_cluster(const struct session *session, uint64_t *out,
                                             struct err *err);

@@ -9,21 +9,25 @@
 #include "dataplane/base/assert.h"
 #include "dataplane/base/hex.h"
 #include "dataplane/base/minmax.h"
+#include "dataplane/base/utf8.h"
 
-enum { KEY_SHOWN = 40 };
+enum { KEY_SHOWN = 40, NS_PER_MS = 1000000 };
 
 bool feed__batch_is_full(const struct feed_batch *self) {
     return self->count == FEED_BATCH_COUNT_MAX || self->bytes.size >= FEED_BATCH_SIZE_FULL;
 }
 
 void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
-                     uint32_t partition) {
+                     const struct feed_event *event) {
     ASSERT(!feed__batch_is_full(self));
     const size_t offset = self->bytes.size;
     text_add(&self->bytes, key);
     change_json_dump(&self->bytes, object, JSON_COMPACT);
-    self->events[self->count++] = (struct feed_event){
-        offset, key.size, self->bytes.size - offset - key.size, .partition = partition};
+    struct feed_event *added = &self->events[self->count++];
+    *added = *event;
+    added->offset = offset;
+    added->key_size = key.size;
+    added->line_size = self->bytes.size - offset - key.size;
 }
 
 static void start(struct feed_batch *self, struct parcel *parcel, struct lc_delivery *delivery) {
@@ -33,22 +37,32 @@ static void start(struct feed_batch *self, struct parcel *parcel, struct lc_deli
     self->sink->start(self->sink, parcel);
 }
 
-// Names the event if the receiver may have refused it for its content.
-static enum status explain(const struct parcel *parcel, const struct lc_delivery *event,
+static bool is_refused(const struct parcel *parcel) {
+    return parcel->attempt.result == BREAKER_INVALID || parcel->attempt.result == BREAKER_REJECTED;
+}
+
+// Names the event if it may be the cause. `event` is NULL if the parcel had several.
+static enum status explain(const struct parcel *parcel, const struct feed_event *event,
                            struct err *err) {
     const enum breaker_result result = parcel->attempt.result;
-    if ((result != BREAKER_INVALID && result != BREAKER_REJECTED) || event->key.size == 0) {
+    if (result == BREAKER_UNAVAILABLE || result == BREAKER_UNREACHABLE || event == NULL ||
+        event->id[0] == '\0') {
         return err_set(err, STATUS_UNAVAILABLE, "cannot deliver: %s", parcel->reason);
     }
     struct buf key;
     buf_init(&key, TEXT_BUF_MAX);
-    key_escape(&key, slice_make(event->key.data, min_u64(event->key.size, KEY_SHOWN)));
+    key_escape(&key, slice_make(event->delivery.key.data, min_u64(event->key_size, KEY_SHOWN)));
+    key.size = min_u64(key.size, KEY_SHOWN);  // escapes may have lengthened it
+    while (!utf8_is_valid(buf_slice(&key))) {
+        key.size--;
+    }
     (void)err_set(err, STATUS_UNAVAILABLE,
-                  "the receiver refuses the event of key %.60s (%zu bytes): %.60s; %s",
-                  text_string(&key), event->payload.size, parcel->reason,
-                  result == BREAKER_INVALID
-                      ? "raise message.max.bytes in --kafka-config, and the topic's limit"
-                      : "the feed waits until it is accepted");
+                  "%s the event of key %s (%zu bytes): %.45s; %s, or drop it with --skip %s",
+                  is_refused(parcel) ? "the receiver refuses" : "cannot deliver", text_string(&key),
+                  event->line_size, parcel->reason,
+                  result == BREAKER_INVALID ? "raise message.max.bytes and the topic's limit"
+                                            : "fix the receiver",
+                  event->id);
     buf_deinit(&key);
     return STATUS_UNAVAILABLE;
 }
@@ -84,13 +98,14 @@ static enum status send_records(struct feed_batch *self, struct err *err) {
         }
     }
     for (const struct feed_event *it = self->events; it < end; it++) {
-        if (!is_delivered(it)) { return explain(&it->parcel, &it->delivery, err); }
+        if (!is_delivered(it)) { return explain(&it->parcel, it, err); }
     }
+    self->delivered = self->count;
     return STATUS_OK;
 }
 
 // Sends the next `count` events, as JSON lines or as an array.
-static void send_request(struct feed_batch *self, uint32_t count, struct parcel *parcel) {
+static void post(struct feed_batch *self, uint32_t count, struct parcel *parcel) {
     const bool as_lines = self->sink->takes_lines;
     struct buf body;
     buf_init(&body, TEXT_BUF_MAX);
@@ -99,12 +114,8 @@ static void send_request(struct feed_batch *self, uint32_t count, struct parcel 
         text_add(&body, self->events[self->delivered + i].delivery.payload);
         text_add_string(&body, as_lines ? "\n" : i + 1 == count ? "]" : "");
     }
-    if (self->id[0] == '\0') {
-        uint8_t random[LC_TXN_ID_SIZE];
-        lc_txn_id_make(random);
-        (void)hex_format(random, sizeof(random), self->id);
-    }
-    struct lc_delivery request = {.payload = buf_slice(&body), .id = slice_from_string(self->id)};
+    struct lc_delivery request = {.payload = buf_slice(&body),
+                                  .id = slice_from_string(self->request_id)};
     start(self, parcel, &request);
     while (parcel->attempt.result == BREAKER_PENDING) {
         self->sink->work(self->sink);
@@ -112,24 +123,42 @@ static void send_request(struct feed_batch *self, uint32_t count, struct parcel 
     buf_deinit(&body);
 }
 
-// Halving a rejected request finds the receiver's size limit, or the one event that it refuses.
-static enum status send_requests(struct feed_batch *self, struct err *err) {
-    if (self->request_count == 0) { self->request_count = self->count; }
-    while (self->delivered < self->count) {
-        const uint32_t count =
-            (uint32_t)min_u64(self->request_count, self->count - self->delivered);
-        struct parcel parcel = {0};
-        send_request(self, count, &parcel);
-        if (parcel.attempt.result == BREAKER_DELIVERED) {
-            self->delivered += count;
-        } else if (parcel.attempt.result == BREAKER_REJECTED && count > 1) {
-            self->request_count = count / 2;
-        } else {
-            return explain(&parcel, &self->events[self->delivered].delivery, err);
-        }
-        self->id[0] = '\0';  // only a retry of the same body keeps its id
+// Only a retry of the same body keeps its ID.
+static struct feed_request plan_request(struct feed_batch *self) {
+    struct feed_request request = {0};
+    for (uint32_t i = self->delivered; i < self->count; i++) {
+        const size_t size = request.size + self->events[i].line_size;
+        request.is_full = request.count > 0 && self->limit.size > 0 && size > self->limit.size;
+        if (request.is_full) { break; }
+        request.count++;
+        request.size = size;
     }
-    return STATUS_OK;
+    if (request.count != self->request_count) {
+        uint8_t random[LC_TXN_ID_SIZE];
+        lc_txn_id_make(random);
+        (void)hex_format(random, sizeof(random), self->request_id);
+    }
+    self->request_count = request.count;
+    return request;
+}
+
+static enum status send_request(struct feed_batch *self, struct err *err) {
+    struct feed_request request = plan_request(self);
+    struct parcel parcel = {0};
+    post(self, request.count, &parcel);
+    request.is_slow =
+        (progress_now_ns() - parcel.attempt.sent_ns) / NS_PER_MS > self->timeout_ms / 2;
+    request.is_rejected = parcel.attempt.result == BREAKER_REJECTED;
+    self->retry_after_ms = parcel.attempt.retry_after_ms;
+    if (parcel.attempt.result == BREAKER_DELIVERED) {
+        feed__limit_succeed(&self->limit, request);
+        self->delivered += request.count;
+        self->request_count = 0;
+        return STATUS_OK;
+    }
+    const bool has_shrunk = parcel.may_be_too_large && feed__limit_fail(&self->limit, request);
+    if (has_shrunk && request.is_rejected && self->retry_after_ms == 0) { return STATUS_OK; }
+    return explain(&parcel, request.count == 1 ? &self->events[self->delivered] : NULL, err);
 }
 
 enum status feed__batch_send(struct feed_batch *self, struct err *err) {
@@ -139,9 +168,9 @@ enum status feed__batch_send(struct feed_batch *self, struct err *err) {
         it->delivery.payload = slice_make(key + it->key_size, it->line_size);
     }
     const enum status st =
-        self->sink->count_partitions != NULL ? send_records(self, err) : send_requests(self, err);
-    if (st != STATUS_OK) { return st; }
-    self->count = self->delivered = self->request_count = 0;
+        self->sink->count_partitions != NULL ? send_records(self, err) : send_request(self, err);
+    if (self->delivered < self->count) { return st; }
+    self->count = self->delivered = 0;
     buf_reset(&self->bytes);
     return STATUS_OK;
 }

@@ -31,16 +31,38 @@ NODISCARD enum status feed__advance(const struct session *session, const char *n
 NODISCARD enum status feed__store_reset(const struct session *session, const char *name,
                                         struct err *err);
 
+// --- The size of a webhook's requests
+
+struct feed_limit {
+    size_t size;  // read-only: in bytes; 0 = no limit
+    // Private.
+    uint32_t failures;  // in a row
+    bool is_recovering;
+};
+
+struct feed_request {
+    uint32_t count;  // of events
+    size_t size;
+    bool is_full;      // the limit has kept an event out
+    bool is_slow;      // it took more than half of the timeout
+    bool is_rejected;  // as by HTTP 413
+};
+
+void feed__limit_succeed(struct feed_limit *self, struct feed_request request);
+// For a failure that the request's size may have caused. Returns whether the limit has shrunk.
+bool feed__limit_fail(struct feed_limit *self, struct feed_request request);
+
 // --- The batch
 
-enum { FEED_BATCH_COUNT_MAX = 1024, FEED_BATCH_SIZE_FULL = 512 << 10 };
+enum { FEED_BATCH_COUNT_MAX = 1024, FEED_BATCH_SIZE_FULL = 512 << 10, FEED_EVENT_ID_SIZE = 17 };
 
 struct feed_event {
+    char id[FEED_EVENT_ID_SIZE];  // for --skip; empty unless it is a row or a change
+    uint32_t partition;           // as in struct parcel
+    // Private.
     size_t offset;  // in `bytes`: of the key, which the line of JSON follows
     size_t key_size;
     size_t line_size;
-    uint32_t partition;  // as in struct parcel
-    // Private.
     struct lc_delivery delivery;
     struct parcel parcel;
     const struct feed_event *previous;  // with the same key
@@ -48,17 +70,23 @@ struct feed_event {
 
 struct feed_batch {
     struct sink *sink;
+    uint32_t timeout_ms;
     struct buf bytes;
     uint32_t count;
+    uint32_t
+        retry_after_ms;  // read-only: the pause that the receiver asked for when it last failed
     // Private.
     uint32_t delivered;      // the first so many events
-    uint32_t request_count;  // events per request; 0 = all
-    char id[2 * LC_TXN_ID_SIZE + 1];
+    uint32_t request_count;  // events in the request that is to be retried; 0 = none
+    char request_id[2 * LC_TXN_ID_SIZE + 1];
+    struct feed_limit limit;
     struct feed_event events[FEED_BATCH_COUNT_MAX];
 };
 
-// Takes ownership of the object. The batch must not be full.
-void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object, uint32_t partition);
+// Takes ownership of the object, and copies the event's public fields. The batch must not be full.
+void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
+                     const struct feed_event *event);
 bool feed__batch_is_full(const struct feed_batch *self);
-// Empties the batch. After an error, which is always UNAVAILABLE, the next call sends the rest.
+// Sends a part of the batch, and empties the batch once all of it is delivered. The only error is
+// UNAVAILABLE, after which the next call retries.
 NODISCARD enum status feed__batch_send(struct feed_batch *self, struct err *err);

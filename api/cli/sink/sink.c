@@ -14,6 +14,9 @@ enum cli_exit sink_open(struct cli *cli, struct sink **out) {
     if (!webhook && args_has(args, "ca-file")) {
         return cli_usage(cli, "--ca-file requires --webhook");
     }
+    if (!webhook && args_has(args, "header-file")) {
+        return cli_usage(cli, "--header-file requires --webhook");
+    }
     if (!kafka && args_has(args, "kafka-config")) {
         return cli_usage(cli, "--kafka-config requires --kafka");
     }
@@ -21,7 +24,10 @@ enum cli_exit sink_open(struct cli *cli, struct sink **out) {
                                                          : kafka ? "kafka"
                                                                  : "file"),
                                          args_text(args, webhook ? "secret-file" : "kafka-config"),
-                                         args_text(args, "ca-file"), cli->timeout_ms, cli};
+                                         args_text(args, "ca-file"),
+                                         cli->timeout_ms,
+                                         cli,
+                                         args_text(args, "header-file")};
     struct err err = {0};
     *out = (webhook ? sink_webhook : kafka ? sink_kafka : sink_file)(&options, &err);
     return *out != NULL ? CLI_OK : cli_fail_err(cli, &err, NULL);

@@ -19,8 +19,9 @@ struct parcel {
     struct breaker_attempt attempt;  // the sink sets its result
     char reason[ERR_MESSAGE_SIZE];
     uint64_t renewed_ns;
-    bool is_feed;        // the payload is complete, and needs no outbox metadata
-    uint32_t partition;  // of Kafka, counted from 1; 0 = the key decides
+    bool is_feed;           // the payload is complete, and needs no outbox metadata
+    uint32_t partition;     // of Kafka, counted from 1; 0 = the key decides
+    bool may_be_too_large;  // set by a webhook: a smaller request might have succeeded
 };
 
 static inline void parcel_fail(struct parcel *self, enum breaker_result result,
@@ -47,7 +48,8 @@ struct sink_options {
     const char
         *authorities;  // of a webhook: the path of certificates to trust; NULL = the system's
     uint32_t timeout_ms;
-    struct cli *cli;  // for warnings that concern no single message
+    struct cli *cli;      // for warnings that concern no single message
+    const char *headers;  // of a webhook: the path of additional HTTP headers; may be NULL
 };
 // Each returns NULL with err for options that cannot work.
 struct sink *sink_webhook(const struct sink_options *options, struct err *err);
@@ -65,6 +67,8 @@ NODISCARD enum cli_exit sink_open(struct cli *cli, struct sink **out);
         SINK_OPTION("secret-file", "FILE",                                                         \
                     "file containing the Standard Webhooks signing secret, in base64 with an "     \
                     "optional whsec_ prefix"),                                                     \
+        SINK_OPTION("header-file", "FILE",                                                         \
+                    "file of additional HTTP headers for the webhook, one NAME: VALUE per line"),  \
         SINK_OPTION("ca-file", "FILE",                                                             \
                     "CA certificates to trust for the webhook instead of the system trust store"), \
         SINK_OPTION("file", "PATH", "append JSON lines to this file and sync them to disk"),       \

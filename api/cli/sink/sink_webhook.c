@@ -19,6 +19,8 @@
 #include <time.h>
 
 enum { SECRETS_MAX = 4, SECRET_SIZE_MIN = 16, RETRY_AFTER_S_MAX = 3600 };
+#define HEADER_NAME_CHARS \
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
 
 struct webhook {
     struct sink sink;  // first
@@ -26,6 +28,7 @@ struct webhook {
     CURLM *multi;
     struct buf secrets[SECRETS_MAX];
     uint32_t secret_count;
+    struct curl_slist *headers;  // of --header-file
 };
 
 struct post {
@@ -143,6 +146,9 @@ static void start(struct sink *sink, struct parcel *parcel) {
         add_header(self, "lightcone-position: ", delivery->position);
         add_own_headers(self);
     }
+    for (const struct curl_slist *it = webhook->headers; it != NULL; it = it->next) {
+        add_header(self, it->data, SLICE_EMPTY);
+    }
     sign(self, webhook);
     buf_deinit(&self->line);
     (void)curl_easy_setopt(easy, CURLOPT_URL, webhook->options.target);
@@ -185,6 +191,7 @@ static void fail_transfer(const struct post *self, CURLcode result) {
     if (strchr(detail, '@') != NULL || strcmp(detail, summary) == 0) { detail = ""; }
     const bool sent = sent_size > 0 && result != CURLE_COULDNT_CONNECT;
     self->parcel->attempt.result = sent ? BREAKER_FAILED : BREAKER_UNREACHABLE;
+    self->parcel->may_be_too_large = sent;
     (void)snprintf(self->parcel->reason, sizeof(self->parcel->reason), "%.70s%s%.180s", summary,
                    detail[0] != '\0' ? ": " : "", detail);
 }
@@ -201,6 +208,9 @@ static void judge(const struct post *self, CURLcode result) {
         parcel->attempt.result = BREAKER_DELIVERED;
     } else {
         parcel->attempt.result = classify(code);
+        // Some servers report their own timeout as 503, and firewalls a size limit as 403.
+        parcel->may_be_too_large =
+            parcel->attempt.result != BREAKER_UNAVAILABLE || (code == 503 && after_s <= 0);
         if (after_s > 0) {
             parcel->attempt.retry_after_ms =
                 1000 * (uint32_t)(after_s < RETRY_AFTER_S_MAX ? after_s : RETRY_AFTER_S_MAX);
@@ -234,6 +244,7 @@ static void destroy(struct sink *sink) {
     for (uint32_t i = 0; i < self->secret_count; i++) {
         buf_deinit(&self->secrets[i]);
     }
+    curl_slist_free_all(self->headers);
     (void)curl_multi_cleanup(self->multi);
     curl_global_cleanup();
     mem_free(self);
@@ -255,6 +266,31 @@ static const char *take_secret(void *ctx, char *line) {
     }
     return "a secret must be at least 16 bytes, in base64; generate one with `openssl rand "
            "-base64 32`";
+}
+
+static bool is_reserved(const char *line) {
+    static const char *const prefixes[] = {"webhook-",           "lightcone-",
+                                           "content-length:",    "content-type:",
+                                           "transfer-encoding:", "content-encoding:"};
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        if (strncasecmp(line, prefixes[i], strlen(prefixes[i])) == 0) { return true; }
+    }
+    return false;
+}
+
+static const char *take_header(void *ctx, char *line) {
+    struct webhook *self = ctx;
+    const size_t name_size = strspn(line, HEADER_NAME_CHARS);
+    if (name_size == 0 || line[name_size] != ':' || line[name_size + 1] == '\0') {
+        return "expected NAME: VALUE";
+    }
+    for (const char *it = line; *it != '\0'; it++) {
+        if ((*it < ' ' && *it != '\t') || *it > '~') { return "a header must be printable ASCII"; }
+    }
+    if (is_reserved(line)) { return "this header is reserved for the sender"; }
+    self->headers = curl_slist_append(self->headers, line);
+    if (self->headers == NULL) { FATAL("out of memory"); }
+    return NULL;
 }
 
 static enum status check_ca_file(const char *path, struct err *err) {
@@ -292,6 +328,11 @@ static enum status configure(struct webhook *self, struct err *err) {
         if (strncasecmp(target, "http://", 7) == 0) {
             cli_warn(self->options.cli, "warning: --ca-file has no effect on an http:// URL");
         }
+    }
+    if (self->options.headers != NULL &&
+        secrets_read(self->options.headers, take_header, self, err) != STATUS_OK) {
+        err_wrap(err, "--header-file");
+        return err->status;
     }
     enum status st = secrets_read(self->options.secrets, take_secret, self, err);
     if (st == STATUS_OK && self->secret_count == 0) {

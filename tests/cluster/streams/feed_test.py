@@ -5,6 +5,7 @@ import base64
 import collections
 import hmac
 import http.server
+import itertools
 import json
 import os
 import shutil
@@ -33,11 +34,14 @@ class Receiver(http.server.BaseHTTPRequestHandler):
             return
         content = f"{self.headers['webhook-id']}.{self.headers['webhook-timestamp']}.".encode() + body
         is_signed = self.headers["webhook-signature"] == "v1," + base64.b64encode(hmac.digest(SECRET, content, "sha256")).decode()
+        self.server.headers = self.headers
         status = self.server.judge(body) if is_signed and self.headers["content-type"] == "application/json" else 401
         if status == 204 and self.headers["webhook-id"] not in self.server.ids:
             self.server.ids.add(self.headers["webhook-id"])
             self.server.events += json.loads(body)
         self.send_response(status)
+        if status == 429:
+            self.send_header("retry-after", "3600")
         self.end_headers()
 
     def log_message(self, *_):
@@ -155,6 +159,52 @@ class FeedTest(TopicCase):
         self.reach(last)
         self.assertEqual(len(histories(self.events)), 102)
 
+    def test_an_operator_skips_only_the_refused_events(self):
+        self.server.judge = lambda body: 400 if b"poison" in body else 500 if b"crash" in body else 204
+        self.write(b"a", value=b"poison")
+        self.write(b"a", value=b"crash")
+        last = self.write(b"a", b"z")
+        ids = []
+        for cause in ("HTTP 400", "HTTP 500"):
+            sender = self.begin(*(["--skip", *ids] if ids else []))
+            said = self.says(sender, "drop it with --skip")
+            self.assertIn(cause, said)
+            ids.append(said.split()[-1])
+            self.stop(sender)
+        sender = self.send("--skip", ",".join(ids), "--quiet")
+        self.assertIn("of key 'a'", self.says(sender, f"skipped event {ids[1]}"))
+        self.reach(last)
+        self.assertEqual(histories(self.events), {b"a": ["v"], b"z": ["v"]})
+
+    def test_requests_shrink_to_what_a_slow_webhook_finishes(self):
+        stuck = threading.Event()
+        self.addCleanup(stuck.set)
+        self.server.judge = lambda body: 204 if len(json.loads(body)) <= 60 else stuck.wait() and 500
+        last = self.write(*(b"%d" % number for number in range(100)))
+        self.begin("--timeout", "2s")
+        self.reach(last)
+        self.assertEqual(len(histories(self.events)), 100)
+
+    def test_the_request_size_outlasts_a_batch(self):
+        statuses = []
+        self.server.judge = lambda body: statuses.append(413 if len(body) > 100000 else 204) or statuses[-1]
+        for part in range(10):
+            self.start = self.write(*(b"%d-%d" % (part, number) for number in range(500)), value=b"x" * 500)
+        self.begin("--scan")
+        self.reach(self.start)
+        self.assertEqual(len(histories(self.events)), 5001)
+        self.assertLessEqual(statuses.count(413), 7)  # three to find the limit; starting over for each batch would take 17
+
+    def test_retry_after_pauses_the_requests_but_not_the_pin(self):
+        requests = []
+        self.server.judge = lambda body: requests.append(body) or 429
+        (self.folder / "headers").write_text("# the gateway's key\nAuthorization: Bearer hidden\n")
+        sender = self.begin("--header-file", self.folder / "headers", LIGHTCONE_JOB_FD=1)
+        saves = (line for line in sender.stdout if line.startswith("position"))
+        self.assertEqual(len(list(itertools.islice(saves, 3))), 3)
+        self.stop(sender)
+        self.assertEqual((len(requests), self.server.headers["authorization"]), (1, "Bearer hidden"))
+
     def test_an_interrupted_scan_starts_over_at_its_snapshot(self):
         for part in range(3):
             self.start = self.write(*(b"k%d-%d" % (part, number) for number in range(700)))
@@ -255,6 +305,7 @@ class FeedTest(TopicCase):
 
     def test_wrong_options_are_named(self):
         self.ends(self.send(), 1, "pass `--after now`")
+        self.ends(self.begin("--skip", "0123456789abcdef,z"), 2, "event IDs")
         self.ends(self.send("--after", 0), 2, "cannot start at 0")
         self.ends(self.send("--file", self.folder / "changes"), 2, "exactly one of")
         self.assertIn("without spaces", self.cli("feed", "send", self.name, "a b", *self.sink, "--after", "now", check=False).stderr)

@@ -300,6 +300,9 @@ class SendTest(TopicCase):
                 ("line 2: a secret must be at least 16", *hook, self.saved(b"\r\nhidden")),
                 ("on one line", *hook, self.saved(base64.encodebytes(bytes(90)))),
                 ("absent: No such file", *hook, "x", "--ca-file", "absent"), ("PEM certificates", *hook, "x", "--ca-file", self.saved(b"hidden")),
+                ("line 1: expected NAME: VALUE", *hook, "x", "--header-file", self.saved(b"Bearer hidden")),
+                ("line 2: this header is reserved", *hook, "x", "--header-file", self.saved(b"a: b\nWebhook-Id: hidden")),
+                ("requires --webhook", "--file", self.folder / "f", "--header-file", "x"),
                 ("https://", "--webhook", "hidden", "--secret-file", "x"), ("not a regular file", "--file", self.folder),
                 ("No such file", "--file", self.folder / "a/b"), ("/TOPIC", "--kafka", "orders"),
                 ("line 1: librdkafka rejects", *settings, self.saved(b"acks=hidden")), ("acks", *settings, self.saved(b"acks = 1\r\n"))):
