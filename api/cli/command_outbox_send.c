@@ -286,7 +286,7 @@ static enum cli_exit report(const struct sender *self) {
 static enum cli_exit run(struct cli *cli) {
     struct sender *self = mem_alloc(sizeof(*self));
     self->cli = self->topic.cli = self->receiver.cli = cli;
-    enum cli_exit exit = sink_open(cli, &self->sink);
+    enum cli_exit exit = sink_open(cli, false, &self->sink);
     if (exit == CLI_OK) {
         const struct session_options how = {
             .keyspace = cli->args.operands[0], .patient = true, .needs_full_name = true};

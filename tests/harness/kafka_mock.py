@@ -41,6 +41,7 @@ class Kafka:
             call("consume_start", self.topic, partition, c_int64(BEGINNING))
         self.received: list[tuple[bytes, bytes, bytes]] = []
         self.partitions: list[list[bytes]] = [[] for _ in range(PARTITIONS)]  # the values that read() has seen
+        self.compacted: dict[bytes, bytes] = {}  # what compaction would leave of them
 
     def fail_next(self, error: int) -> None:
         call("mock_push_request_errors_array", self.cluster, PRODUCE, c_size_t(1), byref(c_int(error)))
@@ -49,19 +50,33 @@ class Kafka:
         """Broker -1 leaves the partition without a leader."""
         call("mock_partition_set_leader", self.cluster, b"orders", partition, broker)
 
+    def delay(self, ms: int) -> None:
+        """Delays every response."""
+        for broker in range(1, BROKERS + 1):
+            call("mock_broker_set_rtt", self.cluster, broker, ms)
+
+    def delay_next(self, ms: int) -> None:
+        """Each broker stores the next batch at once, but acknowledges it late."""
+        for broker in range(1, BROKERS + 1):
+            call("mock_broker_push_request_error_rtts", self.cluster, broker, PRODUCE, c_size_t(1), 0, ms)
+
     def bounce(self, broker: int) -> None:
         call("mock_broker_set_down", self.cluster, broker)
         call("mock_broker_set_up", self.cluster, broker)
 
     def read(self) -> list[tuple[bytes, bytes, bytes]]:
-        """Returns key, position and value of all messages so far."""
+        """Returns key, position and value of all messages so far, except tombstones."""
         for partition in range(PARTITIONS):
             while message := call("consume", self.topic, partition, 0, returns=POINTER(Message)):
                 it = message.contents
                 if it.error == 0:
                     key, value = ctypes.string_at(it.key, it.key_size), ctypes.string_at(it.value, it.size)
-                    self.received.append((key, header(message, b"lightcone-position"), value))
-                    self.partitions[partition].append(value)
+                    if it.value is None:
+                        self.compacted.pop(key, None)
+                    else:
+                        self.compacted[key] = value
+                        self.received.append((key, header(message, b"lightcone-position"), value))
+                        self.partitions[partition].append(value)
                 call("message_destroy", message)
         return self.received
 

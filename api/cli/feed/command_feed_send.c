@@ -115,7 +115,7 @@ static bool flush(struct feed *self) {
     while (idle(self, pause_ms)) {
         struct err err = {0};
         if (self->batch.count == 0) { return true; }
-        if (feed__batch_send(&self->batch, &err) == STATUS_OK) {
+        if (feed__batch_send(&self->batch, &self->next_save, &err) == STATUS_OK) {
             retry_succeed(&self->receiver);
             pause_ms = 0;
         } else {
@@ -127,9 +127,13 @@ static bool flush(struct feed *self) {
     return false;
 }
 
+static bool sends_records(const struct feed *self) {
+    return self->batch.sink->count_partitions != NULL;
+}
+
 static bool add(struct feed *self, struct slice key, json_t *object,
                 const struct feed_event *event) {
-    if (self->fence != NULL) { cli_json_string(object, "fence", self->fence); }
+    if (self->fence != NULL && object != NULL) { cli_json_string(object, "fence", self->fence); }
     feed__batch_add(&self->batch, key, object, event);
     self->progress++;
     retry_succeed(&self->cluster);
@@ -142,9 +146,13 @@ static bool add_change(struct feed *self, const char *kind, const struct lc_chan
     (void)snprintf(event.id, sizeof(event.id), "%016" PRIx64, hash64(key, change->row.version));
     if (self->skip != NULL && strstr(self->skip, event.id) != NULL) {
         cli_warn_always(self->cli, "skipped event %s, of key %s", event.id, key_quote(key));
-        return true;
+    } else if (!add(self, key, change_json(self->cli, kind, change, (struct lc_writers){0}),
+                    &event)) {
+        return false;
     }
-    return add(self, key, change_json(self->cli, kind, change, (struct lc_writers){0}), &event);
+    // Even after a skipped delete, a compacted topic must not keep the value.
+    return change->row.found || !sends_records(self) ||
+           add(self, key, NULL, &(struct feed_event){0});
 }
 
 static bool announce(struct feed *self) {
@@ -153,8 +161,7 @@ static bool announce(struct feed *self) {
     uint32_t count = 1;
     struct err err = {0};
     if (self->announced == self->saved) { return true; }
-    while (sink->count_partitions != NULL &&
-           sink->count_partitions(sink, &count, &err) != STATUS_OK) {
+    while (sends_records(self) && sink->count_partitions(sink, &count, &err) != STATUS_OK) {
         retry_pause(&self->receiver, &err);
         if (!flush(self)) { return false; }
     }
@@ -250,7 +257,10 @@ static enum status follow(struct feed *self, struct err *err) {
 
 static void send_all(struct feed *self) {
     struct err err = {0};
-    if (!claim(self) || (self->position.phase == FEED_SCANNING && !scan(self))) { return; }
+    if (!claim(self)) { return; }
+    // A former sender starts records until its next save, and none may follow ours.
+    if (self->fence != NULL && sends_records(self) && !idle(self, 2 * SAVE_MS)) { return; }
+    if (self->position.phase == FEED_SCANNING && !scan(self)) { return; }
     if (!announce(self)) { return; }
     while (retries(self, follow(self, &err), &err)) {}
     // This only spares the receiver duplicates, so a failure does not matter.
@@ -319,7 +329,7 @@ static enum cli_exit run(struct cli *cli) {
     self->batch.timeout_ms = cli->timeout_ms;
     buf_init(&self->batch.bytes, TEXT_BUF_MAX);
     enum cli_exit exit = read_options(self);
-    if (exit == CLI_OK) { exit = sink_open(cli, &self->batch.sink); }
+    if (exit == CLI_OK) { exit = sink_open(cli, true, &self->batch.sink); }
     if (exit == CLI_OK) { exit = session_connect(cli, &how); }
     if (exit == CLI_OK) {
         interrupt_catch();

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Kafka gets one record per event, but only one per key at a time, so that a failure cannot reorder
-// a key. Other sinks get one request at a time, with many events.
+// Kafka gets one record per event. Other sinks get one request at a time, with many events.
 #include "api/cli/base/key.h"
 #include "api/cli/base/progress.h"
 #include "api/cli/base/text.h"
@@ -22,7 +21,7 @@ void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
     ASSERT(!feed__batch_is_full(self));
     const size_t offset = self->bytes.size;
     text_add(&self->bytes, key);
-    change_json_dump(&self->bytes, object, JSON_COMPACT);
+    if (object != NULL) { change_json_dump(&self->bytes, object, JSON_COMPACT); }
     struct feed_event *added = &self->events[self->count++];
     *added = *event;
     added->offset = offset;
@@ -67,42 +66,75 @@ static enum status explain(const struct parcel *parcel, const struct feed_event 
     return STATUS_UNAVAILABLE;
 }
 
+// --- Records
+
 static bool is_delivered(const struct feed_event *event) {
     return event == NULL || event->parcel.attempt.result == BREAKER_DELIVERED;
 }
 
-static void link_keys(struct feed_batch *self) {
+// A record that follows an undelivered one is sent again in any case, so that it ends up last.
+static void prepare_records(struct feed_batch *self) {
     for (uint32_t i = 0; i < self->count; i++) {
         struct feed_event *it = &self->events[i];
-        for (uint32_t j = i; j > 0 && it->previous == NULL && it->key_size > 0; j--) {
+        for (uint32_t j = i; !it->is_linked && j > 0 && it->previous == NULL && it->key_size > 0;
+             j--) {
             const struct feed_event *other = &self->events[j - 1];
             if (slice_equal(other->delivery.key, it->delivery.key)) { it->previous = other; }
         }
-        if (!is_delivered(it)) { it->parcel.attempt = (struct breaker_attempt){0}; }
+        it->is_linked = true;
+        if (is_delivered(it) && is_delivered(it->previous)) { continue; }
+        it->parcel = (struct parcel){.partition = it->partition,
+                                     .is_tombstone = it->line_size == 0,
+                                     .goes_alone = self->is_split};
     }
 }
 
-static enum status send_records(struct feed_batch *self, struct err *err) {
+static bool is_under_way(const struct feed_event *event) {
+    return event->parcel.attempt.sent_ns != 0 && event->parcel.attempt.result == BREAKER_PENDING;
+}
+
+// Sends each key's next record, or all that remain. Returns one that has failed, preferring one
+// that was refused, or NULL.
+static const struct feed_event *send_round(struct feed_batch *self, bool sends_all,
+                                           const struct wait *lease) {
     struct feed_event *const end = self->events + self->count;
-    link_keys(self);
-    for (bool is_busy = true; is_busy;) {
-        self->sink->work(self->sink);
-        is_busy = false;
-        for (struct feed_event *it = self->events; it < end; it++) {
-            if (it->parcel.attempt.sent_ns == 0 && is_delivered(it->previous)) {
-                it->parcel.partition = it->partition;
-                start(self, &it->parcel, &it->delivery);
-            }
-            is_busy |=
-                it->parcel.attempt.sent_ns != 0 && it->parcel.attempt.result == BREAKER_PENDING;
+    for (struct feed_event *it = self->events; it < end && !wait_is_over(lease); it++) {
+        if (is_delivered(it) || !(sends_all || is_delivered(it->previous))) { continue; }
+        start(self, &it->parcel, &it->delivery);
+        if (sends_all && !is_under_way(it)) { break; }  // the sink cannot see this gap
+    }
+    const struct feed_event *failed = NULL;
+    for (const struct feed_event *it = self->events; it < end; it++) {
+        while (is_under_way(it)) {
+            self->sink->work(self->sink);
+        }
+        if (it->parcel.attempt.sent_ns == 0 || is_delivered(it)) { continue; }
+        if (failed == NULL || (is_refused(&it->parcel) && !is_refused(&failed->parcel))) {
+            failed = it;
         }
     }
-    for (const struct feed_event *it = self->events; it < end; it++) {
-        if (!is_delivered(it)) { return explain(&it->parcel, it, err); }
+    return failed;
+}
+
+// Two rounds suffice, however often a key has changed. A broker accepts any sequence number from a
+// producer that it does not know, so only after the first round can it refuse to leave a gap.
+static enum status send_records(struct feed_batch *self, const struct wait *lease,
+                                struct err *err) {
+    prepare_records(self);
+    const struct feed_event *failed = send_round(self, false, lease);
+    if (failed == NULL && !self->is_split) { failed = send_round(self, true, lease); }
+    while (self->delivered < self->count && is_delivered(&self->events[self->delivered])) {
+        self->delivered++;
     }
-    self->delivered = self->count;
+    if (failed == NULL) { return STATUS_OK; }
+    if (self->is_split || !is_refused(&failed->parcel)) {
+        return explain(&failed->parcel, failed, err);
+    }
+    self->is_split = true;
     return STATUS_OK;
 }
+
+// --- Requests
 
 // Sends the next `count` events, as JSON lines or as an array.
 static void post(struct feed_batch *self, uint32_t count, struct parcel *parcel) {
@@ -161,16 +193,17 @@ static enum status send_request(struct feed_batch *self, struct err *err) {
     return explain(&parcel, request.count == 1 ? &self->events[self->delivered] : NULL, err);
 }
 
-enum status feed__batch_send(struct feed_batch *self, struct err *err) {
+enum status feed__batch_send(struct feed_batch *self, const struct wait *lease, struct err *err) {
     for (struct feed_event *it = self->events; it < self->events + self->count; it++) {
         const uint8_t *key = self->bytes.data + it->offset;
         it->delivery.key = slice_make(key, it->key_size);
         it->delivery.payload = slice_make(key + it->key_size, it->line_size);
     }
-    const enum status st =
-        self->sink->count_partitions != NULL ? send_records(self, err) : send_request(self, err);
+    const enum status st = self->sink->count_partitions != NULL ? send_records(self, lease, err)
+                                                                : send_request(self, err);
     if (self->delivered < self->count) { return st; }
     self->count = self->delivered = 0;
+    self->is_split = false;
     buf_reset(&self->bytes);
     return STATUS_OK;
 }

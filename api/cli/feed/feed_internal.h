@@ -6,6 +6,7 @@
 // See:        api/cli/feed/README.md
 #pragma once
 
+#include "api/cli/base/wait.h"
 #include "api/cli/feed/feed.h"
 #include "api/cli/sink/sink.h"
 
@@ -65,6 +66,7 @@ struct feed_event {
     size_t line_size;
     struct lc_delivery delivery;
     struct parcel parcel;
+    bool is_linked;
     const struct feed_event *previous;  // with the same key
 };
 
@@ -80,13 +82,16 @@ struct feed_batch {
     uint32_t request_count;  // events in the request that is to be retried; 0 = none
     char request_id[2 * LC_TXN_ID_SIZE + 1];
     struct feed_limit limit;
+    bool is_split;  // Kafka has rejected a batch, so the remaining records go alone
     struct feed_event events[FEED_BATCH_COUNT_MAX];
 };
 
-// Takes ownership of the object, and copies the event's public fields. The batch must not be full.
+// Takes ownership of the object, and copies the event's public fields. A NULL object adds a Kafka
+// tombstone. The batch must not be full.
 void feed__batch_add(struct feed_batch *self, struct slice key, json_t *object,
                      const struct feed_event *event);
 bool feed__batch_is_full(const struct feed_batch *self);
 // Sends a part of the batch, and empties the batch once all of it is delivered. The only error is
-// UNAVAILABLE, after which the next call retries.
-NODISCARD enum status feed__batch_send(struct feed_batch *self, struct err *err);
+// UNAVAILABLE, after which the next call retries. No Kafka record starts once `lease` is over.
+NODISCARD enum status feed__batch_send(struct feed_batch *self, const struct wait *lease,
+                                       struct err *err);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/sink/sink.h"
 
-enum cli_exit sink_open(struct cli *cli, struct sink **out) {
+enum cli_exit sink_open(struct cli *cli, bool is_gapless, struct sink **out) {
     const struct args *args = &cli->args;
     const bool webhook = args_has(args, "webhook");
     const bool kafka = args_has(args, "kafka");
@@ -27,7 +27,8 @@ enum cli_exit sink_open(struct cli *cli, struct sink **out) {
                                          args_text(args, "ca-file"),
                                          cli->timeout_ms,
                                          cli,
-                                         args_text(args, "header-file")};
+                                         args_text(args, "header-file"),
+                                         is_gapless};
     struct err err = {0};
     *out = (webhook ? sink_webhook : kafka ? sink_kafka : sink_file)(&options, &err);
     return *out != NULL ? CLI_OK : cli_fail_err(cli, &err, NULL);

@@ -19,8 +19,10 @@ struct parcel {
     struct breaker_attempt attempt;  // the sink sets its result
     char reason[ERR_MESSAGE_SIZE];
     uint64_t renewed_ns;
-    bool is_feed;           // the payload is complete, and needs no outbox metadata
-    uint32_t partition;     // of Kafka, counted from 1; 0 = the key decides
+    bool is_feed;        // the payload is complete, and needs no outbox metadata
+    uint32_t partition;  // of Kafka, counted from 1; 0 = the key decides
+    bool is_tombstone;   // for Kafka: the record has a null value
+    bool goes_alone;     // for Kafka: the record shares no batch, so a rejection concerns only it
     bool may_be_too_large;  // set by a webhook: a smaller request might have succeeded
 };
 
@@ -50,6 +52,9 @@ struct sink_options {
     uint32_t timeout_ms;
     struct cli *cli;      // for warnings that concern no single message
     const char *headers;  // of a webhook: the path of additional HTTP headers; may be NULL
+    // For Kafka: once a parcel fails, so do the later ones of its partition that are under way.
+    // This holds only after a delivery to that partition, and not for parcels that go alone.
+    bool is_gapless;
 };
 // Each returns NULL with err for options that cannot work.
 struct sink *sink_webhook(const struct sink_options *options, struct err *err);
@@ -57,7 +62,7 @@ struct sink *sink_file(const struct sink_options *options, struct err *err);
 struct sink *sink_kafka(const struct sink_options *options, struct err *err);
 
 // Opens the sink that the SINK_OPTIONS name.
-NODISCARD enum cli_exit sink_open(struct cli *cli, struct sink **out);
+NODISCARD enum cli_exit sink_open(struct cli *cli, bool is_gapless, struct sink **out);
 
 #define SINK_OPTION(option, operand, text) \
     { .name = (option), .kind = ARGS_TEXT, .placeholder = (operand), .help = (text) }

@@ -2,7 +2,7 @@
 // One message an effect, under its key, by an idempotent producer. A new producer may repeat what
 // the last one has sent, so id and position travel as headers. A broker rejects whole batches, so
 // their messages go again through a second producer that does not batch. That cannot reorder a key,
-// which has one message in flight.
+// which has one message in flight. A feed has many, so it decides itself what to send again.
 #include "api/cli/base/progress.h"
 #include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
@@ -21,7 +21,12 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SCRAM_FIXED_VERSION = 0x02060100, NOTE_NS = 1000000000, SASL_PATH_TYPE_PLUGIN = 0 };
+enum {
+    SCRAM_FIXED_VERSION = 0x02060100,
+    NOTE_NS = 1000000000,
+    NS_PER_MS = 1000000,
+    SASL_PATH_TYPE_PLUGIN = 0
+};
 
 typedef int32_t (*partitioner_fn)(const rd_kafka_topic_t *topic, const void *key, size_t size,
                                   int32_t count, void *ctx, void *parcel);
@@ -29,6 +34,8 @@ typedef int32_t (*partitioner_fn)(const rd_kafka_topic_t *topic, const void *key
 struct producer {
     rd_kafka_t *handle;
     uint32_t under_way;
+    uint64_t busy_ns;  // since when messages have been under way
+    bool is_purged;    // which leaves gaps in its sequence numbers
 };
 
 struct kafka {
@@ -36,6 +43,8 @@ struct kafka {
     struct cli *cli;
     const char *topic;
     uint32_t timeout_ms;
+    bool is_gapless;
+    uint64_t message_timeout_ms;  // 0 = none
     rd_kafka_conf_t *settings;
     partitioner_fn partitioner;
     pthread_t thread;  // the sender's
@@ -78,10 +87,12 @@ static void on_report(rd_kafka_t *handle, const rd_kafka_message_t *message, voi
         parcel->attempt.result = BREAKER_DELIVERED;
         self->all_down = false;
         self->trouble[0] = '\0';
-    } else if (batched && (result == BREAKER_INVALID || result == BREAKER_REJECTED)) {
+    } else if (batched && !self->is_gapless &&
+               (result == BREAKER_INVALID || result == BREAKER_REJECTED)) {
         produce(self, &self->single, parcel);
     } else {
-        fail(self, parcel, message->err);
+        fail(self, parcel,
+             batched && self->batched.is_purged ? RD_KAFKA_RESP_ERR__MSG_TIMED_OUT : message->err);
     }
 }
 
@@ -128,7 +139,8 @@ static enum status renew(struct kafka *self, struct producer *producer, struct e
     char text[ERR_MESSAGE_SIZE];
     if (producer->handle != NULL) {
         if (producer->under_way > 0 ||
-            rd_kafka_fatal_error(producer->handle, text, sizeof(text)) == 0) {
+            (!producer->is_purged &&
+             rd_kafka_fatal_error(producer->handle, text, sizeof(text)) == 0)) {
             return STATUS_OK;
         }
         rd_kafka_destroy(producer->handle);
@@ -136,7 +148,11 @@ static enum status renew(struct kafka *self, struct producer *producer, struct e
     rd_kafka_conf_t *settings = rd_kafka_conf_dup(self->settings);
     if (producer == &self->single) {
         (void)rd_kafka_conf_set(settings, "batch.num.messages", "1", NULL, 0);
+    } else if (self->is_gapless) {
+        (void)rd_kafka_conf_set(settings, "enable.gapless.guarantee", "true", NULL, 0);
+        (void)rd_kafka_conf_set(settings, "message.timeout.ms", "0", NULL, 0);  // see expire()
     }
+    producer->is_purged = false;
     producer->handle = rd_kafka_new(RD_KAFKA_PRODUCER, settings, text, sizeof(text));
     if (producer->handle != NULL) { return STATUS_OK; }
     rd_kafka_conf_destroy(settings);
@@ -168,17 +184,19 @@ static void produce(struct kafka *self, struct producer *producer, struct parcel
         add_header(headers, SLICE_LITERAL("lightcone-id"), delivery->id);
         add_header(headers, SLICE_LITERAL("lightcone-position"), delivery->position);
     }
+    void *value = parcel->is_tombstone ? NULL : present(delivery->payload);
     const rd_kafka_vu_t parts[] = {
         {RD_KAFKA_VTYPE_TOPIC, {.cstr = self->topic}},
         {RD_KAFKA_VTYPE_PARTITION, {.i32 = (int32_t)parcel->partition - 1}},  // -1 = unassigned
         {RD_KAFKA_VTYPE_KEY, {.mem = {present(delivery->key), delivery->key.size}}},
-        {RD_KAFKA_VTYPE_VALUE, {.mem = {present(delivery->payload), delivery->payload.size}}},
+        {RD_KAFKA_VTYPE_VALUE, {.mem = {value, delivery->payload.size}}},
         {RD_KAFKA_VTYPE_MSGFLAGS, {.i = RD_KAFKA_MSG_F_COPY}},
         {RD_KAFKA_VTYPE_HEADERS, {.headers = headers}},
         {RD_KAFKA_VTYPE_OPAQUE, {.ptr = parcel}},
     };
     rd_kafka_error_t *error =
         rd_kafka_produceva(producer->handle, parts, sizeof(parts) / sizeof(parts[0]));
+    if (producer->under_way == 0) { producer->busy_ns = progress_now_ns(); }
     producer->under_way += error == NULL;
     if (error == NULL) { return; }
     fail(self, parcel, rd_kafka_error_code(error));
@@ -188,7 +206,7 @@ static void produce(struct kafka *self, struct producer *producer, struct parcel
 
 static void start(struct sink *sink, struct parcel *parcel) {
     struct kafka *self = (struct kafka *)sink;
-    produce(self, &self->batched, parcel);
+    produce(self, parcel->goes_alone ? &self->single : &self->batched, parcel);
 }
 
 static void poll_producer(const struct producer *producer) {
@@ -196,10 +214,21 @@ static void poll_producer(const struct producer *producer) {
     (void)rd_kafka_poll(producer->handle, producer->under_way > 0 ? SINK_WAIT_MS : 0);
 }
 
+// Fails all messages together. librdkafka could time out one, and then deliver the next.
+static void expire(struct producer *producer, uint64_t timeout_ms) {
+    if (producer->under_way == 0 || timeout_ms == 0 ||
+        (progress_now_ns() - producer->busy_ns) / NS_PER_MS < timeout_ms) {
+        return;
+    }
+    producer->is_purged = true;
+    (void)rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+}
+
 static void work(struct sink *sink) {
-    const struct kafka *self = (struct kafka *)sink;
+    struct kafka *self = (struct kafka *)sink;
     poll_producer(&self->batched);
     poll_producer(&self->single);
+    if (self->is_gapless) { expire(&self->batched, self->message_timeout_ms); }
 }
 
 static enum status count_partitions(struct sink *sink, uint32_t *out_count, struct err *err) {
@@ -328,6 +357,9 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
     rd_kafka_conf_set_error_cb(self->settings, on_error);
     self->topic = slash + 1;
     self->timeout_ms = options->timeout_ms;
+    self->is_gapless = options->is_gapless;
+    (void)rd_kafka_conf_get(self->settings, "message.timeout.ms", timeout, &(size_t){TEXT_SIZE});
+    self->message_timeout_ms = strtoull(timeout, NULL, 10);
     wrap_partitioner(self);
     default_to_system_cas(self);
     use_bundled_modules();

@@ -8,9 +8,12 @@ cluster_suite(
     },
     slow = {
         "feed_test": [
+            "FeedTest.test_a_former_sender_overwrites_no_newer_record",
+            "FeedTest.test_a_hot_key_has_no_gap_after_a_rejection_or_a_timeout",
             "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",
+            "FeedTest.test_an_operator_skips_only_the_refused_events",
             "FeedTest.test_kafka_gets_every_change_through_kills_splits_and_merges",
             "FeedTest.test_one_huge_commit_needs_little_memory",
             "HomeFeedTest",

@@ -337,6 +337,68 @@ class FeedTest(TopicCase):
         self.send()
         self.assertEqual(self.read_kafka(kafka, last), {b"big": ["x" * 10000, "v"], **{key: ["v"] for key in KEYS}})
 
+    def test_a_compacted_topic_forgets_deleted_keys(self):
+        kafka = self.use_kafka("")
+        self.write(b"a", b"i", b"z")
+        self.commit(*(pb.Mutation(delete=pb.Delete(key=key)) for key in (b"a", b"z")))
+        last = self.write(b"z", value=b"again")
+        self.begin("--old")
+        self.assertEqual(self.read_kafka(kafka, last), {b"a": ["v", None], b"i": ["v"], b"z": ["v", None, "again"]})
+        self.assertEqual({key: json.loads(it)["value"] for key, it in kafka.compacted.items() if key}, {b"i": "v", b"z": "again"})
+
+    def write_often(self, key, count):
+        return [self.write(key, value=b"%d" % number) for number in range(count)][-1], [*map(str, range(count))]
+
+    def test_a_hot_key_needs_no_round_trip_per_change(self):
+        kafka = self.use_kafka("")
+        last, values = self.write_often(b"hot", 500)
+        kafka.delay(300)  # 500 round trips would outlast the wait
+        self.begin()
+        self.assertEqual(self.read_kafka(kafka, last), {b"hot": values})
+
+    def test_a_hot_key_has_no_gap_after_a_rejection_or_a_timeout(self):
+        kafka = self.use_kafka("message.max.bytes=9000\nmessage.timeout.ms=1000")
+        sender = self.begin()
+        self.read_kafka(kafka, self.start)
+        sender.send_signal(signal.SIGSTOP)
+        last, values = self.write_often(b"hot", 20)
+        for error in (10, *[19] * 30):  # a batch that is too large, and then too few replicas
+            kafka.fail_next(error)
+        sender.send_signal(signal.SIGCONT)
+        self.assertEqual(self.read_kafka(kafka, last), {b"hot": values})
+        last, others = self.write_often(b"warm", 5)
+        self.read_kafka(kafka, last)
+        for _ in range(15):
+            kafka.fail_next(19)
+        last, more = self.write_often(b"warm", 20)
+        self.says(sender, "cannot deliver")
+        self.assertEqual(self.read_kafka(kafka, last)[b"warm"], others + more)
+        self.write(b"big")
+        self.write(b"big", value=b"x" * 10000)
+        last = self.write(b"big", value=b"small")
+        event = self.says(sender, "the event of key big").split()[-1]
+        self.stop(sender)
+        self.assertFalse(any(b"small" in value for _, _, value in kafka.read()))
+        self.send("--skip", event)
+        wait(lambda: kafka.read() and b"small" in kafka.compacted[b"big"], 60, "the change after the skipped one")
+
+    def test_a_former_sender_overwrites_no_newer_record(self):
+        kafka = self.use_kafka("")
+        self.write_often(b"price", 30)
+        for _ in range(3):  # two for the first resolved events
+            kafka.delay_next(1500)
+        former = self.begin(LIGHTCONE_FENCE=1)
+        wait(lambda: kafka.read() and b"price" in kafka.compacted, 60, "the first record")
+        former.send_signal(signal.SIGSTOP)
+        self.write(b"price", value=b"newest")
+        self.send(LIGHTCONE_FENCE=2)
+        wait(lambda: kafka.read() and b"newest" in kafka.compacted[b"price"], 60, "the successor")
+        former.send_signal(signal.SIGCONT)
+        self.ends(former, 1, "another sender has taken over")
+        last = self.write(b"z")
+        wait(lambda: kafka.read() and all(resolved(map(json.loads, it)) >= last for it in kafka.partitions), 60, "all partitions")
+        self.assertIn(b"newest", kafka.compacted[b"price"])
+
     def write_through_faults(self, strike=lambda turn: None):
         """Returns the last timestamp, and the expected history of each key."""
         sender, db, count = self.begin(), self.client(), 0
