@@ -7,6 +7,7 @@
 #include "api/cli/base/system_ca.h"
 #include "api/cli/base/text.h"
 #include "api/cli/formats/secrets.h"
+#include "api/cli/sink/kafka_token.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
 
@@ -19,6 +20,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum {
@@ -46,6 +48,7 @@ struct kafka {
     bool is_gapless;
     uint64_t message_timeout_ms;  // 0 = none
     rd_kafka_conf_t *settings;
+    char *token_process;  // may be NULL
     partitioner_fn partitioner;
     pthread_t thread;  // the sender's
     struct producer batched;
@@ -96,10 +99,20 @@ static void on_report(rd_kafka_t *handle, const rd_kafka_message_t *message, voi
     }
 }
 
+static bool setting_starts_with(const struct kafka *self, const char *name, const char *prefix) {
+    char value[TEXT_SIZE] = "";
+    (void)rd_kafka_conf_get(self->settings, name, value, &(size_t){TEXT_SIZE});
+    return strncasecmp(value, prefix, strlen(prefix)) == 0;
+}
+
 static bool has_scram_bug(const struct kafka *self) {
-    char mechanism[TEXT_SIZE] = "";
-    (void)rd_kafka_conf_get(self->settings, "sasl.mechanisms", mechanism, &(size_t){TEXT_SIZE});
-    return strstr(mechanism, "SCRAM") != NULL && rd_kafka_version() < SCRAM_FIXED_VERSION;
+    return setting_starts_with(self, "sasl.mechanisms", "SCRAM") &&
+           rd_kafka_version() < SCRAM_FIXED_VERSION;
+}
+
+static void on_token_due(rd_kafka_t *handle, const char *settings, void *ctx) {
+    (void)settings;
+    kafka_token_refresh(handle, ((const struct kafka *)ctx)->token_process);
 }
 
 static void on_error(rd_kafka_t *handle, int error, const char *text, void *ctx) {
@@ -156,7 +169,11 @@ static enum status renew(struct kafka *self, struct producer *producer, struct e
     producer->handle = rd_kafka_new(RD_KAFKA_PRODUCER, settings, text, sizeof(text));
     if (producer->handle != NULL) { return STATUS_OK; }
     rd_kafka_conf_destroy(settings);
-    return err_set(err, STATUS_INVALID_ARGUMENT, "%s", text);
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT, "%s%s", text,
+        strstr(text, "SASL mechanism") != NULL
+            ? "; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, or OAUTHBEARER with token_process"
+            : "");
 }
 
 // Kafka tells an empty value from none, and none deletes the key from a compacted topic.
@@ -234,6 +251,7 @@ static void work(struct sink *sink) {
 static enum status count_partitions(struct sink *sink, uint32_t *out_count, struct err *err) {
     struct kafka *self = (struct kafka *)sink;
     if (renew(self, &self->batched, err) != STATUS_OK) { return err->status; }
+    work(sink);  // fetches a token if one is due
     const struct rd_kafka_metadata *metadata = NULL;
     rd_kafka_topic_t *topic = rd_kafka_topic_new(self->batched.handle, self->topic, NULL);
     rd_kafka_resp_err_t error = topic != NULL ? rd_kafka_metadata(self->batched.handle, 0, topic,
@@ -251,7 +269,9 @@ static enum status count_partitions(struct sink *sink, uint32_t *out_count, stru
     work(sink);  // collects the brokers' errors
     if (*out_count > 0) { return STATUS_OK; }
     return err_set(err, STATUS_UNAVAILABLE, "cannot list the partitions of the Kafka topic: %s",
-                   rd_kafka_err2str(error));
+                   error == RD_KAFKA_RESP_ERR__TRANSPORT && self->trouble[0] != '\0'
+                       ? self->trouble
+                       : rd_kafka_err2str(error));
 }
 
 static void destroy(struct sink *sink) {
@@ -259,21 +279,53 @@ static void destroy(struct sink *sink) {
     if (self->batched.handle != NULL) { rd_kafka_destroy(self->batched.handle); }
     if (self->single.handle != NULL) { rd_kafka_destroy(self->single.handle); }
     rd_kafka_conf_destroy(self->settings);
+    mem_free(self->token_process);
     mem_free(self);
 }
 
 // Returns NULL, or what is wrong. The library's own words would show the value.
 static const char *set(struct kafka *self, const char *name, const char *value) {
-    const rd_kafka_conf_res_t result = rd_kafka_conf_set(self->settings, name, value, NULL, 0);
+    char text[2 * ERR_MESSAGE_SIZE] = "";
+    const rd_kafka_conf_res_t result =
+        rd_kafka_conf_set(self->settings, name, value, text, sizeof(text));
+    if (result == RD_KAFKA_CONF_OK) { return NULL; }
     if (result == RD_KAFKA_CONF_UNKNOWN) { return "unknown librdkafka setting"; }
-    return result == RD_KAFKA_CONF_OK ? NULL : "librdkafka rejects this value";
+    if (strstr(text, "at build time") == NULL && strstr(text, "in this build") == NULL) {
+        return "librdkafka rejects this value";
+    }
+    return strstr(text, "OIDC") != NULL
+               ? "this librdkafka was built without OIDC; get the token from a program "
+                 "with token_process"
+               : "this librdkafka was built without that feature";
 }
 
 static const char *take_setting(void *ctx, char *line) {
     char *value = strchr(line, '=');
     if (value == NULL) { return "expected NAME=VALUE"; }
     *value++ = '\0';
-    return set(ctx, secrets_trim(line), secrets_trim(value));
+    struct kafka *self = ctx;
+    const char *name = secrets_trim(line);
+    if (strcmp(name, "token_process") != 0) { return set(self, name, secrets_trim(value)); }
+    mem_free(self->token_process);
+    self->token_process = mem_strdup(secrets_trim(value));
+    rd_kafka_conf_set_oauthbearer_token_refresh_cb(self->settings, on_token_due);
+    return NULL;
+}
+
+// Without a source of tokens, librdkafka would never connect, and never say why.
+static enum status check_login(const struct kafka *self, struct err *err) {
+    const bool needs_tokens =
+        setting_starts_with(self, "security.protocol", "sasl_") &&
+        setting_starts_with(self, "sasl.mechanisms", "OAUTHBEARER") &&
+        !setting_starts_with(self, "sasl.oauthbearer.method", "oidc") &&
+        !setting_starts_with(self, "enable.sasl.oauthbearer.unsecure.jwt", "true");
+    if (needs_tokens == (self->token_process != NULL)) { return STATUS_OK; }
+    return err_set(
+        err, STATUS_INVALID_ARGUMENT, "%s",
+        needs_tokens
+            ? "OAUTHBEARER needs token_process, a program that prints the token"
+            : "token_process needs security.protocol=sasl_ssl, sasl.mechanism=OAUTHBEARER, "
+              "and no other source of tokens");
 }
 
 // Keys are never empty, so each partitioner equals its `_random` variant. Plain `random` avoids
@@ -342,7 +394,8 @@ static enum status configure(struct kafka *self, const struct sink_options *opti
     (void)set(self, "linger.ms", "1");
     (void)set(self, "log_level", "0");
     if (options->secrets != NULL &&
-        secrets_read(options->secrets, take_setting, self, err) != STATUS_OK) {
+        (secrets_read(options->secrets, take_setting, self, err) != STATUS_OK ||
+         check_login(self, err) != STATUS_OK)) {
         err_wrap(err, "--kafka-config");
         return err->status;
     }
