@@ -3,6 +3,7 @@
 """`lightcone feed send` to a web server, a file and a mock of Kafka, all of this test's own."""
 import base64
 import collections
+import fcntl
 import hmac
 import http.server
 import itertools
@@ -302,6 +303,21 @@ class FeedTest(TopicCase):
         self.begin("z")
         wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
         self.assertEqual(changes(lines(path)), [("put", "z", "v")])
+
+    def test_a_file_that_stays_locked_is_rotated(self):
+        path, link = self.folder / "changes", self.folder / "link"
+        link.symlink_to(path)
+        self.sink = ["--file", link]
+        last = self.write(b"a")
+        with open(path, "a") as frozen:
+            path.chmod(0o640)
+            fcntl.flock(frozen, fcntl.LOCK_EX)
+            self.begin(LIGHTCONE_FENCE=2)
+            wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
+            frozen.truncate(0)
+            frozen.write("late\n")
+        rotated, = self.folder.glob("changes.*")
+        self.assertEqual((changes(lines(link)), path.stat().st_mode & 0o777, rotated.read_text()), ([("put", "a", "v")], 0o640, "late\n"))
 
     def test_wrong_options_are_named(self):
         self.ends(self.send(), 1, "pass `--after now`")
