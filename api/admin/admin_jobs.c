@@ -72,6 +72,9 @@ static enum status take_spec(struct admin_call *call, struct catalog_job_change 
     const struct catalog *catalog = node_core_catalog(admin__core(call));
     const struct catalog_job *old = catalog_job(catalog, command->job.name);
     enum status st = proto_job_check(spec, err);
+    if (st == STATUS_OK) {
+        st = proto_job_check_version(spec, catalog_cluster_version(catalog), err);
+    }
     if (st == STATUS_OK && command->step == CATALOG_JOB_REPLACE) {
         st = proto_job_check_replacement(spec_of(call, old), spec, err);
     }

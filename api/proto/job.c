@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/proto/job.h"
 
+#include "dataplane/base/cluster_version.h"
 #include "dataplane/base/utf8.h"
 
 #include <string.h>
@@ -13,6 +14,7 @@
 
 // A longer interval would raise the JobStalled alert.
 enum { INTERVAL_MS_MIN = 1000, INTERVAL_MS_MAX = 120000, CONCURRENCY_MAX = 4096 };
+enum { TIMEOUT_MS_MAX = 3600000 };
 #define KEEP_MS_MIN UINT64_C(3600000)
 #define KEEP_MS_MAX (UINT64_C(3650) * 24 * 3600000)
 
@@ -35,6 +37,11 @@ const struct proto_job_field proto_job_fields[] = {
     {"end", "end", .kinds = KIND(FEED)},
     {"scan", "scan", .kinds = KIND(FEED)},
     {"old_values", "old", .kinds = KIND(FEED)},
+    {"header_file", "header-file", SENDERS, TO(WEBHOOK), .is_file = true,
+     .version = CLUSTER_VERSION_JOB_OPTIONS},
+    {"skip", "skip", KIND(FEED), .version = CLUSTER_VERSION_JOB_OPTIONS},
+    {"tuples", "tuples", SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
+    {"timeout_ms", "timeout", STORES | SENDERS, .version = CLUSTER_VERSION_JOB_OPTIONS},
     {.name = NULL},
 };
 
@@ -136,6 +143,10 @@ static const char *value_fault(const Lightcone__V1__JobSpec *spec) {
         return "--keep must be from 1h to 3650d";
     }
     if (spec->concurrency > CONCURRENCY_MAX) { return "--concurrency must be at most 4096"; }
+    if (spec->timeout_ms > TIMEOUT_MS_MAX) { return "--timeout must be at most 1h"; }
+    if (spec->skip[strspn(spec->skip, "0123456789abcdef,")] != '\0') {
+        return "--skip must be a list of event IDs";
+    }
     const bool is_empty =
         spec->end.len > 0 && slice_compare(key_of(spec->start), key_of(spec->end)) >= 0;
     return is_empty ? "--start must be less than --end" : NULL;
@@ -154,6 +165,19 @@ enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err)
     }
     const char *fault = st == STATUS_OK ? value_fault(spec) : NULL;
     return fault != NULL ? err_set(err, STATUS_INVALID_ARGUMENT, "%s", fault) : st;
+}
+
+enum status proto_job_check_version(const Lightcone__V1__JobSpec *spec, uint32_t version,
+                                    struct err *err) {
+    for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
+        if (it->version > version && proto_job_has(spec, it)) {
+            return err_set(
+                err, STATUS_FAILED_PRECONDITION,
+                "a job with --%s requires cluster version %u: run `lightcone cluster upgrade`",
+                it->option, it->version);
+        }
+    }
+    return STATUS_OK;
 }
 
 enum status proto_job_check_replacement(const Lightcone__V1__JobSpec *old,

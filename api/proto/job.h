@@ -30,6 +30,7 @@ struct proto_job_field {
     uint32_t destinations;  // likewise; 0 = all
     bool is_required;       // wherever it applies
     bool is_file;           // in the runner's secrets directory
+    uint32_t version;       // the cluster version that it requires; 0 = any
 };
 // Ends with a NULL name.
 extern const struct proto_job_field proto_job_fields[];
@@ -38,6 +39,9 @@ bool proto_job_has(const Lightcone__V1__JobSpec *spec, const struct proto_job_fi
 
 // INVALID_ARGUMENT names the option and what is wrong with it.
 NODISCARD enum status proto_job_check(const Lightcone__V1__JobSpec *spec, struct err *err);
+// FAILED_PRECONDITION if the spec has a field that requires a later cluster version.
+NODISCARD enum status proto_job_check_version(const Lightcone__V1__JobSpec *spec, uint32_t version,
+                                              struct err *err);
 // Returns whether two jobs would write the same backup log or ledger.
 bool proto_job_overlaps(const Lightcone__V1__JobSpec *a, const Lightcone__V1__JobSpec *b);
 // FAILED_PRECONDITION if the new spec could not continue from the old one's position.

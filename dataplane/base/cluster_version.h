@@ -133,4 +133,5 @@ enum cluster_version {
     CLUSTER_VERSION_MOD_REVISIONS = CLUSTER_VERSION_14,  // a record can keep an imported one
     CLUSTER_VERSION_LEADER_ORDER = CLUSTER_VERSION_14,   // leaders take floors and publish
     CLUSTER_VERSION_EXPIRY_BOUNDS = CLUSTER_VERSION_14,  // follower scans learn of expiry times
+    CLUSTER_VERSION_JOB_OPTIONS = CLUSTER_VERSION_14,    // jobs with headers, skips and tuples
 };

@@ -17,6 +17,8 @@ class Receiver(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.status = 204
+        self.authorization: str | None = None  # if set, other requests get 401
+        self.refused: bytes | None = None  # a body that contains this gets 400
         self.posts: list[tuple[str, bytes]] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -41,6 +43,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         size, status = int(self.headers["content-length"]), self.server.status
         body = self.rfile.read(size)
+        if self.server.authorization not in (None, self.headers["authorization"]):
+            status = 401
+        elif self.server.refused is not None and self.server.refused in body:
+            status = 400
         if status == 204 and len(body) == size:
             self.server.posts.append((self.path, body))
         self.send_response(status)

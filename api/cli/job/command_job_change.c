@@ -9,8 +9,10 @@
 #include <string.h>
 
 #define ACTION(name) LIGHTCONE__V1__JOB_ACTION__JOB_ACTION_##name
+#define KIND(name)   LIGHTCONE__V1__JOB_KIND__JOB_KIND_##name
 
 enum { STOP_MS = 30000 };  // a dead runner's lock expires sooner
+enum { TIMEOUT_MS_DEFAULT = 10000 };
 
 // `id` is 0 for a new job. Returns NULL after a failure.
 static const Lightcone__V1__JobChangeResponse *change(struct cli *cli,
@@ -83,8 +85,18 @@ static enum cli_exit take_spec(struct cli *cli, const struct range *range,
     out->start = (ProtobufCBinaryData){range->start.size, range->start.data};
     out->end = (ProtobufCBinaryData){range->end.size, range->end.data};
     for (const struct proto_job_field *it = proto_job_fields; it->name != NULL; it++) {
-        if (args_has(args, it->option)) { take_option(args, it, out); }
+        if (!args_has(args, it->option)) { continue; }
+        take_option(args, it, out);
+        if (proto_job_descriptor(it)->type == PROTOBUF_C_TYPE_STRING && !proto_job_has(out, it)) {
+            return cli_usage(cli, "--%s must not be empty", it->option);
+        }
     }
+    // `shell --tuples` passes this to every command, and backups and ledgers print no keys.
+    if (out->kind == KIND(BACKUP) || out->kind == KIND(LEDGER)) { out->tuples = false; }
+    // The shell always passes --timeout too, and a script's short one is meant for this call.
+    if (out->timeout_ms <= TIMEOUT_MS_DEFAULT) { out->timeout_ms = 0; }
+    const enum cli_exit exit = feed_check_skip(cli);
+    if (exit != CLI_OK) { return exit; }
     return proto_job_check(out, &err) == STATUS_OK ? CLI_OK : cli_usage(cli, "%s", err.message);
 }
 
@@ -121,8 +133,7 @@ static enum cli_exit create(struct cli *cli, Lightcone__V1__JobSpec *spec) {
         old != NULL ? change(cli, ACTION(REPLACE), name, old->id, spec)
                     : change(cli, ACTION(CREATE), name, 0, spec);
     if (response == NULL) { return cli->failure; }
-    if (old == NULL && response->job != NULL &&
-        spec->kind == LIGHTCONE__V1__JOB_KIND__JOB_KIND_FEED) {
+    if (old == NULL && response->job != NULL && spec->kind == KIND(FEED)) {
         reserve(cli, response->job);
     }
     return report(cli, name, old != NULL ? "replaced" : "created");
@@ -230,10 +241,13 @@ static const struct args_option create_options[] = {
     NUMBER("concurrency", "N", UNITS_NONE, "outbox: maximum number of messages in flight"),
     FLAG("trust-rejections", "outbox: as in `outbox send`"),
     TEXT("secret-file", "NAME", "outbox, feed: the webhook's signing secret"),
+    TEXT("header-file", "NAME", "outbox, feed: additional HTTP headers for the webhook"),
     TEXT("ca-file", "NAME", "outbox, feed: CA certificates to trust for the webhook"),
     TEXT("kafka-config", "NAME", "outbox, feed: librdkafka settings"),
     FLAG("scan", "feed: send the current rows first"),
     FLAG("old", "feed: also send the value before each change"),
+    TEXT("skip", "ID[,...]",
+         "feed: never send these events; `job list` shows the ID of one that is refused"),
     RANGE_OPTIONS,
 };
 
@@ -244,7 +258,8 @@ const struct cli_command commands_job_create = {
     .summary = "create a backup, ledger, outbox or feed job",
     .details = "Runners (`job run`) keep the job's command running: `backup follow`, `ledger "
                "follow`, `outbox send` or `feed send`. An option that takes a NAME refers to a "
-               "file in the runners' --secrets directory. A key range applies only to feeds.",
+               "file in the runners' --secrets directory. A key range applies only to feeds. "
+               "--tuples, and a --timeout above the default, also apply to the job's command.",
     .examples = "  lightcone job create backup all --all --to s3://backups/prod --keep 30d\n"
                 "  lightcone job create ledger b --keyspace b --to s3://audit --signing-key b.key\n"
                 "  lightcone job create outbox m --keyspace a --topic m --to kafka://k:9092/m\n"

@@ -30,7 +30,8 @@ static json_t *job_json(const Lightcone__V1__Job *job) {
     json_fields(object, job->spec,
                 "kind keyspace:null destination interval_ms? keep_ms? rate? accept_gap? topic? "
                 "concurrency? trust_rejections? start? end? scan? old_values? key_file? "
-                "s3_config? signing_key? since? secret_file? ca_file? kafka_config?");
+                "s3_config? signing_key? since? secret_file? ca_file? kafka_config? "
+                "header_file? skip? tuples? timeout_ms?");
     cli_json_string(object, "state", state_of(job));
     cli_json_string(object, "problem", problem_of(job)[0] != '\0' ? problem_of(job) : NULL);
     if (job->status != NULL) { json_fields(object, job->status, "position:time"); }

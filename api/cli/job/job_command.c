@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Values are joined to their options, and operands follow "--", so no field can become an option.
+#include "api/cli/base/key.h"
+#include "api/cli/base/text.h"
 #include "api/cli/job/job.h"
 
 #include <inttypes.h>
@@ -7,17 +9,25 @@
 
 enum { WORDS_MAX = 32 };
 
+// Escapes the first byte of a key that would otherwise be read as a tuple.
+static const char *key_text(struct slice key) {
+    if (!tuple_text_opens(text_trim(key))) { return arena_escape(key); }
+    return arena_format("\\x%02x%s", key.data[0],
+                        arena_escape(slice_make(key.data + 1, key.size - 1)));
+}
+
 static const char *value_of(const Lightcone__V1__JobSpec *spec, const struct proto_job_field *field,
                             const char *secrets) {
     const ProtobufCFieldDescriptor *descriptor = proto_job_descriptor(field);
     const void *value = (const char *)spec + descriptor->offset;
     if (descriptor->type == PROTOBUF_C_TYPE_BOOL) { return ""; }
     if (descriptor->type == PROTOBUF_C_TYPE_STRING) {
-        return arena_format("=%s/%s", secrets, *(char *const *)value);
+        const char *text = *(char *const *)value;
+        return field->is_file ? arena_format("=%s/%s", secrets, text) : arena_format("=%s", text);
     }
     if (descriptor->type == PROTOBUF_C_TYPE_BYTES) {
         const ProtobufCBinaryData *key = value;
-        return arena_format("=%s", arena_escape(slice_make(key->data, key->len)));
+        return arena_format("=%s", key_text(slice_make(key->data, key->len)));
     }
     return arena_format("=%" PRIu64 "%s", *(const uint64_t *)value,
                         strstr(field->name, "_ms") != NULL ? "ms" : "");

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import grpc
-from cluster import LIGHTCONE, wait
+from cluster import LIGHTCONE, Cluster, wait
 from runner_case import JobCase, children, is_alive
 from scrape import series
 from stubs import pb
@@ -37,6 +37,10 @@ class CommandsTest(JobCase):
                 ("feed a --keyspace shop --to https://example.com/a?token=1 --secret-file s", 2, "holds no secrets"),
                 ("feed a --keyspace shop --to kafka://broker:9092", 2, "kafka://BROKERS/TOPIC"),
                 (f"feed a {hook} --keep 1d", 2, "does not apply to feed jobs"),
+                (f"feed a {hook} --ca-file=", 2, "must not be empty"),
+                (f"feed a {hook} --skip abc", 2, "event IDs"),
+                (f"outbox a {hook} --topic mail --skip 0123456789abcdef", 2, "does not apply to outbox jobs"),
+                ("feed a --keyspace shop --to /a --header-file h", 2, "with this destination"),
                 (f"outbox a {hook} --topic post", 1, "post"),
                 ("backup a --keyspace ship --to /a", 1, "ship"),
                 ("backup A --all --to /a", 1, "a-z"),
@@ -76,6 +80,31 @@ class CommandsTest(JobCase):
         self.assertEqual((self.jobs(), self.json("pin list shop")["pins"], self.cli("kv count lightcone-jobs")), ({}, [], "0\n"))
         runner.terminate()
         self.assertEqual(runner.wait(60), 0)
+
+    def test_a_job_passes_its_options_to_its_command(self):
+        (self.folder / "headers").write_text("Authorization: Bearer key\n")
+        self.receiver.authorization, self.receiver.refused = "Bearer key", b"poison"
+        for number, value in (1, "poison"), (128, "paid"):
+            self.cli(f'--tuples kv put shop ["order",{number}] {value}')
+        self.cli('kv put shop --literal ["order"] text')
+        options = '--scan --tuples --prefix ["order"] --header-file headers --timeout 25s'
+        self.create_feed(options)
+        self.create_feed('--scan --literal --prefix ["order"] --header-file headers', "text")
+        runner = self.runner()
+        event = self.reaches("feed", "failing")["problem"].split("--skip ")[1]
+        self.create_feed(f"{options} --replace --skip {event}")
+        self.catch_up("feed", "text")
+        self.assertEqual([it["key_tuple"] for it in self.receiver.events("/feed") if it["kind"] == "row"], [["order", 128]])
+        self.assertEqual(self.keys("/text"), {'["order"]'})
+        self.assertEqual(len(children(runner.pid, "--full", "--", "feed send .*--timeout=25000ms")), 1)
+
+    def test_newer_options_wait_for_the_cluster_version(self):
+        self.node = self.enterContext(Cluster(1, extra="dev_max_cluster_version: 13")).found().nodes[0]
+        self.cli("keyspace create shop")
+        create = f"job create feed feed --keyspace shop --to {self.receiver.url} --secret-file hook.secret"
+        for option in "--tuples", "--timeout=20s", "--header-file=headers", "--skip=0123456789abcdef":
+            self.assertIn(f"{option.split('=')[0]} requires cluster version 14", self.cli(f"{create} {option}", 1))
+        self.cli("shell shop", stdin=create)
 
     def test_an_unusable_destination_shows_with_its_cause(self):
         (self.folder / "file").touch()

@@ -1059,12 +1059,13 @@ class JobListResponse(_message.Message):
     def __init__(self, jobs: _Optional[_Iterable[_Union[Job, _Mapping]]] = ...) -> None: ...
 
 class JobSpec(_message.Message):
-    __slots__ = ["accept_gap", "ca_file", "concurrency", "destination", "end", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "signing_key", "since", "start", "topic", "trust_rejections"]
+    __slots__ = ["accept_gap", "ca_file", "concurrency", "destination", "end", "header_file", "interval_ms", "kafka_config", "keep_ms", "key_file", "keyspace", "kind", "old_values", "rate", "s3_config", "scan", "secret_file", "signing_key", "since", "skip", "start", "timeout_ms", "topic", "trust_rejections", "tuples"]
     ACCEPT_GAP_FIELD_NUMBER: _ClassVar[int]
     CA_FILE_FIELD_NUMBER: _ClassVar[int]
     CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
     DESTINATION_FIELD_NUMBER: _ClassVar[int]
     END_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FILE_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     KAFKA_CONFIG_FIELD_NUMBER: _ClassVar[int]
     KEEP_MS_FIELD_NUMBER: _ClassVar[int]
@@ -1078,14 +1079,18 @@ class JobSpec(_message.Message):
     SECRET_FILE_FIELD_NUMBER: _ClassVar[int]
     SIGNING_KEY_FIELD_NUMBER: _ClassVar[int]
     SINCE_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     TRUST_REJECTIONS_FIELD_NUMBER: _ClassVar[int]
+    TUPLES_FIELD_NUMBER: _ClassVar[int]
     accept_gap: bool
     ca_file: str
     concurrency: int
     destination: str
     end: bytes
+    header_file: str
     interval_ms: int
     kafka_config: str
     keep_ms: int
@@ -1099,10 +1104,13 @@ class JobSpec(_message.Message):
     secret_file: str
     signing_key: str
     since: str
+    skip: str
     start: bytes
+    timeout_ms: int
     topic: str
     trust_rejections: bool
-    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ...) -> None: ...
+    tuples: bool
+    def __init__(self, kind: _Optional[_Union[JobKind, str]] = ..., keyspace: _Optional[str] = ..., destination: _Optional[str] = ..., interval_ms: _Optional[int] = ..., keep_ms: _Optional[int] = ..., rate: _Optional[int] = ..., accept_gap: bool = ..., topic: _Optional[str] = ..., concurrency: _Optional[int] = ..., trust_rejections: bool = ..., start: _Optional[bytes] = ..., end: _Optional[bytes] = ..., scan: bool = ..., old_values: bool = ..., tuples: bool = ..., timeout_ms: _Optional[int] = ..., skip: _Optional[str] = ..., key_file: _Optional[str] = ..., s3_config: _Optional[str] = ..., signing_key: _Optional[str] = ..., secret_file: _Optional[str] = ..., ca_file: _Optional[str] = ..., kafka_config: _Optional[str] = ..., since: _Optional[str] = ..., header_file: _Optional[str] = ...) -> None: ...
 
 class JobStatus(_message.Message):
     __slots__ = ["failing_since", "position", "problem"]
