@@ -45,7 +45,10 @@ class Bucket(http.server.ThreadingHTTPServer):
         self.modified: dict[str, float] = {}
         self.protected: set[str] = set()  # from deletion
         self.ignored: set[str] = set()  # conditional headers, in lowercase
-        self.has_versioning = False  # only the response header
+        self.rejects_conditions = False  # as Backblaze B2 does
+        self.matches_unquoted = False  # If-Match, as Ceph does
+        self.sends_version_ids = False
+        self.versioning: str | None = ""  # its status; None denies the request for it
         self.region = "us-east-1"
         self.mutex = threading.Lock()
         # Runs on the request's own thread, after its signature was checked. It may block, or raise a Refusal.
@@ -123,6 +126,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return 204, b"", {}
         if request.method == "PUT":
             version = self.headers["if-match"] if "if-match" not in self.server.ignored else None
+            if self.server.rejects_conditions and (version or request.conditional):
+                raise Refusal(501, "NotImplemented")
+            if version and self.server.matches_unquoted:
+                version = f'"{version}"'
             if version and key not in objects:
                 raise Refusal(404, "NoSuchKey")
             is_taken = request.conditional and key in objects and "if-none-match" not in self.server.ignored
@@ -130,7 +137,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 raise Refusal(412, "PreconditionFailed")
             objects[key], self.server.modified[key] = body, time.time()
             self.server.after(request, body)
-            return 200, b"", {"etag": etag(body), **({"x-amz-version-id": "1"} if self.server.has_versioning else {})}
+            return 200, b"", {"etag": etag(body), **({"x-amz-version-id": "1"} if self.server.sends_version_ids else {})}
         if key not in objects:
             raise Refusal(404, "NoSuchKey")
         headers = {"etag": etag(objects[key]), "last-modified": self.date_time_string(int(self.server.modified.get(key, time.time())))}
@@ -157,7 +164,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if self.command == "POST" and query == {"delete": ""}:
                 return self.delete_batch(body)
             if query == {"versioning": ""}:
-                return 200, b"<VersioningConfiguration/>", {}
+                if self.server.versioning is None:
+                    raise Refusal(403, "AccessDenied")
+                status = self.server.versioning and f"<Status>{self.server.versioning}</Status>"
+                return 200, f"<VersioningConfiguration>{status}</VersioningConfiguration>".encode(), {}
             return self.access(request, body) if key else self.list_page(query)
 
     def serve(self) -> None:

@@ -17,6 +17,8 @@
 #include <string.h>
 
 #define PROBE          "probe"
+#define PROBE_BYTES    SLICE_LITERAL("\n")
+#define WRONG_ETAG     "\"00000000000000000000000000000000\""
 #define WRITERS_FOLDER "writers"
 #define ERASE_FOLDER   "erase"  // `erase` holds its lock, which asks the follower to yield
 
@@ -29,6 +31,13 @@ enum {
     YIELD_POLL_MS = 250,
 };
 
+// How an upload states its condition.
+enum conditions {
+    CONDITIONS_STANDARD,
+    CONDITIONS_UNQUOTED,  // Ceph sends an ETag in quotes, but matches it only without them
+    CONDITIONS_NONE,      // Backblaze B2 rejects them
+};
+
 struct bucket {
     struct ledger_store store;  // first
     struct backup_store *s3;
@@ -39,7 +48,8 @@ struct bucket {
     struct err no_turn;                 // OK while this process has the turn
     bool has_claimed;
     bool has_probed;
-    bool has_mark;  // the service ignores conditions, so this writer must be the only one
+    enum conditions conditions;
+    bool has_mark;  // the service enforces no conditions, so this writer must be the only one
     struct wait poll;
     struct {
         char path[LEDGER_PATH_SIZE];
@@ -70,6 +80,20 @@ static enum status get_version(struct bucket *self, const char *path, char out[B
     buf_deinit(&byte);
     (void)snprintf(out, BACKUP_VERSION_SIZE, "%s", st == STATUS_OK ? self->s3->version : "");
     return st == STATUS_NOT_FOUND ? STATUS_OK : st;
+}
+
+static enum status put_if(struct bucket *self, const char *path, struct slice bytes,
+                          const char *version, struct err *err) {
+    char unquoted[BACKUP_VERSION_SIZE];
+    if (self->conditions == CONDITIONS_NONE) {
+        return backup_store_put(self->s3, object(path), bytes, err);
+    }
+    if (self->conditions == CONDITIONS_UNQUOTED && version[0] == '"') {
+        (void)snprintf(unquoted, sizeof(unquoted), "%.*s", (int)strcspn(version + 1, "\""),
+                       version + 1);
+        version = unquoted;
+    }
+    return self->s3->put_if(self->s3, object(path), bytes, version, err);
 }
 
 // --- The state
@@ -117,8 +141,8 @@ static enum status save(struct bucket *self, const char *name, json_t *value, st
     if (self->no_turn.status != STATUS_OK) { return turn_status(self, err); }
     buf_reset(&self->text);
     (void)json_text_dump(&self->text, self->state, JSON_COMPACT);
-    enum status st = self->s3->put_if(self->s3, object(LEDGER_NEXT_CHECKPOINT),
-                                      buf_slice(&self->text), self->version, &self->no_turn);
+    enum status st =
+        put_if(self, LEDGER_NEXT_CHECKPOINT, buf_slice(&self->text), self->version, &self->no_turn);
     if (st == STATUS_CONDITION_FAILED) {  // an attempt whose response was lost may have won
         st = load_state(self, &self->no_turn);
         if (st == STATUS_OK && strcmp(json_text_member(self->state, "nonce"), nonce) != 0) {
@@ -143,7 +167,7 @@ static enum status exclude_others(struct bucket *self, struct err *err) {
     (void)json_object_del(names, self->id);
     if (st == STATUS_OK && json_object_size(names) > 0) {
         st = err_set(err, STATUS_FAILED_PRECONDITION,
-                     "the S3 service ignores conditional uploads, so no writer can take over: stop "
+                     "the S3 service lacks conditional uploads, so no writer can take over: stop "
                      "the other one or, if it is dead, delete the object " WRITERS_FOLDER "/%.40s",
                      json_object_iter_key(json_object_iter(names)));
     }
@@ -151,17 +175,46 @@ static enum status exclude_others(struct bucket *self, struct err *err) {
     return st;
 }
 
-// The first upload makes sure that the object exists, so the other conditions are false.
-static enum status probe(struct bucket *self, struct err *err) {
-    static const char *const versions[] = {"", "", "\"00000000000000000000000000000000\""};
-    bool is_ignored = false;
-    enum status st = STATUS_OK;
-    for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]) && st == STATUS_OK; i++) {
-        st = self->s3->put_if(self->s3, object(PROBE), SLICE_LITERAL("\n"), versions[i], err);
-        is_ignored |= i > 0 && st == STATUS_OK;
-        if (st == STATUS_CONDITION_FAILED) { st = STATUS_OK; }
+// Finds the form in which a true condition holds. NOT_SUPPORTED: there is none. Writers must agree
+// on that, so a failure counts only if no other probe has changed the ETag meanwhile.
+static enum status choose_conditions(struct bucket *self, struct err *err) {
+    char version[BACKUP_VERSION_SIZE];
+    char later[BACKUP_VERSION_SIZE];
+    for (int attempt = 0; attempt < PUT_ATTEMPTS; attempt++) {
+        enum status st = get_version(self, PROBE, version, err);
+        self->conditions = CONDITIONS_STANDARD;
+        if (st == STATUS_OK) { st = put_if(self, PROBE, PROBE_BYTES, version, err); }
+        if (st != STATUS_CONDITION_FAILED) { return st; }
+        self->conditions = CONDITIONS_UNQUOTED;
+        st = put_if(self, PROBE, PROBE_BYTES, version, err);
+        if (st != STATUS_CONDITION_FAILED) { return st; }
+        st = get_version(self, PROBE, later, err);
+        if (st != STATUS_OK) { return st; }
+        if (strcmp(version, later) == 0) { return STATUS_NOT_SUPPORTED; }
     }
-    if (st == STATUS_OK && is_ignored) { st = exclude_others(self, err); }
+    return err_set(err, STATUS_UNAVAILABLE, PROBE ": another program keeps changing the file");
+}
+
+// Uploads the probe, and sets *is_applied unless the condition fails.
+static enum status try_condition(struct bucket *self, const char *version, bool *is_applied,
+                                 struct err *err) {
+    const enum status st = put_if(self, PROBE, PROBE_BYTES, version, err);
+    *is_applied |= st == STATUS_OK;
+    return st == STATUS_CONDITION_FAILED ? STATUS_OK : st;
+}
+
+// The first upload makes sure that the object exists, so the last two conditions are false.
+static enum status probe(struct bucket *self, struct err *err) {
+    bool is_ignored = false;
+    self->conditions = CONDITIONS_STANDARD;
+    enum status st = try_condition(self, "", &(bool){false}, err);
+    if (st == STATUS_OK) { st = choose_conditions(self, err); }
+    if (st == STATUS_OK) { st = try_condition(self, "", &is_ignored, err); }
+    if (st == STATUS_OK) { st = try_condition(self, WRONG_ETAG, &is_ignored, err); }
+    if (st == STATUS_NOT_SUPPORTED) { self->conditions = CONDITIONS_NONE; }
+    if (st == STATUS_NOT_SUPPORTED || (st == STATUS_OK && is_ignored)) {
+        st = exclude_others(self, err);
+    }
     self->has_probed = st == STATUS_OK;
     return st;
 }
@@ -306,7 +359,7 @@ static enum status replace(struct ledger_store *store, const char *path, struct 
         enum status st = turn_status(self, err);
         if (st == STATUS_OK) { st = get_version(self, path, version, err); }
         if (st == STATUS_OK) { st = confirm(store, err); }
-        if (st == STATUS_OK) { st = self->s3->put_if(self->s3, object(path), bytes, version, err); }
+        if (st == STATUS_OK) { st = put_if(self, path, bytes, version, err); }
         if (st != STATUS_CONDITION_FAILED) { return st; }
     }
     return err_set(err, STATUS_UNAVAILABLE, "%s: another program keeps changing the file", path);
@@ -337,6 +390,23 @@ static enum status discard(struct ledger_store *store, const char *path, struct 
     return replace(store, path, slice_from_string(line), err);
 }
 
+static enum status start_upload(struct bucket *self, const char *path, struct slice bytes,
+                                struct err *err) {
+    struct backup_store *s3 = self->s3;
+    if (self->conditions != CONDITIONS_NONE) {
+        s3->upload_new(s3, object(path), bytes);
+        return STATUS_OK;
+    }
+    enum status st = s3->begin(s3, object(path), err);
+    if (st == STATUS_OK) { st = s3->append(s3, bytes, err); }
+    if (st == STATUS_OK) {
+        s3->upload(s3);
+    } else {
+        s3->abort(s3);
+    }
+    return st;
+}
+
 // Tiles are usually new. Only those that an earlier writer left need to be replaced one by one.
 static enum status upload_tiles(struct ledger_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
@@ -344,10 +414,11 @@ static enum status upload_tiles(struct ledger_store *store, struct err *err) {
     const size_t count = self->tile_count;
     size_t pending = 0;
     self->tile_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        s3->upload_new(s3, object(self->tiles[i].path), buf_slice(&self->tiles[i].bytes));
+    enum status st = STATUS_OK;
+    for (size_t i = 0; i < count && st == STATUS_OK; i++) {
+        st = start_upload(self, self->tiles[i].path, buf_slice(&self->tiles[i].bytes), err);
     }
-    enum status st = s3->await_uploads(s3, &pending, err);
+    if (st == STATUS_OK) { st = s3->await_uploads(s3, &pending, err); }
     s3->cancel_uploads(s3);
     if (st != STATUS_CONDITION_FAILED) { return st; }
     st = STATUS_OK;

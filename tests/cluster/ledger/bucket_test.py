@@ -97,9 +97,9 @@ class BucketTest(MockCase):
             self.ledger(*words)
             self.assertFalse(barrier.broken)
 
-    def test_a_service_that_ignores_a_condition_allows_no_takeover(self):
-        for header in "if-match", "if-none-match":
-            self.bucket.ignored = {header}
+    def test_a_service_that_ignores_or_rejects_a_condition_allows_no_takeover(self):
+        for ignored in {"if-match"}, {"if-none-match"}, set():
+            self.bucket.ignored, self.bucket.rejects_conditions = ignored, not ignored
             self.add_rows(3)
             self.ledger(*self.follow)
             follower = self.running()
@@ -114,12 +114,24 @@ class BucketTest(MockCase):
             self.ledger(*self.follow)
             self.audit()
 
-    def test_an_erasure_fails_if_old_versions_remain(self):
-        self.write({SECRET_KEY: SECRET_VALUE})
+    def test_a_service_that_matches_unquoted_etags_allows_a_takeover(self):
+        self.bucket.matches_unquoted = True
+        self.add_rows(3)
+        follower = self.running()
+        self.add_rows(3)
         self.ledger(*self.follow)
-        self.bucket.has_versioning = True
-        self.refused("noncurrent versions", *self.erase, "--force")
-        self.check_erased()
+        self.assertIn("has taken over", follower.communicate(timeout=90)[1])
+        self.audit()
+
+    def test_an_erasure_fails_only_if_old_versions_remain(self):
+        for status, sends_ids, rejects, fails in (("", True, False, False), ("Suspended", False, False, True),
+                                                  (None, True, False, True), (None, True, True, True)):
+            self.bucket.versioning, self.bucket.sends_version_ids, self.bucket.rejects_conditions = status, sends_ids, rejects
+            self.write({SECRET_KEY: SECRET_VALUE})
+            self.ledger(*self.follow)
+            done = self.attempt(*self.erase, "--force")
+            self.assertEqual((done.returncode, "noncurrent versions" in done.stderr), (int(fails), fails), done.stderr)
+            self.check_erased()
 
     def test_a_replica_at_another_endpoint_is_a_copy(self):
         self.write({SECRET_KEY: SECRET_VALUE})

@@ -44,7 +44,7 @@ struct bucket {
     struct buf response;
     struct buf writing;  // the target of `body`
     struct buf body;
-    bool has_version_ids;  // in the response to the last put_if
+    bool has_version_ids;  // in the response to the last `commit` or `put_if`
 };
 
 // --- Targets
@@ -183,11 +183,19 @@ static enum status append(struct backup_store *store, struct slice bytes, struct
     return st == STATUS_OK ? st : err_set(err, st, "out of memory: lower --object-size");
 }
 
+static enum status put(struct bucket *self, const struct s3_request *request, struct err *err) {
+    const enum status st = s3_client_call(self->client, request, &self->response, err);
+    if (st == STATUS_OK) {
+        self->has_version_ids = s3_client_header(self->client, "x-amz-version-id")[0] != '\0';
+    }
+    return st;
+}
+
 static enum status commit(struct backup_store *store, struct err *err) {
     struct bucket *self = (struct bucket *)store;
     const struct s3_request request = {
         .method = "PUT", .target = text_string(&self->writing), .body = buf_slice(&self->body)};
-    const enum status st = s3_client_call(self->client, &request, &self->response, err);
+    const enum status st = put(self, &request, err);
     buf_reset(&self->body);
     return st;
 }
@@ -233,21 +241,24 @@ static enum status put_if(struct backup_store *store, struct backup_path path, s
                                        .body = bytes,
                                        .if_absent = version[0] == '\0',
                                        .if_match = version[0] != '\0' ? version : NULL};
-    const enum status st = s3_client_call(self->client, &request, &self->response, err);
-    if (st != STATUS_OK) { return st == STATUS_NOT_FOUND ? STATUS_CONDITION_FAILED : st; }
-    note_version(self);
-    self->has_version_ids = s3_client_header(self->client, "x-amz-version-id")[0] != '\0';
-    return STATUS_OK;
+    const enum status st = put(self, &request, err);
+    if (st == STATUS_OK) { note_version(self); }
+    if (st == STATUS_IO && s3_client_was_unsupported(self->client)) { return STATUS_NOT_SUPPORTED; }
+    return st == STATUS_NOT_FOUND ? STATUS_CONDITION_FAILED : st;
 }
 
-// Suspended versioning keeps the earlier versions, but may give uploads no version ID.
+// Version IDs count only if the bucket does not answer: R2 sends them although it keeps no
+// versions, and suspended versioning keeps the earlier ones but may send none.
 static bool keeps_versions(struct backup_store *store) {
     struct bucket *self = (struct bucket *)store;
     text_add_string(begin_query(self), "versioning=");
     const struct s3_request request = {.method = "GET", .target = text_string(&self->target)};
-    return self->has_version_ids || (s3_client_call(self->client, &request, &self->response,
-                                                    &(struct err){0}) == STATUS_OK &&
-                                     strstr(text_string(&self->response), "<Status>") != NULL);
+    const enum status st =
+        s3_client_call(self->client, &request, &self->response, &(struct err){0});
+    const char *xml = text_string(&self->response);
+    return st == STATUS_OK && strstr(xml, "<VersioningConfiguration") != NULL
+               ? strstr(xml, "<Status>") != NULL
+               : self->has_version_ids;
 }
 
 static enum status await_uploads(struct backup_store *store, size_t *pending, struct err *err) {

@@ -139,6 +139,7 @@ struct s3_client {
     char *access_key;     // likewise
     bool corrected;       // that attempt failed, and the config has changed since
     bool refused;         // that attempt failed for invalid credentials
+    bool unsupported;     // the server does not implement that attempt's request
 };
 
 struct s3_client *s3_client_create(struct s3_config *config) {
@@ -316,6 +317,10 @@ bool s3_client_was_refused(const struct s3_client *self) {
     return self->refused;
 }
 
+bool s3_client_was_unsupported(const struct s3_client *self) {
+    return self->unsupported;
+}
+
 static enum status http_error(struct s3_client *self, long http, struct err *err) {
     struct s3_config *config = self->config;
     struct s3_error error = {
@@ -332,6 +337,7 @@ static enum status http_error(struct s3_client *self, long http, struct err *err
                       error.region);
     }
     self->refused = s3_error_blames_credentials(&error);
+    self->unsupported = http == 501 || strcmp(error.code, "NotImplemented") == 0;
     if (http / 100 == 4 && http != 404) {
         const bool is_denied = self->refused || http == 401 || http == 403;
         (void)!s3_config_renew(config, is_denied ? self->access_key : NULL,
@@ -365,6 +371,7 @@ static enum status attempt(struct s3_client *self, struct err *err) {
     long http = 0;
     self->corrected = false;
     self->refused = false;
+    self->unsupported = false;
     if (is_cancelled(self)) { return err_set(err, STATUS_CANCELLED, "canceled"); }
     (void)!s3_config_renew(self->config, NULL, NULL);  // the file may be half written
     (void)pthread_mutex_lock(&self->config->mutex);

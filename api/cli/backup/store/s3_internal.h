@@ -167,6 +167,8 @@ NODISCARD enum status s3_client_call(struct s3_client *self, const struct s3_req
 const char *s3_client_header(const struct s3_client *self, const char *name);
 // Returns whether the last call failed for invalid credentials.
 bool s3_client_was_refused(const struct s3_client *self);
+// Returns whether it failed because the server does not implement the request or a header.
+bool s3_client_was_unsupported(const struct s3_client *self);
 
 // --- Runs S3 requests in the background, each on its own thread and connection.
 // Invariants: transfers start in order, at most S3_POOL_THREADS at a time.
