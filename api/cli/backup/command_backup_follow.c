@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "api/cli/backup/create/backup_create.h"
 #include "api/cli/backup/follow/backup_followers.h"
+#include "api/cli/backup/prune/backup_prune.h"
 #include "api/cli/base/cli.h"
 
 static enum cli_exit run(struct cli *cli) {
@@ -13,6 +14,7 @@ static enum cli_exit run(struct cli *cli) {
         return cli_usage(cli, "specify either KEYSPACE or --all");
     }
     if (!args_has(args, "to")) { return cli_usage(cli, "specify a destination with --to DIR"); }
+    if (backup_prune_check_age(cli, "keep") != CLI_OK) { return CLI_USAGE; }
     if (backup_store_open(args, args_text(args, "to"), true, &store, &err) != STATUS_OK) {
         err_wrap(&err, "cannot use the destination %.80s", args_text(args, "to"));
         return cli_fail_err(cli, &err, NULL);
@@ -39,7 +41,7 @@ static const struct args_option options[] = {
      .number_min = ARGS_SECOND_US,
      .number_max = ARGS_HOUR_US * 24 * 36500,
      .help = "keep this much history restorable, such as 30d: take and verify a full backup every "
-             "quarter of it, and prune older backups"},
+             "quarter of it, and prune the older ones that a follower took"},
     {.name = "interval",
      .kind = ARGS_NUMBER,
      .placeholder = "DURATION",
@@ -54,7 +56,7 @@ static const struct args_option options[] = {
      .unit = UNITS_US,
      .number_min = ARGS_SECOND_US,
      .number_max = ARGS_HOUR_US,
-     .help = "how often to check that the base backup still exists, from 1s to 1h",
+     .help = "how often to check the base backup and read back the log, from 1s to 1h",
      .fallback = "1h"},
     {.name = "compress",
      .kind = ARGS_FLAG,
@@ -72,9 +74,10 @@ const struct cli_command commands_backup_follow = {
     .details =
         "Takes an initial backup if necessary, then continuously appends changes to a log that "
         "`backup restore --until` can replay. Retries during outages, and resumes from the end of "
-        "the log after a restart. Replaces a base backup that has expired. With KEYSPACE, it "
-        "follows whichever keyspace has that name, and exits if none does. A second process with "
-        "--all waits to take over. JSON output has one line per keyspace and saved interval.",
+        "the log after a restart. Takes a new backup if the base has expired or the log is "
+        "damaged. With KEYSPACE, it follows whichever keyspace has that name, and exits if none "
+        "does. A second process with --all waits to take over. JSON output has one line per "
+        "keyspace and saved interval.",
     .examples = "  lightcone backup follow --all --to /srv/backups --keep 30d\n"
                 "  lightcone backup follow shop --to s3://backups/prod --key-file backup.key\n",
     .operand_max = 1,

@@ -36,6 +36,7 @@ cluster_suite(
         "backup_keep_test": [
             "JobTest.test_stop_releases_a_killed_follower",
             "JobTest.test_stop_skips_followers_that_take_or_await_their_first_backup",
+            "KeepTest.test_a_damaged_manual_backup_stays",
             "KeepTest.test_a_refused_follower_prunes_nothing",
             "KeepTest.test_a_running_follower_starts_chains_and_prunes_only_its_keyspace",
             "KeepTest.test_an_unreadable_segment_does_not_stop_the_pruning",

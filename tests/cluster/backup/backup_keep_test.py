@@ -18,6 +18,15 @@ class KeepCase(CatalogCase):
     def verified(self, name):
         return sorted(it.parent for it in self.saved.glob(f"{name}-*/VERIFIED"))
 
+    def take_two_bases(self, name):
+        """Returns two backups of a follower. The second is not verified."""
+        follower = Follower(self, name, "--keep", "12s")
+        wait(lambda: len(self.bases(name)) == 2, 60, "the second base")
+        follower.stop()
+        first, second = self.bases(name)
+        (second / "VERIFIED").unlink(missing_ok=True)
+        return first, second
+
     def damage(self, base):
         rows, = base.glob("*.rows")
         rows.write_bytes(rows.read_bytes()[:-1] + b"?")
@@ -40,17 +49,71 @@ class KeepTest(KeepCase):
         for number in kept[0], kept[len(kept) // 2], kept[-1]:
             self.assertEqual(self.restore("a", times[number])[0], str(number))
 
-    def test_a_damaged_base_is_replaced_without_a_gap(self):
+    def test_months_are_not_taken_for_minutes(self):
+        self.create("a")
+        for age in "1m", "84m", "1.5m", "6m15d":
+            self.cli("backup", "prune", self.saved, "--older-than", age, code=2)
+            self.cli("backup", "follow", "a", "--to", self.saved, "--keep", age, code=2)
+        self.assertIn("months or minutes", self.cli("backup", "prune", self.saved, "--older-than", "6m", code=2).stderr)
+        for age in "1h30m", "1m30s", "500ms", "180d":
+            self.cli("backup", "prune", self.saved, "--older-than", age)
+
+    def test_manual_backups_stay_but_do_not_hold_back_the_log(self):
+        self.create("a", "gone")
+        self.cli("backup", "create", "--all", "--to", self.saved)
+        Follower(self, "--all").saves("a", self.write("a", "logged")).saves("gone").stop()
+        self.cli("backup", "create", "a", "--to", self.saved, "--since", "last")
+        kept = self.backups()
+        erased, = set(self.bases("gone")) - {self.saved / it for it in kept[:2]}
+        segment = min(self.saved.glob("log-*/*.log"))
+        follower = Follower(self, "--all", "--keep", "4s").saves("gone")
+        self.delete("gone")
+        follower.says("keyspace gone was deleted")
+        self.erase("gone")
+        wait(lambda: {it.name for it in self.bases("a")} - set(kept), 60, "the next base")
+        own = min(it for it in self.bases("a") if it.name not in kept)
+        wait(lambda: not any(it.exists() for it in (own, segment, erased)) and len(list(self.saved.glob("log-*"))) == 1, 60, "the pruning")
+        follower.stop()
+        self.assertEqual(set(kept) - set(self.backups()), {erased.name})
+        self.assertEqual(len(list(self.saved.glob("cluster.*/CLUSTER"))), 1)
+        self.cli("backup", "verify", self.saved)
+
+    def test_damage_in_the_log_raises_the_alert_until_a_new_chain_exists(self):
+        def is_overdue():
+            return any("due" in it for it in self.ask("backup", "status", "a")["backups"])
+        self.create("a")
+        follower = Follower(self, "a", "--check-interval", "1s", "--rate", "1000").saves("a")
+        put(self.node, "a", b"large", bytes(4000))  # slows the next backup down
+        for value in "123":
+            follower.saves("a", self.write("a", value))
+        segment = min(self.saved.glob("log-*/*.log"))
+        segment.write_bytes(segment.read_bytes()[:-1])
+        follower.says("starting a new chain: the log is unreadable")
+        wait(is_overdue, 60, "the alert")
+        follower.saves("a", self.write("a", "later")).stop()
+        self.assertEqual((is_overdue(), len(self.backups()), self.restore("a", "latest")[0]), (False, 2, "later"))
+
+    def test_a_damaged_manual_backup_stays(self):
         self.create("a")
         Follower(self, "a").saves("a").stop()
         self.cli("backup", "create", "a", "--to", self.saved)
-        first, damaged = (self.saved / it for it in self.backups())
+        damaged = self.saved / self.backups()[1]
+        self.damage(damaged)
+        Follower(self, "a").saves("a", self.write("a", "after")).stop()
+        follower = Follower(self, "a", "--keep", "1h")
+        wait(lambda: len(self.backups()) == 3, 60, "a replacement")
+        follower.saves("a", self.write("a", "later")).stop()
+        self.assertEqual((damaged.exists(), self.restore("a", "latest")[0]), (True, "later"))
+
+    def test_a_damaged_base_is_replaced_without_a_gap(self):
+        self.create("a")
+        first, damaged = self.take_two_bases("a")
         self.damage(damaged)
         at = self.write("a", "after")
         Follower(self, "a").saves("a", at).stop()
         follower = Follower(self, "a", "--keep", "1h")
         follower.says("replacing a damaged backup")
-        wait(lambda: len(self.verified("a")) == 1, 60, "a verified replacement")
+        wait(lambda: set(self.verified("a")) - {first}, 60, "a verified replacement")
         follower.saves("a", self.write("a", "later")).stop()
         self.assertEqual((first.exists(), damaged.exists(), self.restore("a", at)[0]), (True, False, "after"))
         self.cli("backup", "verify", self.saved)
@@ -67,8 +130,9 @@ class KeepTest(KeepCase):
     def test_incremental_backups_do_not_stop_the_pruning(self):
         self.create("a")
         follower = Follower(self, "a", "--keep", "4s").saves("a")
-        first = self.bases("a")[0]
-        wait(lambda: (self.attempt_increment(), not first.exists())[1], 60, "the removal of the first base")
+        follower.saves("a", self.write("a", "logged"))
+        segment = min(self.saved.glob("log-*/*.log"))
+        wait(lambda: (self.attempt_increment(), not segment.exists())[1], 60, "the removal of the first segment")
         follower.stop()
 
     def test_the_last_parent_is_never_in_an_older_chain(self):
@@ -135,13 +199,11 @@ class QuarterTest(KeepCase):
 
     def test_a_damaged_base_lets_no_older_one_be_pruned(self):
         self.create("a")
-        self.cli("backup", "create", "a", "--to", self.saved)
-        Follower(self, "a").saves("a").stop()
-        sound, damaged = (self.saved / it for it in self.backups())
+        sound, damaged = self.take_two_bases("a")
         self.damage(damaged)
         self.advance_to(1)
         follower = Follower(self, "a", "--keep", "1h")
-        wait(lambda: self.verified("a"), 60, "a verified replacement")
+        wait(lambda: set(self.verified("a")) - {sound}, 60, "a verified replacement")
         follower.stop()
         self.assertTrue(sound.exists())
         self.advance_to(2)
@@ -151,7 +213,6 @@ class QuarterTest(KeepCase):
     def test_storage_levels_off_over_90_days(self):
         """The job runs once every four days, so every second run must start a chain."""
         self.create("shop", "drill", "lightcone-jobs")
-        self.cli("backup", "create", "--all", "--to", self.saved)
         times, files, started = {}, {}, set()
         for day in range(0, 93, 4):
             self.advance_to(day)
@@ -162,7 +223,7 @@ class QuarterTest(KeepCase):
                 self.delete("drill")
                 follower.says("keyspace drill was deleted")
                 self.erase("drill")
-            expected = sum(day - base < 38 for base in range(0, day + 1, 8)) + (day < 30)  # with the cluster backup
+            expected = sum(day - base < 38 for base in range(0, day + 1, 8))
             wait(lambda: len(started.union(self.verified("shop"))) == day // 8 + 1 and len(self.bases("shop")) == expected, 60, f"day {day}")
             started.update(self.verified("shop"))
             follower.stop()

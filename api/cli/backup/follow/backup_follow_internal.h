@@ -94,6 +94,23 @@ void backup_follow_report(struct backup_follow *self);
 NODISCARD enum status backup_follow_run(struct backup_follow *self, bool (*goes_on)(void *ctx),
                                         void *ctx, struct err *err);
 
+// --- Reads a log back, so that damage is found before a restore needs it.
+// Invariants: a run reads all new segments and some older ones, which take turns.
+// Thread:     one at a time. Others may set `is_cancelled`.
+// See:        tests/cluster/backup/backup_keep_test.py
+
+struct backup_scrub {
+    atomic_bool is_cancelled;
+    struct backup_segment damaged;  // read-only: the last that was found; all zero = none
+    struct err damage;              // read-only: what is wrong with it
+    // Private.
+    uint64_t read_until;
+    uint64_t reread_until;
+    uint64_t rotation_end;  // stays fixed, or a rotation would chase the growing log forever
+};
+// Reads the log after a backup's timestamp. Returns false after damage, or if the store fails.
+bool backup_scrub_run(struct backup_scrub *self, const struct backup_log *log, uint64_t base);
+
 // --- Keeps one keyspace, known by its id, backed up: a base backup, then its log.
 // Invariants: the log continues only a backup whose files were all there within the check interval.
 //             A follower that has returned holds no lock.
@@ -147,7 +164,8 @@ struct backup_follower {
     bool was_interrupted;  // only an outage has ended the last attempt to write the log
     atomic_bool is_renewing;
     pthread_t renewer;  // renews the pin while it is backing up
-    // The periodic check of the base backup, on a thread of its own.
+    // The periodic check of the base backup and the log, on a thread of its own.
+    struct backup_scrub scrub;
     uint64_t check_ns;  // when the next is due
     pthread_t checker;
     bool checking;

@@ -100,8 +100,9 @@ static const struct backup_manifest *find_base(const struct backup_follower *sel
             (it->finished && it->timestamp <= log->end) || (is_own && it->timestamp >= log->end);
         if (!backup_shares_log(it, &subject) || !fits) { continue; }
         const uint64_t reach = backup_log_reach(log, it->timestamp);
-        const bool usable =
-            reach >= log->end && reach > self->dead_end && backup_chain_length(inventory, it) > 0;
+        const bool usable = reach >= log->end && reach > self->dead_end &&
+                            it->timestamp >= self->scrub.damaged.to &&
+                            backup_chain_length(inventory, it) > 0;
         return usable ? it : NULL;
     }
     return NULL;
@@ -123,7 +124,12 @@ static enum status check_base(struct backup_follower *self,
                               const struct backup_inventory *inventory,
                               const struct backup_manifest **base, uint64_t *out_epoch) {
     const char *name = self->follow.keyspace;
-    if (*base == NULL && self->log.end > self->dead_end) {
+    if (*base == NULL && self->follow.base < self->scrub.damaged.to) {
+        struct err damage = self->scrub.damage;
+        err_wrap(&damage, "keyspace %s: starting a new chain", name);
+        retry_fail(&self->retry, &damage);
+        backup_alert_damage(&self->session, self->log.pin, self->scrub.damaged.from);
+    } else if (*base == NULL && self->log.end > self->dead_end) {
         cli_warn(self->follow.cli,
                  "warning: the base backup of keyspace %s, or a part of its log, is missing or "
                  "unreadable; taking a new backup",
@@ -236,8 +242,9 @@ static void *check(void *ctx) {
     const struct backup_manifest subject = subject_in(self, inventory.store);
     if (st == STATUS_OK) { st = backup_log_open(&log, &subject, &err); }
     const struct backup_manifest *base = st == STATUS_OK ? find_base(self, &inventory, &log) : NULL;
-    self->is_sound =
-        base != NULL && log.pin != 0 && probe_chain(&inventory, base, &err) == STATUS_OK;
+    self->is_sound = base != NULL && log.pin != 0 &&
+                     probe_chain(&inventory, base, &err) == STATUS_OK &&
+                     backup_scrub_run(&self->scrub, &log, base->timestamp);
     backup_log_deinit(&log);
     backup_inventory_deinit(&inventory);
     runner_monitor_thread(false);
@@ -246,7 +253,9 @@ static void *check(void *ctx) {
 }
 
 static void end_check(struct backup_follower *self) {
+    self->scrub.is_cancelled = true;
     if (self->checking) { (void)pthread_join(self->checker, NULL); }
+    self->scrub.is_cancelled = false;
     self->checking = false;
     self->checked = false;
 }

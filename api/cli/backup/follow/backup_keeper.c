@@ -76,9 +76,9 @@ static void note_failure(struct round *self, const char *keyspace, struct err *e
 }
 
 // A restore takes the newest backup before its time, so a damaged one must go if the log of the
-// previous one can stand in for it.
-static enum status verify(struct round *self, const struct backup_manifest *base, bool *out_damaged,
-                          struct err *err) {
+// previous one can stand in for it. A manual one is only reported.
+static enum status verify(struct round *self, const struct backup_manifest *base, uint64_t log_pin,
+                          bool *out_damaged, struct err *err) {
     const struct backup_manifest *previous = backup_inventory_newest(
         &self->inventory, base->cluster_id, base->keyspace_id, base->timestamp - 1);
     const enum status st = backup_replay_verify_base(self->cli, &self->inventory, base, err);
@@ -87,7 +87,8 @@ static enum status verify(struct round *self, const struct backup_manifest *base
         err_wrap(err, "replacing a damaged backup");
         note_failure(self, base->keyspace, err);
         const bool is_covered = previous != NULL && backup_reach(previous) >= base->timestamp;
-        return is_covered ? backup_folder_remove(base, err) : STATUS_OK;
+        return is_covered && backup_prune_is_own(base, log_pin) ? backup_folder_remove(base, err)
+                                                                : STATUS_OK;
     }
     if (st != STATUS_OK) { return st; }
     // Nothing can repair the earlier log, so its damage is reported only once.
@@ -98,27 +99,50 @@ static enum status verify(struct round *self, const struct backup_manifest *base
     return backup_folder_set_verified(base, err);
 }
 
-// `newest` is the last full backup, since an incremental one lets none of its parents be pruned.
-static enum status maintain(struct round *self, const struct backup_manifest *newest,
-                            const json_t *log, struct err *err) {
-    const uint64_t due =
-        hlc_add_us((struct hlc_ts){newest->timestamp}, self->keeper->keep_us / CHAINS_PER_WINDOW).v;
+// Returns whether the backup is damaged. A file that stays unreadable must not keep the next chain
+// from starting, so other failures are only noted.
+static bool verify_once(struct round *self, const struct backup_manifest *base, uint64_t log_pin) {
+    struct err err = {0};
     bool is_verified = false;
     bool is_damaged = false;
-    enum status st = backup_folder_is_verified(newest, &is_verified, err);
-    if (st == STATUS_OK && !is_verified) { st = verify(self, newest, &is_damaged, err); }
-    // A file that stays unreadable must not keep the next chain from starting.
-    if (st != STATUS_OK) { note_failure(self, newest->keyspace, err); }
-    st = STATUS_OK;
+    enum status st = backup_folder_is_verified(base, &is_verified, &err);
+    if (st == STATUS_OK && !is_verified) { st = verify(self, base, log_pin, &is_damaged, &err); }
+    if (st != STATUS_OK) { note_failure(self, base->keyspace, &err); }
+    return is_damaged;
+}
+
+static const struct backup_manifest *last_own(const struct backup_inventory *inventory,
+                                              const struct backup_manifest *newest,
+                                              uint64_t log_pin) {
+    for (size_t i = (size_t)(newest - inventory->items) + 1; i > 0; i--) {
+        const struct backup_manifest *it = &inventory->items[i - 1];
+        if (it->finished && backup_shares_log(it, newest) && backup_prune_is_own(it, log_pin)) {
+            return it;
+        }
+    }
+    return NULL;
+}
+
+// `newest` is the last full backup, where a restore starts. Only the follower's own backups decide
+// when the next is due, so that the window never depends on a manual one.
+static enum status maintain(struct round *self, const struct backup_manifest *newest,
+                            const json_t *log, struct err *err) {
+    const uint64_t pin = backup_json_number(log, "pin");
+    const struct backup_manifest *own = last_own(&self->inventory, newest, pin);
+    const uint64_t period_us = self->keeper->keep_us / CHAINS_PER_WINDOW;
+    const uint64_t due = own != NULL ? hlc_add_us((struct hlc_ts){own->timestamp}, period_us).v : 0;
+    bool is_damaged = verify_once(self, newest, pin);
+    if (own != NULL && own != newest) { is_damaged |= verify_once(self, own, pin); }
+    enum status st = STATUS_OK;
     if (is_damaged || backup_json_number(log, "saved") >= due) {
         self->has_changed = true;
         (void)pthread_mutex_lock(&self->keeper->shared->client_lock);
-        st = start_chain(self, newest, backup_json_number(log, "pin"), err);
+        st = start_chain(self, newest, pin, err);
         (void)pthread_mutex_unlock(&self->keeper->shared->client_lock);
     }
     for (const struct backup_manifest *it = self->inventory.items; it < newest && st == STATUS_OK;
          it++) {
-        if (!it->finished && backup_shares_log(it, newest)) {
+        if (!it->finished && backup_shares_log(it, newest) && backup_prune_is_own(it, pin)) {
             st = backup_folder_clean(self->cli, it, err);
         }
     }

@@ -7,6 +7,7 @@ lightcone_cc_library(
     hdrs = ["backup_prune.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
+        "//api/cli/backup/create",
         "//api/cli/backup/format",
         "//api/cli/backup/live",
         "//api/cli/base",

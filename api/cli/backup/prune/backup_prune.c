@@ -5,6 +5,7 @@
 // prune may rely on it.
 #include "api/cli/backup/prune/backup_prune.h"
 
+#include "api/cli/backup/create/backup_create.h"
 #include "api/cli/backup/format/backup_format.h"
 #include "api/cli/backup/live/backup_live.h"
 #include "api/cli/backup/prune/backup_deleted.h"
@@ -26,6 +27,7 @@ struct pruning {
     bool dry_run;
     uint64_t age_us;            // 0 = any age
     json_t *victims;            // an object: folder -> the length of its chain
+    json_t *outdated;           // an object: folders that have left the window, even if they stay
     json_t *removed;            // an array, for the report
     uint64_t unreadable_until;  // the backups up to here have been spared
     struct err err;
@@ -166,7 +168,14 @@ static void spare_undone(struct pruning *self) {
     }
 }
 
-// Trims the log of this backup up to the oldest backup that stays.
+// A backup that outlives the window does not hold back the log, which would grow forever.
+static bool needs_log(const struct pruning *self, const struct backup_manifest *backup) {
+    return !is_victim(self, backup) && (json_object_get(self->outdated, backup->folder) == NULL ||
+                                        backup->timestamp <= self->inventory->unreadable_until ||
+                                        precedes_reuse(self->inventory, backup));
+}
+
+// Trims the log of this backup up to the oldest backup that needs it.
 static enum status trim_log(struct pruning *self, const struct backup_manifest *victim) {
     struct backup_log log;
     uint64_t until = self->inventory->items[self->inventory->count - 1].timestamp;
@@ -179,7 +188,7 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
             break;
         }
         if (it < victim) { return STATUS_OK; }  // it stays, or has had the log trimmed
-        if (!is_victim(self, it)) { until = it->timestamp; }
+        if (needs_log(self, it)) { until = it->timestamp; }
     }
     enum status st = backup_log_open(&log, victim, &self->err);
     if (st == STATUS_OK) {
@@ -189,12 +198,12 @@ static enum status trim_log(struct pruning *self, const struct backup_manifest *
     return st;
 }
 
-// Removes the log of a deleted keyspace if none of its backups stays. Only they lead to the log, so
+// Removes the log of a deleted keyspace if no backup needs it. Only they lead to the log, so
 // it goes first: an interrupted run must not leave it behind.
 static enum status remove_log(struct pruning *self, const struct backup_manifest *backup) {
     for (size_t i = 0; i < self->inventory->count; i++) {
         const struct backup_manifest *it = &self->inventory->items[i];
-        if (backup_shares_log(it, backup) && (it < backup || !is_victim(self, it))) {
+        if (backup_shares_log(it, backup) && (it < backup || needs_log(self, it))) {
             return STATUS_OK;
         }
     }
@@ -286,7 +295,7 @@ static enum status remove_victims(struct pruning *self) {
         st = remove_at_depth(self, depth);
     }
     for (size_t i = 0; i < self->inventory->count && st == STATUS_OK && !dry_run; i++) {
-        if (is_victim(self, &self->inventory->items[i])) {
+        if (!needs_log(self, &self->inventory->items[i])) {
             st = trim_log(self, &self->inventory->items[i]);
         }
     }
@@ -353,14 +362,43 @@ static void report(const struct pruning *self) {
 
 // --- backup follow --keep
 
-static bool has_log(const struct backup_window *window, uint32_t keyspace) {
-    for (size_t i = 0; i < json_array_size(window->logs); i++) {
-        if (backup_json_number(json_array_get(window->logs, i), "id") == keyspace) { return true; }
-    }
-    return false;
+// A log's first backup names the alias of its timestamp, and those of --keep name the alias of 0.
+bool backup_prune_is_own(const struct backup_manifest *backup, uint64_t log_pin) {
+    return log_pin != 0 && (backup->pin == backup_pin_alias(log_pin, backup->timestamp) ||
+                            backup->pin == backup_pin_alias(log_pin, 0));
 }
 
-// The newest backup supersedes no other, because the log may not have reached it yet.
+// Returns 0 unless the caller writes the log of this keyspace.
+static uint64_t log_pin_of(const struct backup_window *window, uint32_t keyspace) {
+    for (size_t i = 0; i < json_array_size(window->logs); i++) {
+        const json_t *log = json_array_get(window->logs, i);
+        if (backup_json_number(log, "id") == keyspace) { return backup_json_number(log, "pin"); }
+    }
+    return 0;
+}
+
+static void outdate(struct pruning *self, const struct backup_manifest *backup, uint64_t log_pin) {
+    cli_json_bool(self->outdated, backup->folder, true);
+    if (backup_prune_is_own(backup, log_pin)) { add_victim(self, backup); }
+}
+
+// The log goes first, and its pin with it. After that, only the mark shows what was to be removed.
+static enum status choose_erased(struct pruning *self, const struct backup_manifest *backup) {
+    struct backup_log log;
+    bool stays = true;
+    enum status st = backup_log_open(&log, backup, &self->err);
+    if (st == STATUS_OK && log.pin != 0) {
+        outdate(self, backup, log.pin);
+    } else if (st == STATUS_OK && backup->finished) {
+        st = backup_folder_stays(backup, &stays, &self->err);
+    }
+    if (st == STATUS_OK && !stays) { add_victim(self, backup); }
+    backup_log_deinit(&log);
+    return st;
+}
+
+// The newest backup supersedes no other, because the log may not have reached it yet. Nor does a
+// manual one, which its owner may delete at any time.
 static enum status choose_superseded(struct pruning *self) {
     const struct backup_window *window = self->window;
     json_t *covered = json_object();  // by keyspace id: a later backup covers the window
@@ -368,17 +406,19 @@ static enum status choose_superseded(struct pruning *self) {
     enum status st = STATUS_OK;
     for (size_t i = self->inventory->count; i > 0 && st == STATUS_OK; i--) {
         const struct backup_manifest *it = &self->inventory->items[i - 1];
+        const uint64_t pin = log_pin_of(window, it->keyspace_id);
         char id[TEXT_SIZE];
         (void)snprintf(id, sizeof(id), "%u", it->keyspace_id);
-        if (goes_with_keyspace(self, it)) { add_victim(self, it); }
-        if (!it->finished || !has_log(window, it->keyspace_id) ||
+        if (goes_with_keyspace(self, it)) { st = choose_erased(self, it); }
+        if (st != STATUS_OK || !it->finished || pin == 0 ||
             !is_in_scope(self, it, latest_name(self->inventory, it))) {
             continue;
         }
         bool covers = json_is_true(json_object_get(covered, id));
         if (covers) {
-            add_victim(self, it);
-        } else if (it->timestamp <= window->start && json_object_get(covered, id) != NULL) {
+            outdate(self, it, pin);
+        } else if (it->timestamp <= window->start && json_object_get(covered, id) != NULL &&
+                   backup_prune_is_own(it, pin)) {
             st = backup_folder_is_verified(it, &covers, &self->err);
             if (covers) { st = is_complete(self, it, checked, &covers); }
         }
@@ -389,60 +429,47 @@ static enum status choose_superseded(struct pruning *self) {
     return st;
 }
 
-// A cluster backup goes with its first member. The job of one keyspace spares the member instead.
-static enum status settle_cluster(struct pruning *self, const json_t *cluster) {
-    const json_t *keyspaces = json_object_get(cluster, "keyspaces");
-    bool goes = false;
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const struct backup_manifest *member =
-            backup_cluster_member(self->inventory, cluster, json_array_get(keyspaces, i));
-        if (member == NULL) { continue; }
-        if (self->keyspace != NULL) { (void)json_object_del(self->victims, member->folder); }
-        goes |= is_victim(self, member);
-    }
-    if (!goes) { return STATUS_OK; }
-    struct backup_store *store = self->inventory->store;
-    struct backup_path path = {backup_json_text(cluster, "id"), BACKUP_CLUSTER_FILE};
-    const enum status st = store->remove(store, path, &self->err);
-    path.file = "";
-    return st == STATUS_OK ? store->remove(store, path, &self->err) : st;
-}
-
-static enum status settle_clusters(struct pruning *self) {
-    json_t *clusters = json_array();
-    enum status st = spare_ancestors(self);
-    if (st == STATUS_OK) { st = backup_cluster_list(self->inventory, clusters, &self->err); }
-    for (size_t i = 0; i < json_array_size(clusters) && st == STATUS_OK; i++) {
-        st = settle_cluster(self, json_array_get(clusters, i));
-    }
-    json_decref(clusters);
-    return st;
-}
-
 // --- Both
 
 static enum status prune(struct pruning *self) {
     const bool is_command = self->window == NULL;
     self->victims = json_object();
+    self->outdated = json_object();
     self->removed = json_array();
     enum status st = backup_deleted_find(self->inventory, self->age_us, &self->deleted, &self->err);
     if (st == STATUS_OK) { st = is_command ? choose(self) : choose_superseded(self); }
     if (st == STATUS_OK) { spare_undone(self); }
     if (st == STATUS_OK && is_command && self->age_us != 0) { st = spare_log_bases(self); }
-    if (st == STATUS_OK) {
-        st = is_command ? backup_cluster_prune(self->cli, self->inventory, self->age_us,
-                                               self->victims, &self->err)
-                        : settle_clusters(self);
+    if (st == STATUS_OK && is_command) {
+        st = backup_cluster_prune(self->cli, self->inventory, self->age_us, self->victims,
+                                  &self->err);
     }
-    // Removing lists the logs, which is too costly for each round of a follower.
-    if (st == STATUS_OK && (is_command || json_object_size(self->victims) > 0)) {
+    // Removing lists the logs, so a follower skips it while all backups are within the window.
+    if (st == STATUS_OK &&
+        (is_command || json_object_size(self->victims) + json_object_size(self->outdated) > 0)) {
         st = remove_victims(self);
     }
     if (st == STATUS_OK && is_command) { report(self); }
     json_decref(self->victims);
+    json_decref(self->outdated);
     json_decref(self->removed);
     backup_deleted_deinit(&self->deleted);
     return st;
+}
+
+// Hours before the "m", or seconds after it, show that it means minutes.
+enum cli_exit backup_prune_check_age(struct cli *cli, const char *option) {
+    const char *text = "";
+    for (size_t i = 0; i < cli->args.value_count; i++) {
+        const struct args_value *it = &cli->args.values[i];
+        if (strcmp(it->option->name, option) == 0) { text = it->text; }
+    }
+    const char *unit = strpbrk(text, "hm");
+    if (unit == NULL || *unit == 'h' || strchr(unit, 's') != NULL) { return CLI_OK; }
+    return cli_usage(cli,
+                     "--%s %.40s: \"m\" could mean months or minutes; use days, hours or seconds, "
+                     "such as 180d, 12h or 90s",
+                     option, text);
 }
 
 enum cli_exit backup_prune(struct cli *cli) {
@@ -456,6 +483,7 @@ enum cli_exit backup_prune(struct cli *cli) {
     if (!args_has(&cli->args, "older-than") && !args_has(&cli->args, "keep")) {
         return cli_usage(cli, "specify --keep, --older-than or both");
     }
+    if (backup_prune_check_age(cli, "older-than") != CLI_OK) { return CLI_USAGE; }
     enum status st = backup_inventory_open(&cli->args, args_operand(&cli->args, 0), false,
                                            &inventory, &self.err);
     if (st == STATUS_OK) { st = prune(&self); }

@@ -302,7 +302,8 @@ enum status backup_replay_verify_base(struct cli *cli, const struct backup_inven
     return backup_source_drain(cli, backup_records_open(inventory, backup), &digest, err);
 }
 
-// `backup follow` ends a gap with a new backup. Any other gap is a lost file.
+// `backup follow` ends a gap with a new backup. It also trims the log after a backup that has left
+// the window, except for the segment that spans the next one. Any other gap is a lost file.
 enum status backup_replay_verify(const struct backup_inventory *inventory,
                                  const struct backup_manifest *backup, struct err *err) {
     char time[TEXT_SIZE];
@@ -319,7 +320,8 @@ enum status backup_replay_verify(const struct backup_inventory *inventory,
     }
     backup_log_reader_deinit(&reader);
     for (size_t i = 0; i < log.count && st == STATUS_OK; i++) {
-        if (after < log.segments[i].from && log.segments[i].from < next) {
+        const bool is_trimmed = after == backup->timestamp && log.segments[i].to > next;
+        if (after < log.segments[i].from && log.segments[i].from < next && !is_trimmed) {
             st = err_set(err, STATUS_CORRUPT, "backup %s: the log has a gap after %s", backup->id,
                          text_format_timestamp(after, time));
         }
