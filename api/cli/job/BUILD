@@ -7,6 +7,7 @@ lightcone_cc_library(
     hdrs = ["job.h"],
     visibility = ["//api/cli:__subpackages__"],
     deps = [
+        "//api/cli/backup/prune",
         "//api/cli/base",
         "//api/cli/feed",
         "//api/cli/session",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // `job create`, `pause`, `resume` and `delete`. Each can be run again after an interruption.
+#include "api/cli/backup/prune/backup_prune.h"
 #include "api/cli/feed/feed.h"
 #include "api/cli/job/job.h"
 #include "api/cli/session/operation.h"
@@ -142,6 +143,7 @@ static enum cli_exit create(struct cli *cli, Lightcone__V1__JobSpec *spec) {
 static enum cli_exit run_create(struct cli *cli) {
     Lightcone__V1__JobSpec spec = LIGHTCONE__V1__JOB_SPEC__INIT;
     struct range range;
+    if (backup_prune_check_age(cli, "keep") != CLI_OK) { return CLI_USAGE; }
     enum cli_exit exit = range_init(cli, &range);
     if (exit != CLI_OK) { return exit; }
     exit = take_spec(cli, &range, &spec);

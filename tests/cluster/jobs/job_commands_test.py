@@ -29,6 +29,7 @@ class CommandsTest(JobCase):
                 ("backup a --all --to /a --key-file ..", 2, "not a path"),
                 ("backup a --all --to /a --interval 1h", 2, "from 1s to 2m"),
                 ("backup a --all --to /a --keep 1s", 2, "--keep must be"),
+                ("backup a --all --to /a --keep 84m", 2, "months or minutes"),
                 ("backup a --all --to /a --prefix p", 2, "does not apply to backup jobs"),
                 ("ledger a --keyspace shop --to /a", 2, "needs --signing-key"),
                 (f"outbox a {hook}", 2, "needs --topic"),
