@@ -8,8 +8,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,6 +24,10 @@ static _Atomic pid_t running;  // the leader of the program's session, which get
 static void kill_running(void) {
     const pid_t pid = running;
     if (pid != 0) { (void)kill(-pid, SIGKILL); }
+}
+
+static void kill_at_exit(void) {
+    (void)atexit(kill_running);
 }
 
 // AWS's tools would send their requests for credentials to the endpoint of the bucket.
@@ -86,7 +92,7 @@ static enum status collect(pid_t pid, struct buf *out, int fd, struct err *err) 
         if (fits && (has_ended || !wait_is_over(&deadline))) { continue; }
         if (!has_ended && kill(-pid, SIGKILL) == 0) { (void)waitpid(pid, NULL, 0); }
         return fits ? err_set(err, STATUS_IO, "it did not finish within %d s", TIMEOUT_MS / 1000)
-                    : err_set(err, STATUS_IO, "it printed too much");
+                    : err_set(err, STATUS_IO, "it printed more than %zu bytes", out->size_max);
     }
     if (status == 0) { return STATUS_OK; }
     return WIFEXITED(status) ? err_set(err, STATUS_IO, "it exited with %d", WEXITSTATUS(status))
@@ -94,10 +100,12 @@ static enum status collect(pid_t pid, struct buf *out, int fd, struct err *err) 
 }
 
 static enum status run(char *const *words, struct buf *out, struct err *err) {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     int ends[2];
     pid_t pid = 0;
     if (pipe2(ends, O_CLOEXEC) != 0) { return err_set(err, STATUS_IO, "%s", strerror(errno)); }
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    (void)pthread_once(&once, kill_at_exit);
     interrupt_set_cleanup(INTERRUPT_KILL_CHILD, kill_running);
     const int error = spawn(words, ends[1], &pid);
     running = pid;
