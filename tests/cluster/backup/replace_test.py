@@ -285,14 +285,15 @@ class SurvivalTest(ReplaceCase):
         release(former)
         present = [hold("passed"), hold("taken")]
         self.txn("delete token")
-        before = self.rows()
+        expected = {**self.rows(), b"token": self.rows(at=good)[b"token"]}
+        self.txn(f"put undone {'e' * 32} ttl 1h")
         result = self.undo(good)
-        self.assertEqual((self.rows(), result["locks"], result["possible_lock_keys"]), (before, 3, ["token"]))
+        self.assertEqual((self.rows(), result["locks"], result["possible_lock_keys"]), (expected, 3, []))
         self.undo(good, "--include-locks")
-        self.assertEqual(self.rows(), {**before, b"token": self.rows(at=good)[b"token"]})
+        self.assertEqual(self.rows(), expected)
         release(present)
         self.undo(good, "--swap")
-        self.assertEqual(list(self.rows()), [b"data"])
+        self.assertEqual(list(self.rows()), [b"data", b"token"])
 
     # Regression: a restored keyspace, and the copy of the replaced rows, held the locks of former owners.
     def test_no_copy_revives_a_lock(self):

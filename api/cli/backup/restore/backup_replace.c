@@ -179,7 +179,6 @@ static enum status write_staged_rows(struct run *self) {
                        "the staging keyspace was deleted, so the restore can only be aborted");
     }
     diff.locks->timestamp = self->restore.plan.timestamp;
-    diff.locks->include_unmarked = plans(self, BACKUP_PLAN_INCLUDE_LOCKS);
     const enum status st = backup_diff_write(&diff, &self->err);
     self->report.rows_changed = diff.changed;
     return st;

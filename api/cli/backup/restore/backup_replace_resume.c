@@ -78,11 +78,10 @@ static enum status check(const struct backup_restore *spec, uint64_t timestamp,
         return err_set(err, STATUS_ALREADY_EXISTS,
                        "a restore of %.63s from another source is unfinished", spec->into);
     }
-    if ((spec->include_locks && (plan->flags & BACKUP_PLAN_INCLUDE_LOCKS) == 0) ||
-        (spec->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
+    if ((spec->keep_effects && (plan->flags & BACKUP_PLAN_KEEP_EFFECTS) == 0) ||
         (spec->replicas != 0 && spec->replicas != plan->replicas)) {
         return err_set(err, STATUS_FAILED_PRECONDITION,
-                       "--include-locks, --effects and --replicas cannot change during a restore");
+                       "--effects and --replicas cannot change during a restore");
     }
     return STATUS_OK;
 }

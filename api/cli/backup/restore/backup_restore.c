@@ -486,22 +486,22 @@ static enum status give_settings_and_name(struct restoring *self) {
 static struct backup_plan plan_of(const struct restoring *self) {
     const struct backup_restore *spec = self->spec;
     const struct backup_manifest *of = spec->of;
-    return (struct backup_plan){.timestamp = of->timestamp,
-                                .target = self->target.keyspace,
-                                .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
-                                .flags = (uint8_t)(spec->include_locks * BACKUP_PLAN_INCLUDE_LOCKS +
-                                                   spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
-                                                   self->foreign * BACKUP_PLAN_FOREIGN +
-                                                   spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
-                                                   spec->all * BACKUP_PLAN_ALL +
-                                                   spec->latest * BACKUP_PLAN_LATEST),
-                                .replicas = (uint8_t)spec->replicas,
-                                .retention_ms = of->retention_ms,
-                                .ttl_ms = of->ttl_ms,
-                                .rows = self->written.rows,
-                                .rows_expired = self->ended,
-                                .bytes = self->written.bytes,
-                                .source = backup_staging_source(of)};
+    return (struct backup_plan){
+        .timestamp = of->timestamp,
+        .target = self->target.keyspace,
+        .pinned = of->pin == of->timestamp ? of->keyspace_id : 0,
+        .flags =
+            (uint8_t)(BACKUP_PLAN_INCLUDE_LOCKS + spec->keep_effects * BACKUP_PLAN_KEEP_EFFECTS +
+                      self->foreign * BACKUP_PLAN_FOREIGN +
+                      spec->ignore_policy * BACKUP_PLAN_IGNORE_POLICY +
+                      spec->all * BACKUP_PLAN_ALL + spec->latest * BACKUP_PLAN_LATEST),
+        .replicas = (uint8_t)spec->replicas,
+        .retention_ms = of->retention_ms,
+        .ttl_ms = of->ttl_ms,
+        .rows = self->written.rows,
+        .rows_expired = self->ended,
+        .bytes = self->written.bytes,
+        .source = backup_staging_source(of)};
 }
 
 static enum cli_exit restore(struct restoring *self) {
@@ -528,8 +528,6 @@ static enum cli_exit restore(struct restoring *self) {
     if (st == STATUS_OK && self->spec->replace && !self->in_place) {
         st = backup_resume_record(&self->session, plan_of(self), &self->err);
     }
-    // A new keyspace loses no row on a guess.
-    self->report.locks.include_unmarked = self->spec->include_locks || self->target.keyspace == 0;
     if (st == STATUS_OK) { st = pass_what_is_there(self); }
     if (st == STATUS_OK) {
         st = bulk_create(self->cli, &self->session, options, &pipeline, &self->err);

@@ -42,8 +42,8 @@ struct backup_restore {
     bool resume;
     bool replace;
     bool abort;
-    bool swap;  // replaces by renaming instead of in place
-    bool include_locks;
+    bool swap;           // replaces by renaming instead of in place
+    bool include_locks;  // affects only the name of the staging keyspace
     bool keep_effects;
     bool allow_empty;
     bool all;       // it is part of --all
@@ -88,7 +88,7 @@ NODISCARD enum status backup_replay_verify_base(struct cli *cli,
 // Thread:     pure.
 
 enum backup_plan_flag {
-    BACKUP_PLAN_INCLUDE_LOCKS = 1,
+    BACKUP_PLAN_INCLUDE_LOCKS = 1,  // always set; without it, release 0.5 skips unmarked values
     BACKUP_PLAN_KEEP_EFFECTS = 2,
     BACKUP_PLAN_FOREIGN = 4,    // the source is another keyspace than the target
     BACKUP_PLAN_ABANDONED = 8,  // aborted while the staging keyspace was being filled
@@ -218,16 +218,12 @@ NODISCARD enum status backup_resume_count(const struct session *session,
                                           struct err *err);
 
 // --- Recognizes the locks that a restore must not bring back, and reports them.
-// Invariants: a marked lock is always skipped.
-// Ownership:  the struct owns its list of keys.
+// Invariants: a marked lock is always skipped, and an unmarked value never is.
 
 struct backup_locks {
-    uint64_t timestamp;     // that is being restored
-    bool include_unmarked;  // --include-locks
-    uint64_t marked;        // read-only: keys skipped
-    uint64_t unmarked;      // read-only
-    uint64_t leased;        // read-only
-    json_t *keys;           // private: the first unmarked ones
+    uint64_t timestamp;  // that is being restored
+    uint64_t marked;     // read-only: keys skipped
+    uint64_t leased;     // read-only
 };
 
 bool backup_locks_is_marked(const struct backup_row *row);

@@ -28,11 +28,11 @@ static void test_backup_keys_overflow_only_with_distinct_keys(void **state) {
     assert_null(keys.items);
 }
 
-static bool skips(const char *value, uint64_t expires_at, bool include_unmarked) {
+static bool skips(const char *value, uint64_t expires_at) {
     const struct backup_row absent = {0};
     const struct backup_row row = {SLICE_LITERAL("key"), slice_from_string(value), DAY,
                                    .expires_at = expires_at};
-    struct backup_locks locks = {DAY, .include_unmarked = include_unmarked};
+    struct backup_locks locks = {.timestamp = DAY};
     const bool skipped = backup_locks_skip(&locks, &row, &absent);
     assert_int_equal(backup_locks_skip(&locks, &absent, &row), skipped);
     backup_locks_reset(&locks);
@@ -41,14 +41,13 @@ static bool skips(const char *value, uint64_t expires_at, bool include_unmarked)
 
 static void test_backup_locks_are_recognised_on_either_side(void **state) {
     (void)state;
-    assert_true(skips(MARKED, 2 * DAY, true));
-    assert_true(skips(MARKED " leader", 2 * DAY, true));
-    assert_true(skips(UNMARKED, 2 * DAY, false));
-    assert_false(skips(UNMARKED, 2 * DAY, true));
-    assert_false(skips(UNMARKED, 2 * DAY + 1, false));
-    assert_false(skips(MARKED, 0, false));
-    assert_false(skips(MARKED "0", 2 * DAY, false));
-    assert_false(skips("0123", 2 * DAY, false));
+    assert_true(skips(MARKED, 2 * DAY));
+    assert_true(skips(MARKED " leader", 2 * DAY));
+    assert_false(skips(UNMARKED, 2 * DAY));
+    assert_false(skips(MARKED, 2 * DAY + 1));
+    assert_false(skips(MARKED, 0));
+    assert_false(skips(MARKED "0", 2 * DAY));
+    assert_false(skips("0123", 2 * DAY));
 }
 
 static void test_backup_plan_fits_a_fence_and_rejects_other_notes(void **state) {
