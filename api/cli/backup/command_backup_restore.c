@@ -32,11 +32,6 @@ static void backup_advise(struct cli *cli, const struct backup_inventory *invent
                           const struct backup_manifest *backup, bool until_latest) {
     const struct backup_manifest *previous = NULL;
     const struct backup_manifest *foreign = NULL;
-    if (!args_has(&cli->args, "until") && !args_has(&cli->args, "backup") &&
-        backup_reach(backup) > backup->timestamp) {
-        cli_warn(cli, "warning: the log of %s continues after this backup; --until replays it",
-                 backup->keyspace);
-    }
     for (size_t i = 0; i < inventory->count && until_latest; i++) {
         const struct backup_manifest *it = &inventory->items[i];
         if (!it->finished || strcmp(it->keyspace, backup->keyspace) != 0) { continue; }
@@ -249,7 +244,7 @@ static enum cli_exit from_inventory(struct cli *cli, const struct backup_invento
     const struct backup_manifest *backup = NULL;
     struct err err = {0};
     enum cli_exit exit = find_origin(cli, inventory, &wanted);
-    if (exit == CLI_OK && args_has(&cli->args, "at") &&
+    if (exit == CLI_OK && args_has(&cli->args, "at") && !args_has(&cli->args, "until") &&
         choose(cli, inventory, &wanted, &backup, &err) == STATUS_OK && backup != NULL) {
         exit = adopt_time(cli, inventory, backup, &wanted.at);
     }
@@ -263,6 +258,49 @@ static enum cli_exit from_inventory(struct cli *cli, const struct backup_invento
     return restore_backup(cli, inventory, backup, at);
 }
 
+// Returns whether a log continues the last backup up to `at` of a keyspace that may be meant.
+static bool has_log(const struct backup_inventory *inventory, const char *keyspace, uint64_t at) {
+    json_t *seen = json_object();
+    bool found = false;
+    for (size_t i = inventory->count; i > 0 && !found; i--) {
+        const struct backup_manifest *it = &inventory->items[i - 1];
+        char name[BACKUP_NAME_SIZE];
+        char key[BACKUP_CLUSTER_ID_SIZE + BACKUP_NAME_SIZE];
+        (void)snprintf(key, sizeof(key), "%s/%s", it->cluster_id, it->keyspace);
+        if (!it->finished || it->timestamp > at || json_object_get(seen, key) != NULL ||
+            (keyspace != NULL && strcmp(it->keyspace, keyspace) != 0 &&
+             strcmp(backup_home_target(it, name), keyspace) != 0)) {
+            continue;
+        }
+        cli_json_bool(seen, key, true);
+        found = backup_reach(it) > it->timestamp;
+    }
+    json_decref(seen);
+    return found;
+}
+
+// Where a log exists, no time means `--until latest`, and --at means --until. Only --backup selects
+// a backup without its log.
+static enum cli_exit from_log_or_backup(struct cli *cli, const struct backup_inventory *inventory,
+                                        uint64_t at) {
+    struct args *args = &cli->args;
+    const uint64_t until = at != 0 ? at : BACKUP_LATEST;
+    if (args_has(args, "until") || args_has(args, "backup") ||
+        !has_log(inventory, args_text(args, "keyspace"), until)) {
+        return from_inventory(cli, inventory, at);
+    }
+    char *words[] = {(char *)"--until", (char *)(at != 0 ? args_text(args, "at") : "latest")};
+    struct err err = {0};
+    if (args_parse(args, 2, words, &err) != STATUS_OK) { return cli_fail_err(cli, &err, NULL); }
+    // The log may have grown since an interrupted run chose its end.
+    const struct backup_restore spec = spec_of(args);
+    enum cli_exit exit = CLI_OK;
+    if (at == 0 && spec.into != NULL && backup_replace_take_over(cli, &spec, 0, &exit)) {
+        return exit;
+    }
+    return from_inventory(cli, inventory, until);
+}
+
 static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
     struct backup_inventory inventory;
     struct err err = {0};
@@ -272,7 +310,7 @@ static enum cli_exit from_backup(struct cli *cli, uint64_t at) {
         st == STATUS_IO && strchr(args_operand(&cli->args, 0), '/') == NULL;
     const enum cli_exit exit =
         st == STATUS_OK
-            ? from_inventory(cli, &inventory, at)
+            ? from_log_or_backup(cli, &inventory, at)
             : cli_fail_err(cli, &err,
                            may_be_keyspace ? "if that is a keyspace, add --from live" : NULL);
     backup_inventory_deinit(&inventory);
@@ -374,17 +412,17 @@ static const struct args_option options[] = {
     {.name = "at",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP",
-     .help =
-         "restore the last backup at or before this time, or with --from live the state at this "
-         "time; accepts the same formats as `kv get --at`"},
+     .help = "restore the state at this time, or without a change log the last backup up to it; "
+             "accepts the same formats as `kv get --at`"},
     {.name = "until",
      .kind = ARGS_TEXT,
      .placeholder = "TIMESTAMP|latest",
-     .help = "replay the change log from `backup follow` up to exactly this time"},
+     .help =
+         "replay the change log from `backup follow` up to exactly this time (default: latest)"},
     {.name = "backup",
      .kind = ARGS_TEXT,
      .placeholder = "ID",
-     .help = "backup to restore (default: the newest)"},
+     .help = "backup to restore, without its change log unless you add --until"},
     {.name = "keyspace",
      .kind = ARGS_TEXT,
      .placeholder = "NAME",
@@ -464,7 +502,7 @@ const struct cli_command commands_backup_restore = {
         "is restored as a new one with the merged rows and the outboxes of all homes; --replace "
         "swaps it in.",
     .examples = "  lightcone backup restore /srv/backups --into users-restored\n"
-                "  lightcone backup restore /srv/backups --all --until latest\n"
+                "  lightcone backup restore /srv/backups --all\n"
                 "  lightcone backup restore users --from live --at -1h --into users --replace\n"
                 "  lightcone backup restore --into users --resume\n",
     .operand_max = 1,

@@ -86,6 +86,20 @@ class LogTest(FollowCase):
                 status = self.node().data_service.TxnStatus(pb.TxnStatusRequest(keyspace=self.name, txn_id=txn, key=b"count"), timeout=30)
                 self.assertEqual(status.known, timestamp <= until)
 
+    # Regression: without --until, a restore dropped the commits in the log.
+    def test_only_a_named_backup_is_restored_without_its_log(self):
+        self.commit(put(b"a"))
+        self.follow()
+        middle = self.commit(put(b"b")).timestamp
+        self.commit(put(b"c"))
+        self.stop()
+        for name, options, keys in (("end", [], b"abc"), ("middle", ["--at", middle], b"ab"), ("base", ["--backup", self.backups()[0]["id"]], b"a")):
+            self.cli("backup", "restore", self.saved, "--into", f"{self.name}-{name}", *options)
+            self.assertEqual(b"".join(self.rows(f"{self.name}-{name}")), keys)
+        self.commit(put(b"d"))
+        self.cli("backup", "restore", self.saved, "--into", self.name, "--replace")
+        self.assertEqual(b"".join(self.rows()), b"abc")
+
     def test_a_deleted_topic_can_be_restored(self):
         self.follow()
         before = self.commit(emit(b"a", b"job")).timestamp

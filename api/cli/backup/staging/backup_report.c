@@ -50,7 +50,8 @@ enum cli_exit backup_report_failure(struct cli *cli, const struct backup_restore
     }
     for (uint32_t i = 0; i < cli->command->options.count; i++) {
         const struct args_option *option = &cli->command->options.options[i];
-        if (!args_has(args, option->name) || strcmp(option->name, time) == 0) { continue; }
+        const bool is_time = strcmp(option->name, time) == 0 || strcmp(option->name, "at") == 0;
+        if (!args_has(args, option->name) || is_time) { continue; }
         add_option(&hint, args, option);
     }
     text_addf(&hint, "%s; lightcone backup restore --into %s --abort",
