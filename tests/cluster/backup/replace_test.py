@@ -774,6 +774,14 @@ class UsersTest(unittest.TestCase):
         self.assertIn("PERMISSION_DENIED", run("app", line, check=False).stderr)
         run("ops", line)
         self.assertIn("good", run("app", "kv get shop a").stdout)
+        # Regression: a copy got the grants that were removed after the backup.
+        saved = self.enterContext(tempfile.TemporaryDirectory())
+        run("root", "grant add former reader shop")
+        run("ops", f"backup create shop --to {saved}")
+        run("root", "grant remove former")
+        self.assertIn("grant of former", run("ops", f"backup restore {saved} --into drill").stderr)
+        self.assertNotIn("former", run("root", "grant list").stdout)
+        self.assertIn("good", run("app", "kv get drill a").stdout)
 
 
 if __name__ == "__main__":

@@ -148,7 +148,8 @@ static enum status add_definition(struct restoring *self) {
     // A swap moves the target's grants.
     return self->old.count > 0 ? backup_definition_add_topics(
                                      &self->session, self->replaced.definition, true, &self->err)
-                               : backup_definition_add_grants(&self->session, saved, &self->err);
+                               : backup_definition_add_grants(self->cli, &self->session,
+                                                              self->spec->of, &self->err);
 }
 
 // --- Outboxes and outcomes

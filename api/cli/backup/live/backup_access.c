@@ -87,15 +87,21 @@ static bool contains(const json_t *array, const json_t *item) {
     return false;
 }
 
-enum status backup_grants_warn(struct cli *cli, const struct session *session, const json_t *grants,
-                               struct err *err) {
+enum status backup_grants_drop_removed(struct cli *cli, const struct session *session,
+                                       json_t *grants, struct err *err) {
     json_t *held = json_array();
     const enum status st = backup_grants_read(session, held, err);
-    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK; i++) {
+    for (size_t i = 0; i < json_array_size(grants) && st == STATUS_OK;) {
         const json_t *it = json_array_get(grants, i);
-        if (contains(held, it)) { continue; }
-        cli_warn_always(cli, "warning: restoring a removed grant of %s; see `lightcone grant list`",
-                        backup_json_text(it, "user"));
+        if (contains(held, it)) {
+            i++;
+            continue;
+        }
+        cli_warn_always(
+            cli,
+            "warning: a saved grant of %s no longer exists, so it is not restored; see `lightcone grant add`",
+            backup_json_text(it, "user"));
+        (void)json_array_remove(grants, i);
     }
     json_decref(held);
     return st;

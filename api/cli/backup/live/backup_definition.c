@@ -445,15 +445,26 @@ enum status backup_definition_add_topics(const struct session *session, const js
     return st;
 }
 
-enum status backup_definition_add_grants(const struct session *session, const json_t *definition,
-                                         struct err *err) {
-    const json_t *grants = json_object_get(definition, "grants");
-    if (json_array_size(grants) == 0) { return STATUS_OK; }
+enum status backup_definition_add_grants(struct cli *cli, const struct session *session,
+                                         const struct backup_manifest *of, struct err *err) {
+    json_t *saved = json_object_get(of->definition, "grants");
+    if (json_array_size(saved) == 0) { return STATUS_OK; }
     json_t *keyspace = find_keyspace(session, false, err);
     if (keyspace == NULL) { return err->status; }
-    char name[BACKUP_NAME_SIZE];
-    const enum status st = backup_grants_add(
-        session, grants, backup_home_base(backup_json_text(keyspace, "name"), name), err);
+    json_t *grants = json_copy(saved);
+    char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
+    enum status st = backup_origin_fetch(session, cluster_id, err);
+    if (st == STATUS_OK && strcmp(of->cluster_id, cluster_id) == 0) {
+        struct session source = *session;
+        source.keyspace = of->keyspace_id;
+        st = backup_grants_drop_removed(cli, &source, grants, err);
+    }
+    if (st == STATUS_OK) {
+        char name[BACKUP_NAME_SIZE];
+        st = backup_grants_add(session, grants,
+                               backup_home_base(backup_json_text(keyspace, "name"), name), err);
+    }
+    json_decref(grants);
     json_decref(keyspace);
     return st;
 }

@@ -171,9 +171,9 @@ NODISCARD enum status backup_grants_read(const struct session *session, json_t *
 // `keyspace` is a name, or "*".
 NODISCARD enum status backup_grants_add(const struct session *session, const json_t *grants,
                                         const char *keyspace, struct err *err);
-// Names the saved grants that the cluster no longer has.
-NODISCARD enum status backup_grants_warn(struct cli *cli, const struct session *session,
-                                         const json_t *grants, struct err *err);
+// Removes and names the saved grants that backup_grants_read no longer finds.
+NODISCARD enum status backup_grants_drop_removed(struct cli *cli, const struct session *session,
+                                                 json_t *grants, struct err *err);
 NODISCARD enum status backup_tokens_read(const struct session *session, json_t *tokens,
                                          struct err *err);
 // Appends the id and user of each token to `skipped` whose id the cluster has used otherwise.
@@ -317,8 +317,10 @@ Lightcone__V1__KeyspaceOptions *backup_definition_provenance(const struct sessio
 NODISCARD enum status backup_definition_add_topics(const struct session *session,
                                                    const json_t *definition, bool overwrite,
                                                    struct err *err);
-NODISCARD enum status backup_definition_add_grants(const struct session *session,
-                                                   const json_t *definition, struct err *err);
+// In the cluster that wrote the backup, adds only the grants that its keyspace still has.
+NODISCARD enum status backup_definition_add_grants(struct cli *cli, const struct session *session,
+                                                   const struct backup_manifest *of,
+                                                   struct err *err);
 
 // Lists the homes that a home's keyspace had; none for ordinary keyspaces and in older backups.
 void backup_definition_homes(const json_t *definition, struct backup_homes *out);

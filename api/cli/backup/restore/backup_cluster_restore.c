@@ -261,12 +261,12 @@ static enum status restore_settings(struct restoring *self) {
 }
 
 static enum status restore_grants(struct restoring *self) {
-    const json_t *grants = json_object_get(self->cluster, "grants");
+    json_t *grants = json_object_get(self->cluster, "grants");
     char cluster_id[BACKUP_CLUSTER_ID_SIZE] = "";
     enum status st = backup_origin_fetch(&self->session, cluster_id, &self->err);
     self->is_own = strcmp(backup_json_text(self->cluster, "cluster_id"), cluster_id) == 0;
     if (st == STATUS_OK && self->is_own) {
-        st = backup_grants_warn(self->cli, &self->session, grants, &self->err);
+        st = backup_grants_drop_removed(self->cli, &self->session, grants, &self->err);
     }
     return st == STATUS_OK ? backup_grants_add(&self->session, grants, "*", &self->err) : st;
 }

@@ -443,7 +443,7 @@ static enum status add_contents(struct restoring *self) {
         st = backup_records_import(self->cli, &self->session, spec->of, spec->records, &self->err);
     }
     if (st != STATUS_OK || self->target.keyspace != 0) { return st; }
-    return backup_definition_add_grants(&self->session, spec->of->definition, &self->err);
+    return backup_definition_add_grants(self->cli, &self->session, spec->of, &self->err);
 }
 
 // Tells whether the keyspace has its name, though the answer that says so was lost.
