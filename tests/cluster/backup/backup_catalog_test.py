@@ -125,7 +125,8 @@ class NamesTest(CatalogCase):
         self.assertIn("at or before that time", self.refusal("old", before))
         self.assertEqual(self.restore_all(between)[0], {"old": "retired", "v2": "v2"})
         self.assertRegex(self.cli("backup", "list", self.saved).stdout, "keyspace v2 was renamed to shop")
-        self.assertIn("another keyspace", self.cli("backup", "restore", self.saved, "--keyspace", "shop", "--into", "plain").stderr)
+        self.cli("backup", "restore", self.saved, "--keyspace", "shop", "--into", "plain")
+        self.assertEqual(self.cli("kv", "get", "plain", "k").stdout.strip(), "after")
 
     # Regression: a deleted keyspace blocked later times, `latest` brought it back, and a new one was omitted without a word.
     def test_a_cluster_restore_has_the_keyspaces_of_that_time(self):
