@@ -57,7 +57,8 @@ class Families(unittest.TestCase):
         self.network.publish([(it, name) for pod, (addresses, _) in pods.items() for it in addresses for name in (SERVICE, f"{pod}.{SERVICE}")])
         for pod, (_, enter) in pods.items():
             line = " ".join(CONTAINER["args"])
-            for old, new in ("$(POD)", pod), ("$(NAMESPACE)", "db"), ("/var/lib/lightcone", pod), ("/etc/lightcone/tls", "certs/any"):
+            for old, new in (("$(POD)", pod), ("$(HOST)", f"host-of-{pod}"), ("$(NAMESPACE)", "db"), ("/var/lib/lightcone", pod),
+                             ("/etc/lightcone/tls", "certs/any")):
                 line = line.replace(old, new)
             self.addCleanup(self.enterContext(subprocess.Popen([*enter, LIGHTCONED, *line.split(), "--set=log.level=warn"], **self.options)).kill)
         admin = [*self.host(versions, sysctl)[1], LIGHTCONE, "--certs=certs/root", "--timeout=1m", "--address"]
