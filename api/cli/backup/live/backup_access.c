@@ -97,10 +97,10 @@ enum status backup_grants_drop_removed(struct cli *cli, const struct session *se
             i++;
             continue;
         }
-        cli_warn_always(
-            cli,
-            "warning: a saved grant of %s no longer exists, so it is not restored; see `lightcone grant add`",
-            backup_json_text(it, "user"));
+        cli_warn_always(cli,
+                        "warning: a saved grant of %s no longer exists, so it is not restored; see "
+                        "`lightcone grant add`",
+                        backup_json_text(it, "user"));
         (void)json_array_remove(grants, i);
     }
     json_decref(held);
