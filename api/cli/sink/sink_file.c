@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // JSON lines, appended under a lock and synced. The file is opened for each batch, so it may be
 // rotated. A line that a dead sender has left unfinished is cut off: its effect comes again.
-// A frozen sender keeps its lock, and may still write or truncate when it wakes up. Ignoring the
-// lock could therefore lose lines, so the others rotate the file instead.
+// The lock is released before the sync, so that a sender that freezes there holds up no other.
 #include "api/cli/base/cli.h"
 #include "api/cli/base/json_text.h"
 #include "api/cli/base/key.h"
@@ -12,18 +11,15 @@
 #include "api/cli/formats/output.h"
 #include "api/cli/sink/sink.h"
 #include "dataplane/base/mem.h"
-#include "dataplane/base/system_time.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { LINE_SIZE_MAX = 32 << 20, STUCK_MS = 5000 };
+enum { LINE_SIZE_MAX = 32 << 20 };
 #define MESSAGE_BEGIN SLICE_LITERAL("{\"topic\":")
 #define EVENT_BEGIN   SLICE_LITERAL("{\"kind\":")
 
@@ -31,8 +27,6 @@ struct file {
     struct sink sink;  // first
     struct sink_options options;
     struct buf lines;
-    struct stat locked;    // the file when it was last found locked; st_nlink is 0 if it was not
-    struct wait patience;  // runs while the file stays like that
     uint32_t count;
     struct parcel *parcels[SINK_PARCELS_MAX];
 };
@@ -113,53 +107,16 @@ static int append(const struct file *self) {
     const bool done = flock(fd, LOCK_EX | LOCK_NB) == 0 && fstat(fd, &about) == 0 &&
                       (about.st_size > 0 || output_sync_folder(path)) &&
                       end_last_line(fd, about.st_size) && write_all(fd, buf_slice(&self->lines)) &&
-                      fdatasync(fd) == 0;
+                      flock(fd, LOCK_UN) == 0 && fdatasync(fd) == 0;
     const int error = done ? 0 : errno;
     (void)close(fd);
     return error;
 }
 
-// A sender that is merely busy keeps changing the file.
-static bool is_stuck(struct file *self) {
-    struct stat about = {0};
-    if (stat(self->options.target, &about) == 0 && self->locked.st_nlink > 0 &&
-        about.st_ino == self->locked.st_ino && about.st_size == self->locked.st_size) {
-        return wait_is_over(&self->patience);
-    }
-    self->locked = about;
-    self->patience = wait_start(STUCK_MS, 0);
-    return false;
-}
-
-// Returns 0, or the error. The next append syncs the directory, because the new file is empty.
-static int rotate(const struct file *self) {
-    char path[PATH_MAX];
-    char rotated[PATH_MAX + TEXT_SIZE];
-    if (realpath(self->options.target, path) == NULL) { return errno; }
-    (void)snprintf(rotated, sizeof(rotated), "%s.%" PRIu64, path, system_time_ns(CLOCK_REALTIME));
-    if (rename(path, rotated) != 0) { return errno; }
-    cli_warn_always(self->options.cli,
-                    "warning: another process kept the file locked, so it was rotated to %s",
-                    rotated);
-    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd < 0) { return errno; }
-    // Readers keep their access. Only root may set the owner, and only a member the group.
-    (void)!fchown(fd, self->locked.st_uid, (gid_t)-1);
-    const bool has_group = fchown(fd, (uid_t)-1, self->locked.st_gid) == 0;
-    (void)fchmod(fd, self->locked.st_mode & (has_group ? 0666U : 0606U));
-    (void)close(fd);
-    return 0;
-}
-
 static void work(struct sink *sink) {
     struct file *self = (struct file *)sink;
     if (self->count == 0) { return; }
-    int error = append(self);
-    if (error == EWOULDBLOCK && is_stuck(self)) {
-        error = rotate(self);
-        if (error == 0) { error = append(self); }
-    }
-    if (error != EWOULDBLOCK) { self->locked.st_nlink = 0; }
+    const int error = append(self);
     const uint64_t waited_ms = (progress_now_ns() - self->parcels[0]->attempt.sent_ns) / 1000000;
     if (error == EWOULDBLOCK && waited_ms < self->options.timeout_ms) {
         wait_pause(SINK_WAIT_MS);

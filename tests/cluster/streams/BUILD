@@ -10,6 +10,7 @@ cluster_suite(
         "feed_test": [
             "FeedTest.test_a_former_sender_overwrites_no_newer_record",
             "FeedTest.test_a_hot_key_has_no_gap_after_a_rejection_or_a_timeout",
+            "FeedTest.test_a_reader_that_locks_the_file_misses_nothing",
             "FeedTest.test_a_reset_of_all_nodes_ends_the_feed_for_good",
             "FeedTest.test_a_stopped_feed_outlasts_the_retention_until_its_pin_is_released",
             "FeedTest.test_a_webhook_gets_every_change_through_kills_splits_and_merges",

@@ -20,6 +20,7 @@ from active_case import ActiveCase
 from cluster import LIGHTCONE, shard_space, wait
 from kafka_mock import Kafka
 from peak_memory import check_peak
+from slow_sync import SlowDisk
 from stubs import pb
 from topic_case import TopicCase, put
 
@@ -304,20 +305,31 @@ class FeedTest(TopicCase):
         wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
         self.assertEqual(changes(lines(path)), [("put", "z", "v")])
 
-    def test_a_file_that_stays_locked_is_rotated(self):
-        path, link = self.folder / "changes", self.folder / "link"
-        link.symlink_to(path)
-        self.sink = ["--file", link]
+    def test_a_sender_that_freezes_in_a_sync_leaves_the_file_to_its_successor(self):
+        path, disk = self.folder / "changes", SlowDisk()
+        self.sink = ["--file", path]
+        former = self.begin(LIGHTCONE_FENCE=1, **disk.preload({}))
         last = self.write(b"a")
-        with open(path, "a") as frozen:
-            path.chmod(0o640)
-            fcntl.flock(frozen, fcntl.LOCK_EX)
-            self.begin(LIGHTCONE_FENCE=2)
+        wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
+        disk.set(600000, 0)
+        size = path.stat().st_size
+        wait(lambda: path.stat().st_size > size, 60, "a line that waits for its sync")
+        former.send_signal(signal.SIGSTOP)
+        last = self.write(b"z")
+        self.send(LIGHTCONE_FENCE=2)
+        wait(lambda: resolved(lines(path)) >= last, 60, "the successor")
+        self.assertEqual(histories(lines(path)), {b"a": ["v"], b"z": ["v"]})
+
+    def test_a_reader_that_locks_the_file_misses_nothing(self):
+        path = self.folder / "changes"
+        self.sink = ["--file", path]
+        last = self.write(b"a")
+        with open(path, "a+") as reader:
+            fcntl.flock(reader, fcntl.LOCK_SH)
+            self.says(self.begin(), "locked")
+            fcntl.flock(reader, fcntl.LOCK_UN)
             wait(lambda: resolved(lines(path)) >= last, 60, "the resolved timestamp")
-            frozen.truncate(0)
-            frozen.write("late\n")
-        rotated, = self.folder.glob("changes.*")
-        self.assertEqual((changes(lines(link)), path.stat().st_mode & 0o777, rotated.read_text()), ([("put", "a", "v")], 0o640, "late\n"))
+            self.assertIn('"key":"a"', reader.read())
 
     def test_wrong_options_are_named(self):
         self.ends(self.send(), 1, "pass `--after now`")
