@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Halving finds the receiver's limit, or the one event that it refuses. The limit then grows
-// slowly, so that few requests are wasted on probing it.
+// slowly, so that few requests are wasted on probing it. It also grows after a slow answer, since
+// a receiver may be slow at any size.
 #include "api/cli/feed/feed_internal.h"
 
 enum { GROWTH_DIVISOR = 32 };
 
 void feed__limit_succeed(struct feed_limit *self, struct feed_request request) {
     self->failures = 0;
-    if (!request.is_full || request.is_slow) { return; }
+    if (!request.is_full) { return; }
     self->size += 1 + (self->is_recovering ? self->size : self->size / GROWTH_DIVISOR);
 }
 

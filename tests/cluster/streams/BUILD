@@ -17,6 +17,7 @@ cluster_suite(
             "FeedTest.test_an_operator_skips_only_the_refused_events",
             "FeedTest.test_kafka_gets_every_change_through_kills_splits_and_merges",
             "FeedTest.test_one_huge_commit_needs_little_memory",
+            "FeedTest.test_requests_grow_again_for_a_webhook_that_is_always_slow",
             "HomeFeedTest",
         ],
         "outbox_test": [

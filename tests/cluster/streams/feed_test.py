@@ -13,6 +13,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 import types
 import unittest
 
@@ -186,6 +187,24 @@ class FeedTest(TopicCase):
         self.begin("--timeout", "2s")
         self.reach(last)
         self.assertEqual(len(histories(self.events)), 100)
+
+    def test_requests_grow_again_for_a_webhook_that_is_always_slow(self):
+        refused, accepted = [], []
+
+        def judge(body):
+            if b'"put"' not in body:
+                return 204
+            if 1 not in refused:
+                refused.append(len(json.loads(body)))
+                return 400
+            time.sleep(1.1)
+            accepted.append(len(json.loads(body)))
+            return 204
+        self.server.judge = judge
+        self.write(*(b"%d" % number for number in range(100)))
+        self.begin("--timeout", "2s")
+        wait(lambda: len(accepted) >= 5, 60, "five requests")
+        self.assertGreater(max(accepted), 2)
 
     def test_the_request_size_outlasts_a_batch(self):
         statuses = []
